@@ -6,7 +6,9 @@ import control_plane
 import pytest
 from containers import Image
 from node import Node
-from support import DEBIAN_ROOT, Certificate, background, released, run, wait_until
+from release import DEBIAN_ROOT, Certificate, released
+from support.ports import wait_for_port
+from support.processes import background, run
 
 
 def pytest_configure():
@@ -34,14 +36,9 @@ def cluster(tmp_path_factory):
 @pytest.fixture(scope="session")
 def dns():
     """Resolves the Service `althing` in the namespace `althing`, and nothing else."""
-
-    def is_listening():
-        with socket.socket() as client:
-            return client.connect_ex(("127.0.0.1", 53)) == 0
-
     alone = ["--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--no-resolv", "--no-hosts", "--local=/#/"]
     with background("dnsmasq", *alone, "--host-record=althing.althing.svc.cluster.local,127.0.0.1"):
-        wait_until(is_listening)
+        wait_for_port(53)
         yield
 
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from support import attempt, run
+from support.processes import attempt, run
 
 
 @dataclass

@@ -5,7 +5,9 @@ import os
 import secrets
 from contextlib import ExitStack, contextmanager
 
-from support import Certificate, attempt, background, output, released, wait_until
+from release import Certificate, released
+from support.processes import attempt, background, output
+from support.waiting import wait_until
 
 
 class ControlPlane:

@@ -8,7 +8,8 @@ from http.client import HTTPConnection, HTTPSConnection
 from subprocess import DEVNULL
 
 from containers import Container, bind
-from support import output, wait_until
+from support.processes import output
+from support.waiting import wait_until
 
 
 def apply_fs_group(volume, group, is_read_only):

@@ -5,7 +5,8 @@ import copy
 import pytest
 import yaml
 from sidecars import GCS_FUSE, ISTIO_INIT, ISTIO_PROXY, REPOSITORIES, inject
-from support import ROOT, wait_until
+from support.program import ROOT
+from support.waiting import wait_until
 
 VALUES = {
     "image": {"repository": "registry.example/althing"},

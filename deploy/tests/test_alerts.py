@@ -3,7 +3,8 @@
 import json
 
 import pytest
-from support import ROOT, run
+from support.processes import run
+from support.program import ROOT
 
 UP = 'up{job="althing", instance="clinic"}'
 READY = 'althing_authorization_ready{job="althing", instance="clinic"}'

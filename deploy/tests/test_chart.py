@@ -8,7 +8,10 @@ import urllib.request
 import pytest
 import yaml
 from node import is_ready, wait_for_server
-from support import ROOT, Member, attempt, output, released, wait_until
+from release import Member, released
+from support.processes import attempt, output
+from support.program import ROOT
+from support.waiting import wait_until
 
 RESTRICTED = "pod-security.kubernetes.io/enforce=restricted"
 SERVER = "app.kubernetes.io/name=althing"

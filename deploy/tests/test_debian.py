@@ -4,7 +4,9 @@ import json
 
 import pytest
 from containers import Container, Image, bind, filesystem
-from support import DEBIAN_ROOT, VERSION, output, released, run, wait_until
+from release import DEBIAN_ROOT, VERSION, released
+from support.processes import output, run
+from support.waiting import wait_until
 
 # What systemd needs to switch users and to sandbox a service.
 CAPABILITIES = [

@@ -6,7 +6,9 @@ import sys
 
 from cyclonedx.schema import SchemaVersion
 from cyclonedx.validation.json import JsonStrictValidator
-from support import RELEASE, ROOT, VERSION, attempt, released, run
+from release import RELEASE, VERSION, released
+from support.processes import attempt, run
+from support.program import ROOT
 
 
 def test_the_checksums_cover_every_file():

@@ -9,7 +9,10 @@ from contextlib import ExitStack
 
 import yaml
 from node import is_ready, wait_for_server
-from support import RELEASE, ROOT, Member, released, run, wait_until
+from release import RELEASE, Member, released
+from support.processes import run
+from support.program import ROOT
+from support.waiting import wait_until
 
 sys.path.append(str(ROOT / "tests/manual"))
 

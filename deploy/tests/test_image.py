@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 from containers import Container, Image, bind
-from support import VERSION, Certificate, Member, output, wait_until
+from release import VERSION, Certificate, Member
+from support.processes import output
+from support.waiting import wait_until
 
 
 def test_both_programs_start_as_the_images_own_user(image, tmp_path):

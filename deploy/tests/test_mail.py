@@ -12,7 +12,9 @@ import test_debian
 import test_image
 from containers import bind
 from node import wait_for_server
-from support import Member, background, output, run, wait_until
+from release import Member
+from support.processes import background, output, run
+from support.waiting import wait_until
 from test_chart import SERVER, VALUES, found, inside, prepare
 from test_debian import AS_SERVICE
 

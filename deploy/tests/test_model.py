@@ -9,8 +9,11 @@ from pathlib import Path
 import pytest
 from containers import Image
 from node import is_ready, wait_for_server
+from release import Member
 from sidecars import ISTIO, injecting_istio
-from support import ROOT, Member, run, wait_until
+from support.processes import run
+from support.program import ROOT
+from support.waiting import wait_until
 from test_chart import RESTRICTED, SERVER, VALUES, found, inside, prepare
 
 EXAMPLE = ROOT / "examples/kubernetes/model.yaml"

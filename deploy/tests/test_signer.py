@@ -5,7 +5,10 @@ import shutil
 import subprocess
 
 import pytest
-from support import ROOT, Member, attempt, background, run, wait_until
+from release import Member
+from support.processes import attempt, background, run
+from support.program import ROOT
+from support.waiting import wait_until
 
 MODEL = "urn:model:triage"
 # The example signs μ. Most HSMs take the message instead.

@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 from containers import Container, bind
-from support import attempt, output, wait_until
+from support.processes import attempt, output
+from support.waiting import wait_until
 
 # The user `nobody`, whom NFS uses too.
 OWNER = 65534

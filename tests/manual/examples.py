@@ -17,15 +17,15 @@ Each page gets one shell in an empty directory, with its own home directory and 
 import argparse
 import os
 import re
-import shutil
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from support.ports import free_port, wait_for_port
+from support.program import ALTHING, ROOT
+
 TIMEOUT_SECONDS = 30
 # LiteLLM is slow to start, especially on a busy machine.
 START_TIMEOUT_SECONDS = 300
@@ -60,7 +60,7 @@ trap stop_jobs EXIT
 """
 
 
-class Mismatch(Exception):
+class Mismatch(AssertionError):
     pass
 
 
@@ -90,22 +90,6 @@ def match(shown, printed):
     pattern = "".join("(?:.*\n)*?" if line == "…" else line_pattern(line, ids) for line in lines)
     found = re.fullmatch(pattern, printed)
     return dict(zip(ids, found.groups(), strict=True)) if found else None
-
-
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return str(listener.getsockname()[1])
-
-
-def wait_for_port(port):
-    deadline = time.monotonic() + START_TIMEOUT_SECONDS
-    while time.monotonic() < deadline:
-        with socket.socket() as client:
-            if client.connect_ex(("127.0.0.1", int(port))) == 0:
-                return
-        time.sleep(0.1)
-    raise Mismatch(f"nothing listens on port {port}")
 
 
 def translate_ids(text, ids):
@@ -156,7 +140,7 @@ class Reader:
 
     def localized(self, text):
         """The text with the ids, ports and machines of this run."""
-        text = PORT.sub(lambda port: self.ports.setdefault(port[0], free_port()), translate_ids(text, self.ids))
+        text = PORT.sub(lambda port: self.ports.setdefault(port[0], str(free_port())), translate_ids(text, self.ids))
         for shown, actual in self.stand_ins.items():
             text = text.replace(shown, actual)
         return text
@@ -196,7 +180,7 @@ class Reader:
         if command.endswith("&"):
             # The last port is the one that the job listens on.
             for port in PORT.findall(command)[-1:]:
-                wait_for_port(self.ports[port])
+                wait_for_port(int(self.ports[port]), timeout=START_TIMEOUT_SECONDS)
 
         if match(shown, printed) is None and update:
             shown = translate_ids(printed, {actual: known for known, actual in self.ids.items()})
@@ -234,10 +218,9 @@ class Reader:
 
 
 def program():
-    found = shutil.which(os.environ.get("ALTHING", "althing"))
-    if not found:
+    if not ALTHING.is_file():
         sys.exit("set ALTHING to the program, such as target/debug/althing")
-    return Path(found).resolve()
+    return ALTHING.resolve()
 
 
 def main():
@@ -256,7 +239,7 @@ def main():
                 if arguments.update:
                     page.write_text(text)
                 print(f"ok      {os.path.relpath(page)}", flush=True)
-            except Mismatch as mismatch:
+            except AssertionError as mismatch:
                 failures += 1
                 print(f"FAILED  {os.path.relpath(page)}\n{mismatch}", flush=True)
                 print(reader.execute("tail -v -n 5 *.log 2>/dev/null")[1])

@@ -3,24 +3,16 @@
 import json
 import os
 import signal
-import socket
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
+from support.ports import free_port, wait_for_port
+from support.program import ALTHING, Runner, places
 
 import althing_ledger as althing
 
 MODEL, AGENT = "did:example:sepsis-warning", "did:example:booker"
-
-
-def wait_for(condition):
-    for _ in range(6_000):
-        if condition():
-            return
-        time.sleep(0.01)
-    raise TimeoutError
 
 
 class Ledger:
@@ -28,39 +20,33 @@ class Ledger:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.address = f"127.0.0.1:{free.getsockname()[1]}"
+        self.port = free_port()
+        self.address = f"127.0.0.1:{self.port}"
         for name in ("clinic", "university"):
-            self.run("key", "new", name)
-        self.run("init", "--name", "Hospitals", "--founder", "clinic", "--founder", "university")
+            self.cli.run("key", "new", name)
+        self.cli.run("init", "--name", "Hospitals", "--founder", "clinic", "--founder", "university")
         self.grant("authorize-model", MODEL, "--scope", "environment=prod", "--version", "4.0")
         self.grant("authorize-agent", AGENT, "--scope", "tool=refill", "--scope", "max_amount=20")
 
-    def run(self, *arguments: str) -> str:
-        places = {f"ALTHING_{name.upper()}": str(self.directory / name) for name in ("ledger", "keys", "state")}
-        command = [os.environ.get("ALTHING", "althing"), *arguments, "--no-input", "--quiet", "--json"]
-        return subprocess.run(command, env=os.environ | places, check=True, stdout=subprocess.PIPE, text=True).stdout
+    @property
+    def cli(self) -> Runner:
+        """The program in the current environment, which tests change."""
+        return Runner(env=os.environ | places(self.directory))
 
     def grant(self, *terms: str) -> None:
-        proposal = self.run("propose", *terms, "--title", "A grant", "--approve", "--as", "clinic")
-        self.run("vote", json.loads(proposal)["proposal_id"], "approve", "--as", "university")
+        proposal = self.cli.run("propose", *terms, "--title", "A grant", "--approve", "--as", "clinic")
+        self.cli.run("vote", proposal["proposal_id"], "approve", "--as", "university")
 
     def records(self, *which: str) -> list[dict]:
-        return [json.loads(line) for line in self.run("records", "find", *which).splitlines()]
+        return self.cli.lines("records", "find", *which)
 
     def start(self, *options: str) -> None:
-        places = [f"--{name}={self.directory / name}" for name in ("ledger", "keys")]
-        command = [os.environ.get("ALTHING", "althing"), "serve", *places, *options]
+        directories = [f"--{name}={self.directory / name}" for name in ("ledger", "keys")]
+        command = [ALTHING, "serve", *directories, *options]
         self.server = subprocess.Popen(
             [*command, "--listen", self.address, "--log", "error"], stdout=subprocess.DEVNULL
         )
-        host, port = self.address.split(":")
-        for _ in range(12_000):
-            with socket.socket() as client:
-                if client.connect_ex((host, int(port))) == 0:
-                    return
-            time.sleep(0.01)
-        raise TimeoutError("the server does not start")
+        wait_for_port(self.port, process=self.server)
 
     def kill(self, how: signal.Signals = signal.SIGKILL) -> None:
         self.server.send_signal(how)
@@ -85,20 +71,13 @@ def ledger(founded: Ledger, monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     founded.kill()
 
 
-class Machine:
+class Machine(Runner):
     """A machine on which nothing is set up."""
 
     def __init__(self, home: Path) -> None:
+        super().__init__()
         self.ledger = home / "althing-ledger"
         self.log = self.ledger / "records/ledger/00000000000000000001.jsonl"
-
-    def attempt(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run(["althing", *arguments, "--no-input", "--json"], capture_output=True, text=True)
-
-    def run(self, *arguments: str) -> list[dict]:
-        done = self.attempt(*arguments)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return [json.loads(line) for line in done.stdout.splitlines()]
 
     def chain(self) -> list[dict]:
         return [json.loads(line) for line in self.log.read_text().splitlines()]
@@ -106,7 +85,7 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setenv("PATH", f"{Path(os.environ.get('ALTHING', 'althing')).parent}:{os.environ['PATH']}")
+    monkeypatch.setenv("PATH", f"{ALTHING.parent}:{os.environ['PATH']}")
     monkeypatch.setenv("HOME", str(tmp_path))
     for name in ("ALTHING_LEDGER", "ALTHING_KEYS", "ALTHING_STATE", "XDG_DATA_HOME", "XDG_STATE_HOME"):
         monkeypatch.delenv(name, raising=False)

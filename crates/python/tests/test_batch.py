@@ -13,7 +13,8 @@ from hashlib import sha256
 from pathlib import Path
 
 import pytest
-from conftest import MODEL, Ledger, wait_for
+from conftest import MODEL, Ledger
+from support.waiting import wait_until
 
 import althing_ledger as althing
 from althing_ledger import _server, _spool
@@ -88,7 +89,7 @@ def travel(monkeypatch, days):
 
 
 def account(machine):
-    return json.loads(machine.attempt("status").stdout)["completeness"]
+    return json.loads(machine.attempt("status", "--json").stdout)["completeness"]
 
 
 def revoke(machine):
@@ -96,7 +97,7 @@ def revoke(machine):
 
 
 def recorded(machine):
-    return sorted(record["request"] for record in machine.run("records", "find") if record["kind"] == "prediction")
+    return sorted(record["request"] for record in machine.lines("records", "find") if record["kind"] == "prediction")
 
 
 def ran():
@@ -126,7 +127,7 @@ def test_every_call_of_a_year_is_recorded_or_refused(machine, monkeypatch):
         outcomes |= results
 
     assert ran() == recorded(machine) == sorted(case for case, outcome in outcomes.items() if outcome == "ran")
-    [verified] = machine.run("records", "verify")
+    verified = machine.run("records", "verify")
     assert (verified["anchored"], verified["recalled"]) == (verified["records"], 0)
 
 
@@ -146,7 +147,7 @@ def test_a_child_that_has_to_start_the_server_keeps_records_erasable(machine):
     (machine.ledger / "records/settings.json").unlink()
     call = CALL.replace('"forest",', '"forest", person=lambda: "Ana",')
     assert python("-c", call, ALTHING_PYTHON_LEDGER=choice).returncode == 0
-    assert "erasable" in machine.run("records", "find")[-1]["marks"]
+    assert "erasable" in machine.lines("records", "find")[-1]["marks"]
 
 
 @pytest.mark.parametrize("pool", ["joblib", "forkserver"])
@@ -209,10 +210,10 @@ def test_a_record_that_does_not_fit_on_the_ledgers_disk_is_raised_counted_and_de
     with pytest.raises(althing.NotRecorded, match="status 50.*the record waits") as caught:
         audited(lambda: "x" * 400_000)()
     assert len(caught.value.result) == 400_000
-    assert json.loads(ledger.run("status", "--as", "clinic"))["completeness"]["waiting"] == 1
+    assert ledger.cli.run("status", "--as", "clinic")["completeness"]["waiting"] == 1
 
     resource.prlimit(ledger.server.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
-    wait_for(lambda: althing.deliver() == 0)
+    wait_until(lambda: althing.deliver() == 0)
     assert len(ledger.records("--request", "large")) == 1
 
 
@@ -236,4 +237,4 @@ def test_an_auditor_finds_a_call_by_the_hash_of_its_arguments(machine, length):
     predict("a" * length)
     predict("b" * length)
     input_hash = sha256(json.dumps({"text": "b" * length}).encode()).hexdigest()
-    assert [record["request"] for record in machine.run("records", "find", "--hash", input_hash)] == ["b"]
+    assert [record["request"] for record in machine.lines("records", "find", "--hash", input_hash)] == ["b"]

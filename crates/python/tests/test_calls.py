@@ -94,7 +94,7 @@ def test_what_is_not_allowed_does_not_run(ledger):
 
 
 def test_a_revoked_agent_does_not_act_under_its_delegation(ledger):
-    parent = next(it["id"] for it in json.loads(ledger.run("grants"))["authorizations"] if it["kind"] == "agent")
+    parent = next(it["id"] for it in ledger.cli.run("grants")["authorizations"] if it["kind"] == "agent")
     ledger.grant("delegation", "helper", "--parent", parent, "--scope", "tool=refill", "--scope", "max_amount=5")
     with althing.allowed("helper", kind="delegation", tool="refill"):
         pass

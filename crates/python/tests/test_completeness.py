@@ -83,10 +83,7 @@ class Service:
                 log.write('{"')  # The start of a line that was never acknowledged.
 
     def account(self):
-        try:
-            return json.loads(self.ledger.run("records", "verify"))["completeness"]
-        except subprocess.CalledProcessError as failure:
-            return json.loads(failure.stdout)["completeness"]
+        return json.loads(self.ledger.cli.attempt("records", "verify", "--json").stdout)["completeness"]
 
     def check(self):
         """Stops everything, so that the ledger and the spool are read at one instant."""

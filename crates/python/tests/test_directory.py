@@ -13,7 +13,9 @@ from urllib.request import urlopen
 
 import numpy
 import pytest
-from conftest import Ledger, wait_for
+from conftest import Ledger
+from support.program import ALTHING
+from support.waiting import wait_until
 
 import althing_ledger as althing
 from althing_ledger import _server, _spool
@@ -52,7 +54,7 @@ def own(template, tmp_path, monkeypatch):
     """A ledger without records, in use as a directory. Nothing listens at `ALTHING_URL`."""
     ledger = Ledger.__new__(Ledger)
     ledger.directory = Path(shutil.copytree(template.directory, tmp_path / "copy"))
-    monkeypatch.setenv("PATH", f"{Path(os.environ.get('ALTHING', 'althing')).parent}:{os.environ['PATH']}")
+    monkeypatch.setenv("PATH", f"{ALTHING.parent}:{os.environ['PATH']}")
     monkeypatch.setenv("ALTHING_URL", f"http://{template.address}")
     monkeypatch.setenv("ALTHING_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("ALTHING_KEYS", str(ledger.directory / "keys"))
@@ -64,7 +66,7 @@ def own(template, tmp_path, monkeypatch):
 def stop(ledger):
     """Waits until the server has ended and its token is revoked."""
     althing.use_ledger(None)
-    wait_for(lambda: not processes(ledger))
+    wait_until(lambda: not processes(ledger))
 
 
 def processes(ledger, word=""):
@@ -93,7 +95,7 @@ def test_workers_share_one_server_and_one_chain(own):
 def test_a_killed_server_is_replaced_and_strangers_are_refused(own):
     [server] = processes(own, " serve ")
     os.kill(server, signal.SIGKILL)
-    wait_for(lambda: not processes(own))
+    wait_until(lambda: not processes(own))
     segmenter()(TILE)
     assert len(chain(own)) == 1
     with pytest.raises(HTTPError, match="401"):
@@ -129,7 +131,7 @@ def test_a_spooled_record_does_not_bring_back_a_forgotten_person(own, monkeypatc
         outage.setattr(_spool, "ask", lambda *_: (_ for _ in ()).throw(althing.Unreachable()))
         predict()
     assert althing.last_record_hash() is None
-    own.run("records", "forget", "Ana")
+    own.cli.run("records", "forget", "Ana")
     assert althing.deliver() == 0
     assert own.records()[-1]["erased"] and own.records("--person", "Ana") == []
 

@@ -50,7 +50,7 @@ def run_workers(count):
 
 
 def proposal_count(machine):
-    return len(machine.run("proposal", "list")[0]["proposals"])
+    return len(machine.run("proposal", "list")["proposals"])
 
 
 @pytest.mark.parametrize("kill", [None, (1, "during"), (2, "during"), (2, "after"), (4, "during")])
@@ -69,7 +69,7 @@ def test_the_records_are_anchored_when_the_last_process_has_ended(machine):
         [users] = machine.ledger.parent.glob(".local/state/althing/private/*/users")
         with open(users) as lock:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)  # Raises while the server is still stopping.
-        [report] = machine.run("records", "verify")
+        report = machine.run("records", "verify")
         assert (report["records"], report["anchored"]) == (runs, runs)
 
 
@@ -126,7 +126,7 @@ def test_a_colleague_can_be_admitted(machine):
     machine.run("key", "new", "bo", "--keys", "bo")
     machine.run("key", "claim", "bo", "--keys", "bo", "--out", "bo.json")
     machine.run("propose", "add-member", "bo.json", "--title", "Admit Bo", "--approve")
-    [listed] = machine.run("members", "list")
+    listed = machine.run("members", "list")
     assert sorted(member["name"] for member in listed["nodes"]) == ["ada", "bo"]
     assert predict() == 1
 
@@ -140,7 +140,7 @@ def test_a_new_ledger_is_announced_once(machine, caplog):
 def test_the_first_person_can_be_erased(machine):
     althing.init_ledger("althing-ledger", model="forest", erasable=True)
     althing.audited("forest", person=lambda name: name, on_failure="raise")(lambda name: "positive")("Anna Lind")
-    assert "positive" in machine.run("records", "find")[0]["output"]
+    assert "positive" in machine.lines("records", "find")[0]["output"]
 
     machine.run("records", "forget", "Anna Lind")
-    assert machine.run("records", "find")[0]["erased"]
+    assert machine.lines("records", "find")[0]["erased"]

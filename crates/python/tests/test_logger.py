@@ -40,7 +40,7 @@ def test_each_record_names_the_hash_that_the_call_before_it_returned(machine):
         segment(TILE, version)
         returned.append(althing.last_record_hash())
     assert [line["prev_hash"] for line in machine.chain()[1:]] == returned[:2]
-    assert machine.run("records", "verify")[0]["head"] == returned[2]
+    assert machine.run("records", "verify")["head"] == returned[2]
 
 
 def test_an_altered_version_fails_verification(machine):
@@ -48,7 +48,7 @@ def test_an_altered_version_fails_verification(machine):
     segment(TILE, "2")
     althing.use_ledger(None)
     machine.log.write_text(machine.log.read_text().replace('"version":"1"', '"version":"9"'))
-    assert machine.attempt("records", "verify").returncode == 10
+    assert machine.attempt("records", "verify", "--json").returncode == 10
 
 
 def test_a_later_run_continues_the_chain(machine):
@@ -62,7 +62,7 @@ def test_a_later_run_continues_the_chain(machine):
 
 def test_a_function_records_without_a_prepared_key_ledger_server_or_logger_object(machine):
     assert segment(TILE) is MASK
-    [record] = machine.run("records", "find")
+    [record] = machine.lines("records", "find")
     assert (record["version"], record["judgement"]["reason"]) == ("1", "granted")
     signature = {"shape": [4, 16, 16], "dtype": "float32", "sha256": sha256(TILE.tobytes()).hexdigest()}
     assert record["input"] == sha256(json.dumps({"tile": signature}).encode()).hexdigest()
@@ -70,6 +70,6 @@ def test_a_function_records_without_a_prepared_key_ledger_server_or_logger_objec
 
 def test_dictionaries_work_as_input_and_output(machine):
     althing.audited("forest", input_as=althing.hash_arrays)(lambda area: {"lost_km2": 12.5})({"west": -3, "year": 2026})
-    [record] = machine.run("records", "find")
+    [record] = machine.lines("records", "find")
     assert json.loads(record["output"]) == {"lost_km2": 12.5}
     assert record["input"] == sha256(b'{"area": {"west": -3, "year": 2026}}').hexdigest()

@@ -11,6 +11,7 @@ from http.client import HTTPConnection, HTTPException
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
 from conftest import MODEL
+from support.waiting import wait_until
 
 import althing_ledger as althing
 from althing_ledger import _spool
@@ -101,10 +102,8 @@ def test_two_processes_deliver_everything_although_one_is_killed(ledger, tmp_pat
                 signal.pause()  # The first must still be alive for the kill.
             os._exit(0)
         deliverers.append(process)
-    timeout = time.monotonic() + 120
-    while len(list(tmp_path.glob("spool/*/waiting/[0-9]*"))) == len(cases):
-        assert time.monotonic() < timeout, "nothing is delivered"
-        time.sleep(0.01)
+    # Polls often, so that the kill comes in the middle of the delivery.
+    wait_until(lambda: len(list(tmp_path.glob("spool/*/waiting/[0-9]*"))) != len(cases), "a delivery", interval=0.01)
     os.kill(deliverers[0], signal.SIGKILL)
     assert [os.waitpid(process, 0)[1] for process in deliverers] == [signal.SIGKILL, 0]
     recorded = [it["request"] for it in ledger.records() if it.get("request") in cases]

@@ -6,7 +6,8 @@ import subprocess
 import sys
 
 import pytest
-from conftest import MODEL, wait_for
+from conftest import MODEL
+from support.waiting import wait_until
 
 import althing_ledger as althing
 from althing_ledger import _retry, _spool
@@ -58,7 +59,7 @@ def test_an_idle_service_delivers_after_the_outage(ledger, start, tmp_path, step
     ledger.kill()
     start(0.05, *steps)
     ledger.start()
-    wait_for(lambda: not waiting(tmp_path))
+    wait_until(lambda: not waiting(tmp_path))
     assert len(ledger.records("--request", steps[-1])) == 1
 
 
@@ -67,7 +68,7 @@ def test_a_restarted_service_delivers_what_a_killed_one_left(ledger, start, tmp_
     start(NEVER, "left").send_signal(signal.SIGKILL)
     start(0.05)
     ledger.start()
-    wait_for(lambda: not waiting(tmp_path))
+    wait_until(lambda: not waiting(tmp_path))
     assert len(ledger.records("--request", "left")) == 1
 
 

@@ -16,6 +16,7 @@ from uuid import uuid4
 
 import numpy as np
 import pytest
+from support.waiting import wait_until
 
 import althing_ledger as althing
 from althing_ledger import _streams
@@ -100,7 +101,7 @@ def test_another_users_denial_holds_in_an_outage(ledger, model, monkeypatch):
 
 
 def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
-    wrong_scope = json.loads(ledger.run("token", "create", "submitter", "--scope", "submit"))["secret"]
+    wrong_scope = ledger.cli.run("token", "create", "submitter", "--scope", "submit")["secret"]
     for token, status in (("unknown", "401"), (wrong_scope, "403")):
         monkeypatch.setenv("ALTHING_TOKEN", token)
         with pytest.raises(althing.Unreachable, match=f"status {status}"):
@@ -230,19 +231,18 @@ def test_an_array_is_returned_whole_and_recorded_as_a_summary(ledger, model):
 
 
 def await_outcome(ledger, expected):
-    deadline = time.monotonic() + 60
-    while True:
-        members = json.loads(ledger.run("status"))["confirmations"][0]["members"]
-        if (found := max((member["running"], member["stopped"]) for member in members)) == expected:
-            return
-        assert time.monotonic() < deadline, found
+    def outcome():
+        members = ledger.cli.run("status")["confirmations"][0]["members"]
+        return max((member["running"], member["stopped"]) for member in members)
+
+    wait_until(lambda: outcome() == expected, f"{expected} running and stopped", timeout=60)
 
 
 def await_lease(ledger, model):
-    deadline = time.monotonic() + 60
-    while not (leases := [it for it in json.loads(ledger.run("leases"))["leases"] if model in it["subject"]]):
-        assert time.monotonic() < deadline
-    return leases[0]
+    def leases():
+        return [it for it in ledger.cli.run("leases")["leases"] if model in it["subject"]]
+
+    return wait_until(leases, "a lease", timeout=60)[0]
 
 
 def test_a_stream_is_still_running_until_it_is_cut(ledger, model):
@@ -288,7 +288,7 @@ input()
 """
 
     def leases():
-        return [it for it in json.loads(ledger.run("leases"))["leases"] if model in it["subject"]]
+        return [it for it in ledger.cli.run("leases")["leases"] if model in it["subject"]]
 
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:
         deadline = time.monotonic() + 60

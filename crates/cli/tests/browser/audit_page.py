@@ -112,7 +112,7 @@ def main():
     pictures = Path(sys.argv[3]) if len(sys.argv) > 3 else None
     with tempfile.TemporaryDirectory() as directory:
         ledger = Ledger(althing, directory)
-        ledger.run("export", "--format", "html", "--checkpoint", str(ledger.checkpoint), directory)
+        ledger.output("export", "--format", "html", "--checkpoint", str(ledger.checkpoint), directory)
         file, browser = Path(directory) / "audit.html", Browser(chromium)
         is_for_everybody(browser, file)
         finds_every_change(browser, file, ledger.lines(), pictures)

@@ -6,8 +6,10 @@ import tempfile
 from pathlib import Path
 
 from board_jobs import decide_on_evidence, join_and_vote, stop_at_night, visitor_votes_in_the_demo
-from board_site import Site, free_port, wait_until
+from board_site import Site
 from common import Browser, check
+from support.ports import free_port
+from support.waiting import wait_until
 
 
 def move_into_a_cluster(site):
@@ -16,7 +18,7 @@ def move_into_a_cluster(site):
     [host] = (member["name"] for member in members if member["is_host"])
     addresses = {member["name"]: f"127.0.0.1:{free_port()}" for member in members}
     peers = [word for address in addresses.values() for word in ("--peer", address)]
-    site.environment["RUST_LOG"] = "althing_cluster=error"
+    site.env["RUST_LOG"] = "althing_cluster=error"
     site.run("cluster", "setup", "--as", host, "--listen", addresses[host], *peers)
     site.serve_behind_nginx()
     server = "http://" + site.server.args[site.server.args.index("--listen") + 1]
@@ -31,7 +33,7 @@ def move_into_a_cluster(site):
         site.run("join", server, *places[name])
         site.run(*places[name], "cluster", "setup", "--listen", addresses[name], *peers)
     for place in places.values():
-        site.start(site.althing, *place, "cluster", "run")
+        site.start(site.program, *place, "cluster", "run")
     wait_until(lambda: not site.run("cluster", "status")["missing"], "all nodes run")
     return places
 
@@ -45,9 +47,9 @@ def main():
         member = join_and_vote(site, operator)
         stop_at_night(site, operator, member)
         decide_on_evidence(site, member)
-        question = "check", "bed-planner", "--kind", "agent", "--context", "environment=prod"
+        question = "bed-planner", "--kind", "agent", "--context", "environment=prod"
         for name, place in others.items():
-            wait_until(lambda place=place: site.run(*question, *place)["reason"] == "frozen", f"{name} denies it")
+            wait_until(lambda place=place: site.ask(*question, *place)["reason"] == "frozen", f"{name} denies it")
         check(site.run("cluster", "verify")["heights"] > 10, "the cluster decided all of it")
         site.close_pages()
     print("voting and Stop work on a cluster")

@@ -7,8 +7,9 @@ from datetime import date, timedelta
 from urllib.parse import urlencode
 from urllib.request import urlopen
 
-from board_site import download, free_port, give_reason, is_listening, says, sign, wait_until
+from board_site import download, give_reason, says, sign
 from common import check
+from support.ports import free_port, wait_for_port
 
 FOUNDERS = ["Åsa Lind", "Ben Okoro", "Chen Wei", "Dóra Nagy", "Emil Berg"]
 # A device whose PRF output is different each time.
@@ -186,7 +187,7 @@ def lose_the_host(site, inner, people, subject):
         check(answer["allowed"], answer)
         check(urlopen(f"http://127.0.0.1:{inner}/readyz").status == 200, "the server is ready")
         site.restart()
-        wait_until(lambda: is_listening(inner), "the server is back")
+        wait_for_port(inner)
         ben.goto(site.url + "/")
         ben.click("#login-passkey")
         says(ben, "Ben Okoro", ".reader")

@@ -18,13 +18,14 @@ from board_ballots import a_ballot_has_one_box, a_quarter_fits_on_few_pages
 from board_founding import a_lone_founder_must_save_the_key, five_found_a_board, propose_an_admission_again
 from board_outage import stop_without_the_host
 from board_register import a_thousand_systems, import_a_workbook
-from board_site import Site, download, give_reason, says, sign, wait_until
+from board_site import Site, download, give_reason, says, sign
 from common import Browser, check, verified
 from playwright.sync_api import expect
+from support.waiting import wait_until
 
 
 def visitor_votes_in_the_demo(site):
-    demo = site.start(site.althing, "demo", "--serve", "--keep", site.dir, "--json", stdout=subprocess.PIPE)
+    demo = site.start(site.program, "demo", "--serve", "--keep", site.dir, "--json", stdout=subprocess.PIPE)
     report = json.loads(demo.stdout.readline())
     page = site.person(report["url"])
     says(page, "last 30 days")
@@ -116,7 +117,7 @@ def join_and_vote(site, operator):
 
 def stop_at_night(site, operator, member):
     def reason():
-        answer = site.run("check", "bed-planner", "--kind", "agent", "--context", "environment=prod")
+        answer = site.ask("bed-planner", "--kind", "agent", "--context", "environment=prod")
         return answer["local_denial"] or answer["reason"]
 
     operator.goto(site.url + "/authorizations")
@@ -382,7 +383,7 @@ def notify_a_chat(site):
     with HTTPServer(("127.0.0.1", 0), Chat) as chat, log.open("w") as file:
         chat.timeout = 120
         site.start(
-            site.althing,
+            site.program,
             "serve",
             "--listen",
             "127.0.0.1:0",

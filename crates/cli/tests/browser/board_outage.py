@@ -1,7 +1,9 @@
 """The Stop button on members' own servers, while the host is down."""
 
-from board_site import free_port, says, sign, wait_until
+from board_site import says, sign
 from common import check
+from support.ports import free_port
+from support.waiting import wait_until
 
 MEMBERS = ["aurora", "birch", "coast", "delta"]
 
@@ -16,10 +18,10 @@ def stop_without_the_host(site):
 
     def serve(name, *options):
         listen = "--listen", f"127.0.0.1:{ports[name]}", "--url", urls[name], "--quiet", "--log", "error"
-        return site.start(site.althing, "serve", *listen, *at(name), *options, port=ports[name])
+        return site.start(site.program, "serve", *listen, *at(name), *options, port=ports[name])
 
     def answer(name):
-        return site.run("check", "triage", "--offline", *at(name))
+        return site.ask("triage", "--offline", *at(name))
 
     founding, founders = site.dir / "founding.json", []
     for name in MEMBERS:

@@ -5,7 +5,6 @@ Each page must fit the screen and pass axe-core. The run fails if the server has
 
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 from datetime import datetime, timedelta, timezone
@@ -151,7 +150,7 @@ def sign_twice(site: Site, vote: str) -> None:
     as_olga = "--as", "olga", "--now", f"{datetime.now(timezone.utc):%Y-%m-%dT%H:%M:%S.%fZ}"
     site.run("vote", vote, "reject", "--keys", copied, "--out", ballot, *as_olga)
     site.run("vote", vote, "abstain", *as_olga)
-    done = subprocess.run([site.althing, "submit", ballot], env=site.environment, capture_output=True, check=False)
+    done = site.attempt("submit", ballot)
     check(site.run("evidence", "list")["evidence"], f"the second ballot is evidence: {done}")
 
 

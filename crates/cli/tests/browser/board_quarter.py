@@ -12,8 +12,10 @@ from pathlib import Path
 
 from aiosmtpd.controller import Controller
 from board_founding import approve, found
-from board_site import Site, free_port, give_reason, is_listening, says, sign, wait_until
+from board_site import Site, give_reason, says, sign
 from common import Browser, check, save
+from support.ports import free_port, wait_for_port
+from support.waiting import wait_until
 
 MEMBERS = {"asa": "Åsa Lind", "ben": "Ben Okoro", "wang": "王芳", "olga": "Dr. Ольга Иванова", "emil": "Emil Berg"}
 SEPSIS, PLANNER, LETTERS = "sepsis-warning", "bed-planner", "discharge-letters"
@@ -59,10 +61,10 @@ class Board:
     def go_to_day(self, day):
         library = str(min(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")))
         clock = {"LD_PRELOAD": library, "FAKETIME": f"+{round(day * 24)}h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
-        self.site.environment.update(clock)
+        self.site.env.update(clock)
         self.mail.day = day
         self.site.restart()
-        wait_until(lambda: is_listening(self.port), "the server is back")
+        wait_for_port(self.port)
 
     def date(self, day):
         return f"{self.start + timedelta(days=day):%Y-%m-%d}"

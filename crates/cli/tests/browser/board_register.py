@@ -98,7 +98,7 @@ def import_a_workbook(site):
     site.inspect(page, "import-again")
     sign_with_file()
     names = "r%c3%b6ntgen-helper", "chat-desk", "forecast", "Total"
-    allowed = [site.run("check", name)["allowed"] for name in names]
+    allowed = [site.ask(name)["allowed"] for name in names]
     check(allowed == [True, False, False, False], allowed)
 
 

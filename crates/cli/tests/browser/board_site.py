@@ -4,16 +4,16 @@ import json
 import os
 import re
 import secrets
-import socket
 import subprocess
-import time
 from contextlib import ExitStack
 from pathlib import Path
 
 from common import WITHOUT_ML_DSA, check, looks_right, save
 from playwright.sync_api import expect
+from support.ports import free_port, wait_for_port
+from support.program import ROOT, Runner, places
 
-GUIDE = Path(__file__).parents[4] / "docs/reference/server.md"
+GUIDE = ROOT / "docs/reference/server.md"
 
 # Terms that a board member should meet only after opening a details section.
 JARGON = """() => {
@@ -35,56 +35,26 @@ def download(page, selector, file):
     return file
 
 
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
-
-
-def wait_until(condition, what):
-    deadline = time.monotonic() + 120
-    while not condition():
-        check(time.monotonic() < deadline, what)
-        time.sleep(0.1)
-
-
-def is_listening(port):
-    with socket.socket() as client:
-        return client.connect_ex(("127.0.0.1", port)) == 0
-
-
-class Site(ExitStack):
+class Site(Runner, ExitStack):
     def __init__(self, althing, browser, directory, is_phone, pictures):
-        super().__init__()
-        self.althing, self.browser, self.dir = althing, browser, Path(directory)
+        Runner.__init__(self, althing, os.environ | places(Path(directory)))
+        ExitStack.__init__(self)
+        self.browser, self.dir = browser, Path(directory)
         self.is_phone, self.pictures, self.pages = is_phone, pictures, []
-        places = {f"ALTHING_{name.upper()}": str(self.dir / name) for name in ("ledger", "keys", "state")}
-        self.environment = {**os.environ, **places}
         # nginx workers drop their privileges, and buffer large bodies here.
         self.dir.chmod(0o755)
 
     def start(self, *command, port=None, **options):
-        process = subprocess.Popen([str(part) for part in command], env=self.environment, text=True, **options)
+        process = subprocess.Popen([str(part) for part in command], env=self.env, text=True, **options)
         self.callback(process.wait)
         self.callback(process.terminate)
         if port:
-            wait_until(lambda: process.poll() is not None or is_listening(port), f"{command[0]} listens")
-            check(process.poll() is None, f"{command} runs")
+            wait_for_port(port, process=process)
         return process
 
-    def run(self, *arguments):
-        return json.loads(self.output(*arguments, "--json") or "null")
-
-    def output(self, *arguments):
-        done = subprocess.run(
-            [self.althing, *map(str, arguments)],
-            env=self.environment,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        check(done.returncode == 0 or arguments[0] == "check", f"{arguments}: {done.stdout} {done.stderr}")
-        return done.stdout
+    def ask(self, *question):
+        """The answer of `althing check`, whether it allows or denies."""
+        return json.loads(self.attempt("check", *question, "--json").stdout)
 
     def approve(self, page, *members):
         for member in members:
@@ -102,7 +72,7 @@ class Site(ExitStack):
     def serve(self, url, *options):
         port, self.url = free_port(), url
         self.server = self.start(
-            self.althing,
+            self.program,
             "serve",
             "--listen",
             f"127.0.0.1:{port}",

@@ -4,7 +4,6 @@ import json
 import os
 import shlex
 import shutil
-import subprocess
 import sys
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
@@ -12,6 +11,7 @@ from pathlib import Path
 import axe_playwright_python
 from PIL import Image
 from playwright.sync_api import sync_playwright
+from support.program import Runner
 
 AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
 VIOLATIONS = "addEventListener('securitypolicyviolation', (e) => console.error('CSP: ' + e.violatedDirective))"
@@ -27,33 +27,34 @@ def check(holds, what):
         sys.exit(f"FAILED: {what}")
 
 
-class Ledger:
+class Ledger(Runner):
     """A grant, a copied and replaced key, a revocation, and an open vote."""
 
     def __init__(self, althing, directory):
-        self.althing, self.dir = althing, Path(directory)
+        self.dir = Path(directory)
         self.place = self.dir / "demo/ledger"
-        self.environment = {**os.environ, "ALTHING_LEDGER": str(self.place), "ALTHING_KEYS": str(self.dir / "demo/keys"),
-                            "ALTHING_STATE": str(self.dir / "state")}
+        places = {"ALTHING_LEDGER": str(self.place), "ALTHING_KEYS": str(self.dir / "demo/keys"),
+                  "ALTHING_STATE": str(self.dir / "state")}
+        super().__init__(althing, os.environ | places)
         end = datetime.now(timezone.utc) - timedelta(days=1)
         self.write_history(end)
-        self.run("propose", "authorize-agent", "did:example:night-porter", "--title", "Night porter <b>",
+        self.output("propose", "authorize-agent", "did:example:night-porter", "--title", "Night porter <b>",
                  "--description", HOSTILE, "--as", "birch")
-        *_, self.open = json.loads(self.run("proposal", "list", "--status", "open", "--json"))["proposals"]
-        self.run("vote", self.open["proposal_id"], "approve", "--as", "university")
+        *_, self.open = self.run("proposal", "list", "--status", "open")["proposals"]
+        self.output("vote", self.open["proposal_id"], "approve", "--as", "university")
         # Used after it was recalled; and an agent that the group never heard of.
         log = [{"time": (end + timedelta(hours=it)).isoformat(), "risk": 0.5} for it in range(1, 23)]
-        self.run("record", "prediction", "--subject", "did:example:sepsis-warning", given="\n".join(map(json.dumps, log)))
+        self.output("record", "prediction", "--subject", "did:example:sepsis-warning", stdin="\n".join(map(json.dumps, log)))
         names = self.dir / "names.json"
         names.write_text("{}")
         log = [{"time": (end - timedelta(days=it * it)).isoformat(), "agent": "a <b>shadow</b>"} for it in range(6)]
-        self.run("record", "action", "--subjects", str(names), given="\n".join(map(json.dumps, log)))
+        self.output("record", "action", "--subjects", str(names), stdin="\n".join(map(json.dumps, log)))
         self.checkpoint = self.dir / "checkpoint.txt"
-        self.run("checkpoint", "create", "--as", "aurora", "--as", "university", "--out", str(self.checkpoint))
+        self.output("checkpoint", "create", "--as", "aurora", "--as", "university", "--out", str(self.checkpoint))
 
     def write_history(self, end):
         def run(line, at=end, **options):
-            return self.run(*shlex.split(line), "--now", at.strftime("%Y-%m-%dT%H:%M:%SZ"), "--json", **options)
+            return self.output(*shlex.split(line), "--now", at.strftime("%Y-%m-%dT%H:%M:%SZ"), "--json", **options)
 
         def decide(proposal, voters, at=end):
             opened = json.loads(run(f"propose {proposal} --as aurora", at))["proposal_id"]
@@ -75,14 +76,8 @@ class Ledger:
         decide("replace-key coast --key coast-2 --title 'The old key was copied'", "aurora birch university")
         decide("revoke-model did:example:sepsis-warning --title 'Too many false alarms'", "university birch")
 
-    def run(self, *arguments, given=None, code=0):
-        done = subprocess.run([self.althing, *arguments], env=self.environment, input=given, capture_output=True, text=True)
-        if done.returncode != code:
-            sys.exit(f"{arguments}: {done.stderr}")
-        return done.stdout
-
     def token(self, scope):
-        return json.loads(self.run("token", "create", "somebody", "--scope", scope, "--json"))["secret"]
+        return self.run("token", "create", "somebody", "--scope", scope)["secret"]
 
     def lines(self):
         return b"".join(path.read_bytes() for path in sorted((self.place / "ledger").glob("*.jsonl"))).splitlines(keepends=True)

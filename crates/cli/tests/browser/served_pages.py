@@ -22,8 +22,8 @@ PREVIOUS = rb'("prev_hash":")[0-9a-f]{64}'
 
 class Server:
     def __init__(self, ledger, browser, *arguments):
-        command = [ledger.althing, "serve", "--listen", "127.0.0.1:0", "--json", "--log", "error", *arguments]
-        self.process = subprocess.Popen(command, env=ledger.environment, stdout=subprocess.PIPE, text=True)
+        command = [ledger.program, "serve", "--listen", "127.0.0.1:0", "--json", "--log", "error", *arguments]
+        self.process = subprocess.Popen(command, env=ledger.env, stdout=subprocess.PIPE, text=True)
         self.url, self.browser = json.loads(self.process.stdout.readline())["url"], browser
 
     def __enter__(self):
@@ -94,9 +94,9 @@ def every_front_says_the_same(server, ledger):
     read = lambda path: urlopen(Request(server.url + path, headers=token)).read().decode()
     feed = " ".join(ElementTree.fromstring(read("/feed.atom")).itertext())
     answer = read("/v1/status")
-    terminal = " ".join(ledger.run("status").split())
+    terminal = " ".join(ledger.output("status").split())
 
-    notices = json.loads(ledger.run("status", "--json"))["notices"]
+    notices = ledger.run("status")["notices"]
     check(len(notices) >= 3, f"there are notices to compare: {notices}")
     for notice in notices:
         headline, detail = notice["headline"], notice["detail"]
@@ -172,7 +172,7 @@ def members_vote_in_their_browsers(server, ledger):
         signs(page, keys / f"{voter}.pem")
         page.wait_for_selector(f".votes li:has-text('{voter}'):has-text('Let the others decide.')")
         close(page, f"{voter} votes")
-    votes = json.loads(ledger.run("proposal", "show", ledger.open["proposal_id"], "--json"))["votes"]
+    votes = ledger.run("proposal", "show", ledger.open["proposal_id"])["votes"]
     given = {vote["voter"]["name"]: (vote["decision"], vote["rationale"]) for vote in votes}
     for voter in "aurora", "birch":
         check(given[voter] == ("abstain", "Let the others decide.\nI \"know\" too little: ä 東"), f"{given}")
@@ -214,7 +214,7 @@ def members_propose_in_their_browsers(server, ledger):
 
 def what_was_signed_elsewhere_is_handed_in(server, ledger):
     ballot = ledger.dir / "ballot.json"
-    ledger.run("vote", ledger.open["proposal_id"], "approve", "--rationale", "Signed in the cellar.", "--as", "birch", "--out", str(ballot))
+    ledger.output("vote", ledger.open["proposal_id"], "approve", "--rationale", "Signed in the cellar.", "--as", "birch", "--out", str(ballot))
     page = server.open(f"/proposals/{ledger.open['proposal_id']}")
     page.click("text=Other ways to sign")
     page.set_input_files("#signed-file", str(ledger.checkpoint))

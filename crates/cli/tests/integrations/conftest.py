@@ -1,34 +1,19 @@
 """Real programs on loopback. `.ci/integrations` installs them."""
 
-import json
 import os
-import socket
 import subprocess
 import threading
-import time
 from contextlib import closing
 from http.client import HTTPConnection
-from pathlib import Path
 
 import openai
 import pytest
 from provider import Provider
+from support.ports import free_port
+from support.program import ALTHING, Runner, places
+from support.waiting import wait_until
 
-ALTHING = os.environ.get("ALTHING", "althing")
-ROOT = Path(__file__).parents[4]
 MESSAGES = [{"role": "user", "content": "private prompt"}]
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
-
-
-def wait_until(condition, process=None):
-    deadline = time.monotonic() + 300
-    while not condition():
-        assert time.monotonic() < deadline and (process is None or process.poll() is None)
-        time.sleep(0.1)
 
 
 def status_of(port, path):
@@ -40,36 +25,34 @@ def status_of(port, path):
         return None
 
 
+def wait_for_ok(port, path, server):
+    # LiteLLM is slow to start, especially on a busy machine.
+    wait_until(lambda: status_of(port, path) == 200, f"status 200 at {path}", process=server, timeout=300)
+
+
 def client_for(port):
     return openai.OpenAI(base_url=f"http://127.0.0.1:{port}/v1", api_key="sk-application", max_retries=0, timeout=120)
 
 
-class Machine:
+class Machine(Runner):
     """One member's keys, ledger and state."""
 
     def __init__(self, directory, name):
-        places = {f"ALTHING_{place.upper()}": str(directory / name / place) for place in ("ledger", "keys", "state")}
-        self.env = os.environ | places
+        super().__init__(env=os.environ | places(directory / name))
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
         self.run("key", "new", name)
 
-    def run(self, *arguments):
-        command = [ALTHING, "--no-input", "--json", *arguments]
-        result = subprocess.run(command, env=self.env, capture_output=True, text=True, check=False)
-        assert result.returncode == 0, result
-        return [json.loads(line) for line in result.stdout.splitlines()]
-
     def propose(self, *proposal):
-        return self.run("propose", *proposal, "--title", "Test", "--approve")[0]["proposal_id"]
+        return self.run("propose", *proposal, "--title", "Test", "--approve")["proposal_id"]
 
     def token(self, scope):
-        return self.run("token", "create", scope, "--scope", scope)[0]["secret"]
+        return self.run("token", "create", scope, "--scope", scope)["secret"]
 
     def serve(self, start):
         options = ["--listen", f"127.0.0.1:{self.port}", "--access", "tokens", "--log", "error"]
         self.server = start(ALTHING, "serve", *options, env=self.env)
-        wait_until(lambda: status_of(self.port, "/readyz") == 200, self.server)
+        wait_for_ok(self.port, "/readyz", self.server)
 
 
 @pytest.fixture

@@ -7,7 +7,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from conftest import ALTHING, Machine
+from conftest import Machine
+from support.program import ALTHING
 
 CALLS = int(sys.argv[1]) if len(sys.argv) > 1 else 2_000
 SERVER = """

@@ -13,7 +13,9 @@ from itertools import product
 from pathlib import Path
 
 import httpx
-from conftest import MESSAGES, ROOT, status_of, wait_until
+from conftest import MESSAGES, wait_for_ok
+from support.program import ROOT
+from support.waiting import wait_until
 
 sys.path.insert(0, str(ROOT / "tests/manual"))
 from examples import Reader, program  # noqa: E402
@@ -66,7 +68,7 @@ def ollama_with_two_models(directory):
     with (directory / "ollama.log").open("w") as log:
         server = subprocess.Popen(["ollama", "serve"], env=environment, stdout=log, stderr=log)
     try:
-        wait_until(lambda: status_of(OLLAMA_PORT, "/") == 200, server)
+        wait_for_ok(OLLAMA_PORT, "/", server)
         for name in "sepsis", "scribe":
             # Ollama loads models with the same weights as one, so each gets a file of its own.
             weights = directory / f"{name}.gguf"

@@ -9,7 +9,9 @@ from contextlib import suppress
 
 import httpx
 import pytest
-from conftest import MESSAGES, free_port, status_of, wait_until
+from conftest import MESSAGES, wait_for_ok
+from support.ports import free_port
+from support.waiting import wait_until
 from websockets.exceptions import WebSocketException
 from websockets.sync.client import connect
 
@@ -185,7 +187,7 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     env |= {"PYTHON_GC_THRESHOLD": "0,0,0"}
     port = free_port()
     proxy = start("litellm", "--config", directory / "litellm.yaml", "--host", "127.0.0.1", "--port", port, env=env)
-    wait_until(lambda: status_of(port, "/health/liveliness") == 200, proxy)
+    wait_for_ok(port, "/health/liveliness", proxy)
     headers = {"Authorization": "Bearer sk-application"}
     client = httpx.Client(base_url=f"http://127.0.0.1:{port}/v1", headers=headers, timeout=120, trust_env=False)
     client.proxy, client.proxy_env = proxy, env
@@ -213,7 +215,7 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
             assert response.status_code == 200 and 0 < len(provider.models) < 50, (route, response.text)
 
     def uses():
-        records = clinic.run("records", "find", "--subject", "urn:model:risky")
+        records = clinic.lines("records", "find", "--subject", "urn:model:risky")
         return [json.loads(record["output"]) for record in records if record["kind"] == "prediction"]
 
     wait_until(lambda: len(uses()) >= len(ROUTES))
@@ -228,7 +230,7 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
             assert "may not run" in stream.result().text[-2000:], route
     wait_until(lambda: not provider.open_streams)
     assert provider.completed_streams == []
-    wait_until(lambda: clinic.run("status")[0]["confirmations"][0]["members"][0]["outcome"] == "stopped")
+    wait_until(lambda: clinic.run("status")["confirmations"][0]["members"][0]["outcome"] == "stopped")
 
     provider.models.clear()
     for route, (_, _, status) in ROUTES.items():
@@ -242,8 +244,8 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     for route in ("load-balanced pool", "direct chat"):
         response = call(route)
         assert response.status_code == 503 and "stays denied" not in response.text, response.text
-    assert "private" not in json.dumps(clinic.run("records", "find"))
-    (status,) = clinic.run("status")
+    assert "private" not in json.dumps(clinic.lines("records", "find"))
+    status = clinic.run("status")
     assert status["unauthorized"] == []
     assert status["stops"][0]["denied"] >= len(ROUTES) and status["stops"][0]["stopped_at"]
 
@@ -278,7 +280,7 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
                 assert ("may not run" in "".join(lines)) == (end == "cut"), model
 
     def uses():
-        records = clinic.run("records", "find")
+        records = clinic.lines("records", "find")
         return [record["subject"].removeprefix("urn:model:") for record in records if record["kind"] == "prediction"]
 
     wait_until(lambda: set(uses()) == set(models))
@@ -304,7 +306,7 @@ def test_unchecked_background_work_can_always_be_cancelled_and_a_poll_is_no_use(
     clinic.propose("authorize-model", "risky")
 
     def uses():
-        return [record for record in clinic.run("records", "find") if record["kind"] == "prediction"]
+        return [record for record in clinic.lines("records", "find") if record["kind"] == "prediction"]
 
     client = start_proxy(clinic, provider, start, tmp_path, "background")
     job = client.post("responses", json={"model": "risky", "input": "a", "background": True}).json()["id"]
@@ -391,7 +393,7 @@ def test_unchecked_jobs_need_a_grant_and_their_polls_are_no_uses(clinic, provide
         return bool(provider.requests)
 
     def call_types():
-        records = clinic.run("records", "find")
+        records = clinic.lines("records", "find")
         return [json.loads(record["output"])["call_type"] for record in records if record["kind"] == "prediction"]
 
     video = client.post("videos", json={"model": "risky", "prompt": "a"}).json()["id"]
@@ -424,7 +426,7 @@ def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start
         return any(name in request for request in provider.requests)
 
     def subjects():
-        return [record["subject"] for record in clinic.run("records", "find") if record["kind"] == "prediction"]
+        return [record["subject"] for record in clinic.lines("records", "find") if record["kind"] == "prediction"]
 
     for count, route in enumerate(["deployment_id", "extra_body in responses", "model_alias_map"], 1):
         assert reached(*OVERRIDES[route])

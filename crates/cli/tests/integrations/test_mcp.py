@@ -9,10 +9,11 @@ from pathlib import Path
 from typing import Any, Literal
 
 import pytest
-from conftest import ALTHING, wait_until
 from mcp import Client, MCPError, StdioServerParameters
 from mcp.client.extension import ClientExtension, ResultClaim
 from mcp.types import CallToolResult, Request, Result
+from support.program import ALTHING
+from support.waiting import wait_until
 
 HERE = Path(__file__).parent
 
@@ -36,7 +37,7 @@ def test_the_filesystem_server_does_only_what_is_granted(clinic, tmp_path):
     arguments = ["mcp", "scribe", "--map", "path", "--", "mcp-server-filesystem", str(folder)]
 
     async def session():
-        async with Client(StdioServerParameters(command=ALTHING, args=arguments, env=clinic.env)) as client:
+        async with Client(StdioServerParameters(command=str(ALTHING), args=arguments, env=clinic.env)) as client:
 
             async def denial(tool, path, content):
                 result = await client.call_tool(tool, {"path": str(path), "content": content})
@@ -51,7 +52,7 @@ def test_the_filesystem_server_does_only_what_is_granted(clinic, tmp_path):
 
     asyncio.run(session())
     assert notes.read_text() == "first" and not other.exists()
-    (action,) = [record for record in clinic.run("records", "find") if record["kind"] == "action"]
+    (action,) = [record for record in clinic.lines("records", "find") if record["kind"] == "action"]
     assert (action["tool"], action["judgement"]["reason"]) == ("write_file", "granted")
 
 
@@ -111,7 +112,7 @@ def typescript_client(command, env, calls):
 def payments(clinic, tmp_path):
     clinic.propose("authorize-agent", "booker", "--scope", "tool=pay", "--scope", "max_amount=100")
     server = [sys.executable, str(HERE / "payments.py"), str(tmp_path / "paid")]
-    return [ALTHING, "mcp", "booker", "--map", "amount=order.total", "--", *server]
+    return [str(ALTHING), "mcp", "booker", "--map", "amount=order.total", "--", *server]
 
 
 @pytest.mark.parametrize("client", [python_client, typescript_client])
@@ -120,7 +121,7 @@ def test_a_task_pays_only_within_the_limit_and_is_recorded_once(client, payments
     for answer, (_, expected) in zip(answers, PAYMENTS, strict=True):
         assert expected in answer
     assert (tmp_path / "paid").read_text().split() == ["50.0", "99.5"]
-    actions = [record for record in clinic.run("records", "find") if record["kind"] == "action"]
+    actions = [record for record in clinic.lines("records", "find") if record["kind"] == "action"]
     assert [action["context"]["amount"] for action in actions] == ["50", "99.5"]
 
 
@@ -142,10 +143,10 @@ def test_a_stop_is_confirmed_only_after_the_job_has_ended(job, clinic, tmp_path)
     arguments = ["mcp", "booker", "--", sys.executable, str(HERE / "endless.py"), str(events)]
 
     def has_stopped():
-        return clinic.run("status")[0]["confirmations"][0]["members"][0]["outcome"] == "stopped"
+        return clinic.run("status")["confirmations"][0]["members"][0]["outcome"] == "stopped"
 
     async def session():
-        server = StdioServerParameters(command=ALTHING, args=arguments, env=clinic.env)
+        server = StdioServerParameters(command=str(ALTHING), args=arguments, env=clinic.env)
         async with Client(server, extensions=[AbandonedTasks(None)], read_timeout_seconds=120) as client:
             call = asyncio.create_task(client.call_tool("task" if job == "task" else "call", {}))
             await asyncio.to_thread(wait_until, lambda: "started" in events.read_text())

@@ -49,7 +49,7 @@ def test_the_calls_in_a_trace_are_recorded(clinic, compression):
 
     assert export(clinic.token("read")) == SpanExportResult.FAILURE
     assert export(clinic.token("record")) == SpanExportResult.SUCCESS
-    chat, refund, attempt = records = clinic.run("records", "find")
+    chat, refund, attempt = records = clinic.lines("records", "find")
     assert (chat["subject"], chat["judgement"]["reason"]) == ("urn:model:safe", "granted")
     assert (refund["subject"], refund["judgement"]["reason"]) == ("urn:agent:booker", "out-of-scope")
     assert (attempt["model"], attempt["marks"]) == ("shadow", ["event"])
@@ -76,4 +76,4 @@ def test_a_batch_that_the_exporter_retries_counts_once(clinic: Any) -> None:
         proxy.shutdown()
 
     assert (result, delivered) == (SpanExportResult.SUCCESS, [200, 200])
-    assert len(clinic.run("records", "find")) == 3
+    assert len(clinic.lines("records", "find")) == 3

@@ -5,7 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import openai
 import pytest
-from conftest import MESSAGES, ROOT, client_for, free_port, status_of, wait_until
+from conftest import MESSAGES, client_for, wait_for_ok
+from support.ports import free_port
+from support.program import ROOT
 
 
 def nginx(config, port):
@@ -40,7 +42,7 @@ def start_proxy(clinic, provider, start, tmp_path):
         for shipped, actual in {8460: clinic.port, 8080: port, 8000: provider.server_port}.items():
             text = text.replace(f":{shipped}", f":{actual}").replace(f"port_value: {shipped}", f"port_value: {actual}")
         config.write_text(text.replace("REPLACE_WITH_TOKEN", token))
-        wait_until(lambda: status_of(port, "/") == 200, start(*proxy(config, port), cwd=tmp_path))
+        wait_for_ok(port, "/", start(*proxy(config, port), cwd=tmp_path))
         return port
 
     return started
@@ -98,4 +100,4 @@ def test_a_proxy_forwards_only_while_the_model_is_allowed(proxy, start_proxy, cl
     with pytest.raises(openai.InternalServerError):
         chat()
     assert len(provider.models) == 1
-    assert clinic.run("status")[0]["stops"][0]["denied"] == 3
+    assert clinic.run("status")["stops"][0]["denied"] == 3

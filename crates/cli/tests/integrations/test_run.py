@@ -7,7 +7,9 @@ from pathlib import Path
 
 import openai
 import pytest
-from conftest import ALTHING, MESSAGES, Machine, client_for, free_port, status_of, wait_until
+from conftest import MESSAGES, Machine, client_for, status_of, wait_for_ok
+from support.ports import free_port
+from support.program import ALTHING
 
 import althing_ledger
 
@@ -49,7 +51,7 @@ def test_a_vote_elsewhere_cuts_a_running_stream(model_server, members, start):
     for member in (birch, coast):
         member.run("vote", grant, "approve")
     wrapper = start(ALTHING, "run", "smol", "--artifact", artifact, "--grace", 1, "--", *command, env=birch.env)
-    wait_until(lambda: status_of(port, "/health") == 200, wrapper)
+    wait_for_ok(port, "/health", wrapper)
     revocation = aurora.propose("revoke-model", "smol")
 
     endless = {"stream": True, "extra_body": {"ignore_eos": True}}
@@ -62,7 +64,7 @@ def test_a_vote_elsewhere_cuts_a_running_stream(model_server, members, start):
 
     assert wrapper.wait(120) == 3
     assert status_of(port, "/health") is None
-    (report,) = birch.run("status")[0]["stops"]
+    (report,) = birch.run("status")["stops"]
     assert report["cause"] == "revoked" and report["stopped_at"] >= report["since"]
     print(report)
 
@@ -81,7 +83,7 @@ connection.sendall(b"HTTP/1.0 200 OK\\r\\n\\r\\n")
     places = [f"--setenv=ALTHING_{place}" for place in ("LEDGER", "KEYS", "STATE")]
     activate = ["systemd-socket-activate", f"--listen=127.0.0.1:{port}", *places]
     wrapper = start(*activate, ALTHING, "run", "triage", "--", sys.executable, "-c", server, env=clinic.env)
-    wait_until(lambda: status_of(port, "/") == 200, wrapper)
+    wait_for_ok(port, "/", wrapper)
     assert wrapper.wait(120) == 0
 
 
@@ -102,6 +104,6 @@ def test_audited_records_and_cuts_a_stream_of_the_openai_client(clinic, provider
         with pytest.raises(althing_ledger.NotAllowed):
             list(stream)
         assert stream.response.is_closed
-    (record,) = clinic.run("records", "find", "--request", althing_ledger.last_request())
+    (record,) = clinic.lines("records", "find", "--request", althing_ledger.last_request())
     assert json.loads(record["output"])["output"][0]["choices"][0]["delta"]["content"] == "a"
-    assert clinic.run("status")[0]["stops"][0]["stopped_at"]
+    assert clinic.run("status")["stops"][0]["stopped_at"]

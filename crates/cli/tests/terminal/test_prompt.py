@@ -1,7 +1,6 @@
 """The question before signing, on a real terminal. ALTHING names the program."""
 
 import fcntl
-import json
 import os
 import pty
 import select
@@ -11,7 +10,7 @@ import tempfile
 import termios
 import unittest
 
-ALTHING = os.path.abspath(os.environ["ALTHING"])
+from support.program import ALTHING, Runner
 
 
 class Prompt(unittest.TestCase):
@@ -29,7 +28,7 @@ class Prompt(unittest.TestCase):
         self.addCleanup(os.close, self.terminal)
 
     def althing(self, line):
-        return json.loads(subprocess.check_output([ALTHING, "--json", *line.split()], **self.place))
+        return Runner(**self.place).run(*line.split())
 
     def start_vote(self):
         streams = dict.fromkeys(["stdin", "stdout", "stderr"], self.terminal)

@@ -16,7 +16,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-ALTHING = os.path.abspath(os.environ["ALTHING"])
+from support.program import ALTHING
+
 FULL_WIDTH = 100
 DAILY_COMMANDS = ["status", "propose", "vote", "proposal", "grants", "members", "check", "run", "stop", "block"]
 

@@ -1,61 +1,37 @@
 """Organizations with their own keys and directories, each running the programs as the manual says."""
 
-import contextlib
-import itertools
 import json
 import os
-import socket
 import subprocess
 import tempfile
-import time
 import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
 
-ALTHING = Path(os.environ["ALTHING"]).absolute()
-# Below the ephemeral range, where an outgoing connection could take a port before its server starts.
-PORTS = itertools.count(16_000 + os.getpid() % 8 * 120)
-PATIENCE = float(os.environ.get("PATIENCE", 120))
+from support.ports import free_port
+from support.program import ALTHING, Runner, places
+from support.waiting import wait_until
+
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def free_port():
-    for port in PORTS:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
-
-
-def wait_for(what, attempt):
-    deadline = time.monotonic() + PATIENCE
-    while not (found := attempt()):
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.1)
-    return found
-
-
-class Member:
+class Member(Runner):
     """One machine. `program` may be that of an earlier release, with its `althing-cluster` beside it."""
 
     def __init__(self, test, name, program=ALTHING):
-        self.test, self.name, self.program, self.home = test, name, program, test.dir / name
+        self.test, self.name, self.home = test, name, test.dir / name
         self.home.mkdir()
         self.port, self.address = free_port(), f"127.0.0.1:{free_port()}"
         self.url, self.process = f"http://127.0.0.1:{self.port}", None
-        self.env = {name: value for name, value in os.environ.items() if not name.startswith("ALTHING")}
-        self.env |= {f"ALTHING_{place.upper()}": str(self.home / place) for place in ("ledger", "keys", "state")}
-        self.env |= {"ALTHING_LOG": "error", "RUST_LOG": os.environ.get("RUST_LOG", "althing_cluster=error")}
+        env = {name: value for name, value in os.environ.items() if not name.startswith("ALTHING")}
+        env |= places(self.home)
+        env |= {"ALTHING_LOG": "error", "RUST_LOG": os.environ.get("RUST_LOG", "althing_cluster=error")}
+        super().__init__(program, env, cwd=test.dir)
         self.ledger = self.home / "ledger"
 
-    def attempt(self, line, text=None):
-        command = [self.program, *line.split()]
-        return subprocess.run(command, env=self.env, cwd=self.test.dir, input=text, capture_output=True, text=True)
-
-    def run(self, line, code=0):
-        done = self.attempt(f"--json {line}")
-        assert done.returncode == code, f"{self.name}: {line}: {done.returncode} {done.stdout} {done.stderr}"
-        return json.loads(done.stdout) if done.stdout.startswith(("{", "[")) else done.stdout
+    def command(self, *lines):
+        return super().command(*" ".join(lines).split())
 
     def spawn(self, *command):
         process = subprocess.Popen([self.program, *command], env=self.env, stdout=subprocess.DEVNULL)
@@ -65,8 +41,7 @@ class Member:
 
     def serve(self, *options):
         self.process = self.spawn("serve", "--listen", f"127.0.0.1:{self.port}", "--grace", "1", *options)
-        wait_for(f"{self.name}'s server", lambda: self.process.poll() is not None or self.get("/healthz")[0])
-        assert self.process.poll() is None, f"{self.name}'s server has exited"
+        wait_until(lambda: self.get("/healthz")[0], f"{self.name}'s server", process=self.process)
 
     def stop(self):
         self.process.terminate()
@@ -75,7 +50,7 @@ class Member:
     def kill(self):
         self.process.kill()
         self.process.wait()
-        wait_for("the node to exit with its server", lambda: not self.cluster())
+        wait_until(lambda: not self.cluster(), "the node to exit with its server")
 
     def get(self, path, body=None):
         headers = {"Content-Type": "application/json"}
@@ -92,20 +67,20 @@ class Member:
         return json.loads(done.stdout) if done.returncode == 0 else {}
 
     def become_node(self, peers):
-        self.run(f"cluster setup --listen {self.address} " + " ".join(f"--peer {peer.address}" for peer in peers))
+        self.output(f"--json cluster setup --listen {self.address}", *(f"--peer {peer.address}" for peer in peers))
 
     def check(self, model, options=""):
         return self.attempt(f"check {model} --kind model {options}").returncode
 
     def awaits(self, model, code, options=""):
-        wait_for(f"{self.name}: {model} {options} to exit {code}", lambda: self.check(model, options) == code)
+        wait_until(lambda: self.check(model, options) == code, f"{self.name}: {model} {options} to exit {code}")
 
     def hears(self, *missing):
-        wait_for(f"{self.name} to miss {missing}", lambda: self.cluster().get("missing") == list(missing))
+        wait_until(lambda: self.cluster().get("missing") == list(missing), f"{self.name} to miss {missing}")
 
     def vote(self, proposal, code=0):
-        wait_for("the proposal", lambda: self.attempt(f"proposal show {proposal}").returncode == 0)
-        return self.run(f"vote {proposal} approve", code)
+        wait_until(lambda: self.attempt(f"proposal show {proposal}").returncode == 0, "the proposal")
+        return self.run(f"vote {proposal} approve", code=code)
 
 
 def propose(members, action):

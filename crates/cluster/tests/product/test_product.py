@@ -8,7 +8,8 @@ import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from members import PATIENCE, GroupTest, Member, propose, wait_for
+from members import GroupTest, Member, propose
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 ALLOWED, UNAVAILABLE, DENIED = 0, 1, 3
 FRESH = "--max-staleness 8s"
@@ -29,24 +30,24 @@ class Product(GroupTest):
         self.assertEqual(json.loads(b.attempt("cluster --json status").stdout)["weight_running"], 4)
         grant = propose([b, c, d], "authorize-model sepsis --fresh-within 1h")
         a.awaits("sepsis", ALLOWED)
-        self.assertEqual(b.run("vote 00000000 approve", DENIED)["error"]["code"], "proposal.unknown")
+        self.assertEqual(b.run("vote 00000000 approve", code=DENIED)["error"]["code"], "proposal.unknown")
 
         for path in "/", "/readyz", "/nodes", "/verify", "/v1/gate?kind=model&subject=triage", "/v1/checkpoint":
             self.assertEqual(c.get(path)[0], 200, path)
-        wait_for("a page without a host", lambda: "hosts the history" not in c.get("/nodes")[1])
+        wait_until(lambda: "hosts the history" not in c.get("/nodes")[1], "a page without a host")
         for gauge in "quorum 1", "peers 3", "missing_validators 0", "round ", "height ":
-            wait_for(gauge, lambda gauge=gauge: f"\nalthing_cluster_{gauge}" in c.get("/metrics")[1])
+            wait_until(lambda gauge=gauge: f"\nalthing_cluster_{gauge}" in c.get("/metrics")[1], gauge)
         statement = d.attempt("propose authorize-model posted --title Test --out -").stdout
         status, answer = c.get("/v1/statements", statement)
         self.assertEqual((status, json.loads(answer)["recorded"][0]["operation"]), (200, "proposal_created"))
         self.assertIn("/join", b.attempt(f"invite Ethics --url {b.url}").stdout)
 
-        self.assertEqual(b.attempt("record prediction --subject triage", '{"score":1}\n').returncode, 0)
+        self.assertEqual(b.attempt("record prediction --subject triage", stdin='{"score":1}\n').returncode, 0)
         b.run("records anchor")
         b.run("checkpoint create --as b --out checkpoint.txt")
         for member in c, d:
             line = f"checkpoint sign checkpoint.txt --as {member.name}"
-            wait_for("the cosignature", lambda member=member, line=line: member.attempt(line).returncode == 0)
+            wait_until(lambda member=member, line=line: member.attempt(line).returncode == 0, "the cosignature")
         b.run(f"receipt create {grant} --checkpoint checkpoint.txt --out receipt.json")
         group = b.cluster()["ledger"]
         Member(self, "offline").run(f"receipt verify sepsis --kind model --receipt receipt.json --group {group}")
@@ -55,12 +56,12 @@ class Product(GroupTest):
         b.run("key new b2")
         b.run("rotate-key b2 --as b")
         model = d.spawn("run", "triage", "--", "sleep", "600")
-        wait_for("the lease", lambda: d.run("leases")["leases"])
-        self.assertFalse(a.run("stop triage --reason Test", DENIED)["stopped"])
-        wait_for("the stop", lambda: c.run("status")["votes"][1:])
+        wait_until(lambda: d.run("leases")["leases"], "the lease")
+        self.assertFalse(a.run("stop triage --reason Test", code=DENIED)["stopped"])
+        wait_until(lambda: c.run("status")["votes"][1:], "the stop")
         self.assertEqual(c.run("stop triage --reason Test")["sentence"], "Stopped, and in the ledger.")
         self.assertEqual(model.wait(), DENIED)
-        wait_for("confirmations", lambda: "Stopped at 4 of 4" in a.attempt("status").stdout)
+        wait_until(lambda: "Stopped at 4 of 4" in a.attempt("status").stdout, "confirmations")
         for member in members:
             member.hears()
             self.assertEqual(member.run("status")["dropped_statements"], [])
@@ -84,18 +85,18 @@ class Product(GroupTest):
         observer = Member(self, "observer")
         observer.run(f"cluster join {observer.ledger} --like {a.ledger} --listen {observer.address}")
         observer.spawn("cluster", "run")
-        wait_for("the observer", lambda: a.cluster()["peers"] == 2)
+        wait_until(lambda: a.cluster()["peers"] == 2, "the observer")
         a.hears("c", "d")
         for machine in a, fleet, auditor:
             machine.awaits("triage", UNAVAILABLE, FRESH)
-        wait_for("the health", lambda: 'althing_replica_state{state="no-quorum"} 1' in a.get("/metrics")[1])
+        wait_until(lambda: 'althing_replica_state{state="no-quorum"} 1' in a.get("/metrics")[1], "the health")
         self.assertIn("\nalthing_cluster_quorum 0", a.get("/metrics")[1])
-        kept = b.run("propose authorize-model later --title Test", UNAVAILABLE)["error"]
+        kept = b.run("propose authorize-model later --title Test", code=UNAVAILABLE)["error"]
         self.assertEqual(kept["code"], "host.kept")
         self.assertIn("no quorum", kept["message"])
 
-        a.run("stop triage --reason Test", DENIED)
-        wait_for("the pending stop", lambda: b.run("status")["pending_stops"])
+        a.run("stop triage --reason Test", code=DENIED)
+        wait_until(lambda: b.run("status")["pending_stops"], "the pending stop")
         self.assertEqual(b.run("stop triage --reason Test")["sentence"], "Stopped; not in the ledger yet.")
         for machine in a, b, fleet, auditor:
             machine.awaits("triage", DENIED)
@@ -105,8 +106,8 @@ class Product(GroupTest):
             member.kill()
             member.serve()
         c.serve()
-        wait_for("the records", lambda: (status := c.run("status"))["freezes"] and status["votes"])
-        wait_for("an empty outbox", lambda: not b.run("status")["kept"])
+        wait_until(lambda: (status := c.run("status"))["freezes"] and status["votes"], "the records")
+        wait_until(lambda: not b.run("status")["kept"], "an empty outbox")
 
     def test_no_vote_halts_the_cluster(self):
         a, b, c, d = self.cluster()
@@ -133,7 +134,7 @@ class Product(GroupTest):
         q.run(f"join {a.url} --token {token}")
         q.become_node([a, b, c, d])
         q.serve()
-        wait_for("the newcomer's node", lambda: q.cluster()["entries"] == a.cluster()["entries"])
+        wait_until(lambda: q.cluster()["entries"] == a.cluster()["entries"], "the newcomer's node")
         c.vote(admit_q)
         d.vote(admit_q)
         q.hears("p")
@@ -169,7 +170,7 @@ class Product(GroupTest):
             members.remove(removed)
             propose(members, f"remove-node {removed.name}")
             for member in members:
-                wait_for(f"{member.name}'s checkpoint", lambda m=member, n=changes: has_kept(m, n))
+                wait_until(lambda m=member, n=changes: has_kept(m, n), f"{member.name}'s checkpoint")
             removed.kill()
         self.assertEqual(a.attempt("log --json").stdout.count("state_recorded"), 3)
 
@@ -184,7 +185,7 @@ class Product(GroupTest):
         laptop.run(f"join {c.url}")
         laptop.run("key new c2")
         d.kill()
-        self.assertIn("cluster.would-halt", laptop.run("rotate-key c2 --as c", UNAVAILABLE)["error"]["message"])
+        self.assertIn("cluster.would-halt", laptop.run("rotate-key c2 --as c", code=UNAVAILABLE)["error"]["message"])
         c.run("key new c3")
         c.run("rotate-key c3 --as c")
         a.run("propose authorize-model later --title Test")
@@ -192,7 +193,7 @@ class Product(GroupTest):
     def test_a_server_whose_node_hangs_hears_of_a_stop_from_its_peers(self):
         a, b, c, d = members = self.found()
         self.move_into_cluster(members, announces=True)
-        wait_for("the addresses", lambda: all(peer.url in (a.ledger / "peers.json").read_text() for peer in members))
+        wait_until(lambda: all(peer.url in (a.ledger / "peers.json").read_text() for peer in members), "the addresses")
         node = int(subprocess.check_output(["pgrep", "-P", str(a.process.pid)]))
         os.kill(node, signal.SIGSTOP)
         self.addCleanup(os.kill, node, signal.SIGKILL)
@@ -204,30 +205,30 @@ class Product(GroupTest):
         for model in "sepsis", "other":
             propose(members, f"authorize-model {model}")
         self.move_into_cluster(members, announces=True)
-        wait_for("the addresses", lambda: all(peer.url in (d.ledger / "peers.json").read_text() for peer in members))
+        wait_until(lambda: all(peer.url in (d.ledger / "peers.json").read_text() for peer in members), "the addresses")
 
         def start(model):
             marker = d.home / model
             wrapper = d.spawn("run", model, "--", "sh", "-c", f"touch {marker}; exec sleep 600")
-            wait_for(f"{model} to start", marker.exists)
+            wait_until(marker.exists, f"{model} to start")
             return wrapper
 
         earlier, other = start("triage"), start("other")
         d.kill()
         # From here on no command runs at `d`, because it would ask the peers itself.
         propose([a, b, c], "revoke-model triage")
-        self.assertEqual(earlier.wait(PATIENCE), DENIED)
+        self.assertEqual(earlier.wait(TIMEOUT_SECONDS), DENIED)
         self.assertIsNone(other.poll())
         other.terminate()
         other.wait()
 
         later = start("sepsis")
         propose([a, b, c], "emergency-freeze sepsis")
-        self.assertEqual(later.wait(PATIENCE), DENIED)
+        self.assertEqual(later.wait(TIMEOUT_SECONDS), DENIED)
 
         # Nothing at `d` is listening for this one.
         propose([a, b, c], "revoke-model other")
-        d.run("run other -- true", DENIED)
+        d.run("run other -- true", code=DENIED)
 
         # It can confirm only once its node has the entries.
         def outcomes():
@@ -237,7 +238,7 @@ class Product(GroupTest):
 
         self.assertEqual(outcomes(), ["unconfirmed"] * 2)
         d.serve("--url", d.url)
-        wait_for("the confirmations", lambda: outcomes() == ["stopped"] * 2)
+        wait_until(lambda: outcomes() == ["stopped"] * 2, "the confirmations")
 
     def test_members_without_nodes_vote_once_a_role_names_the_validators(self):
         members = self.found("abcdpq")
@@ -258,8 +259,8 @@ class Product(GroupTest):
         propose(members[:4], "authorize-model sepsis")
         a.kill()
         e.kill()
-        wait_for("equal ledgers", lambda: len({member.cluster()["head"] for member in (b, c, d)}) == 1)
-        self.assertEqual(b.run("host resume", DENIED + 1)["error"]["code"], "ledger.cluster-node")
+        wait_until(lambda: len({member.cluster()["head"] for member in (b, c, d)}) == 1, "equal ledgers")
+        self.assertEqual(b.run("host resume", code=DENIED + 1)["error"]["code"], "ledger.cluster-node")
         b.run(f"host stand --url {b.url}")
         self.assertFalse(c.run(f"host sign {b.url}")["has_begun"])
         self.assertTrue(d.run(f"host sign {b.url}")["has_begun"])
@@ -320,7 +321,7 @@ class Product(GroupTest):
         a.stop()
         shutil.rmtree(a.ledger)
         backup.rename(a.ledger)
-        self.assertIn("moved to a cluster", a.run("check triage", UNAVAILABLE)["error"]["message"])
+        self.assertIn("moved to a cluster", a.run("check triage", code=UNAVAILABLE)["error"]["message"])
         self.assertIn("[host.behind]", a.attempt("propose authorize-model lost --title Test").stderr)
 
         shutil.rmtree(a.ledger)
@@ -350,10 +351,10 @@ class Product(GroupTest):
 
         restored = d.run("restore d.tar.gz")
         # Even before its node starts, it allows nothing from the backup, and hears of the revocation from a peer.
-        self.assertEqual(d.run("check load-0", UNAVAILABLE)["error"]["code"], "restore.waiting")
-        self.assertEqual(d.run("check triage", DENIED)["local_denial"], "pending")
+        self.assertEqual(d.run("check load-0", code=UNAVAILABLE)["error"]["code"], "restore.waiting")
+        self.assertEqual(d.run("check triage", code=DENIED)["local_denial"], "pending")
         d.serve()
-        wait_for("the node to catch up", lambda: d.get("/readyz")[0] == 200)
+        wait_until(lambda: d.get("/readyz")[0] == 200, "the node to catch up")
         d.awaits("load-0", ALLOWED)
         d.awaits("triage", DENIED)
         a.kill()
@@ -379,8 +380,9 @@ class Product(GroupTest):
         a.stop()
         a.become_node([])
         with socket.create_server(("127.0.0.1", int(a.address.split(":")[1]))):
-            self.assertEqual(a.run("cluster run", UNAVAILABLE)["error"]["code"], "cluster.listen")
-            self.assertEqual(a.run(f"serve --listen 127.0.0.1:{a.port}", 1)["error"]["code"], "cluster.not-running")
+            self.assertEqual(a.run("cluster run", code=UNAVAILABLE)["error"]["code"], "cluster.listen")
+            refused = a.run(f"serve --listen 127.0.0.1:{a.port}", code=1)
+            self.assertEqual(refused["error"]["code"], "cluster.not-running")
 
     def test_a_node_uses_the_state_directory_of_the_command_that_starts_it(self) -> None:
         [a] = self.found("a")
@@ -393,5 +395,5 @@ class Product(GroupTest):
         with socket.create_server(("127.0.0.1", int(a.address.split(":")[1]))):
             for name, line in [("run", "cluster run"), ("serve", f"serve --listen 127.0.0.1:{a.port}")]:
                 state = self.dir / name
-                a.run(f"--state {state} {line}", UNAVAILABLE)
+                a.run(f"--state {state} {line}", code=UNAVAILABLE)
                 self.assertEqual(len(list(state.glob("snapshots/*/manifest"))), 1, name)

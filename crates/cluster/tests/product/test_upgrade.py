@@ -5,7 +5,9 @@ import os
 import unittest
 from pathlib import Path
 
-from members import ALTHING, GroupTest, Member, propose, wait_for
+from members import GroupTest, Member, propose
+from support.program import ALTHING
+from support.waiting import wait_until
 
 RELEASED = Path(os.environ.get("ALTHING_RELEASED", "")).absolute() / "althing"
 
@@ -14,15 +16,15 @@ def submit(member, line):
     """As members of earlier releases do."""
     statement = member.attempt(f"{line} --out -")
     assert statement.returncode == 0, statement.stderr
-    submitted = lambda: member.attempt(f"cluster submit {member.ledger}", statement.stdout).returncode == 0  # noqa: E731
-    wait_for(line, submitted)
+    submitted = lambda: member.attempt(f"cluster submit {member.ledger}", stdin=statement.stdout).returncode == 0  # noqa: E731
+    wait_until(submitted, line)
 
 
 def decide(members, action):
     submit(members[0], f"propose {action} --title Test")
     proposal = members[0].run("proposal list")["proposals"][-1]["proposal_id"]
     for member in members:
-        wait_for("the proposal", lambda member=member: member.attempt(f"proposal show {proposal}").returncode == 0)
+        wait_until(lambda member=member: member.attempt(f"proposal show {proposal}").returncode == 0, "the proposal")
         submit(member, f"vote {proposal} approve")
 
 
@@ -30,11 +32,11 @@ def decide(members, action):
 class Upgrade(GroupTest):
     def start(self, member):
         member.process = member.spawn("cluster", "run", member.ledger)
-        wait_for("the node", member.cluster)
+        wait_until(member.cluster, "the node")
 
     def test_nodes_are_upgraded_one_by_one_and_agree_on_the_validators_throughout(self):
         members = [Member(self, f"node{number}", RELEASED) for number in range(1, 6)]
-        members[0].run("cluster init old --nodes 5 --port 1")
+        members[0].output("--json cluster init old --nodes 5 --port 1")
         for member in members:
             member.ledger = self.dir / "old" / member.name
             member.env |= {"ALTHING_LEDGER": str(member.ledger), "ALTHING_KEYS": str(member.ledger / "keys")}
@@ -49,11 +51,11 @@ class Upgrade(GroupTest):
         ignores_roles = "0.1.0" in members[0].attempt("--version").stdout
         weight = 5 if ignores_roles else 4
         for member in members:
-            wait_for("the validators", lambda member=member: member.cluster()["weight_of_all"] == weight)
+            wait_until(lambda member=member: member.cluster()["weight_of_all"] == weight, "the validators")
         for step, member in enumerate(reversed(members)):
             self.assertEqual({other.cluster()["weight_of_all"] for other in members}, {weight})
             if step == 4 and ignores_roles:
-                refused = members[1].run("checkpoint create --as node2", 3)["error"]
+                refused = members[1].run("checkpoint create --as node2", code=3)["error"]
                 self.assertEqual(refused["code"], "cluster.not-upgraded")
             member.stop()
             member.program = ALTHING
@@ -63,10 +65,10 @@ class Upgrade(GroupTest):
                 other.awaits(f"m{step}", 0)
 
         for member in members:
-            wait_for("the role to apply", lambda member=member: member.cluster()["weight_of_all"] == 4)
+            wait_until(lambda member=member: member.cluster()["weight_of_all"] == 4, "the role to apply")
         members[1].run("checkpoint create --as node2")
         for member in members:
-            member.run(f"cluster verify {member.ledger}")
+            member.output(f"--json cluster verify {member.ledger}")
 
     def test_a_released_replica_of_the_former_host_still_learns_of_revocations(self):
         members = self.found()

@@ -1,15 +1,14 @@
-"""The release under test, processes, and members' own machines."""
+"""The release under test, certificates, and members' own machines."""
 
-import json
 import os
 import subprocess
-import time
 from contextlib import contextmanager
 from pathlib import Path
 
 import tomllib
+from support.processes import run
+from support.program import ROOT, Runner, places
 
-ROOT = Path(__file__).parents[2]
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 RELEASE = Path(os.environ["ALTHING_RELEASE"]).resolve()
 DEBIAN_ROOT = Path(os.environ["DEBIAN_ROOT"])
@@ -18,36 +17,6 @@ DEBIAN_ROOT = Path(os.environ["DEBIAN_ROOT"])
 def released(pattern):
     (path,) = RELEASE.glob(pattern)
     return path
-
-
-def attempt(*command, **options):
-    return subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=600, **options)
-
-
-def output(result):
-    assert result.returncode == 0, f"{result.args}\n{result.stdout}\n{result.stderr}"
-    return result.stdout
-
-
-def run(*command, **options):
-    return output(attempt(*command, **options))
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 180
-    while not (value := condition()):
-        assert time.monotonic() < deadline
-        time.sleep(0.3)
-    return value
-
-
-@contextmanager
-def background(*command, **options):
-    with subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, **options) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 class Certificate:
@@ -65,26 +34,20 @@ class Certificate:
         run(*request, "-subj", "/CN=server", *issuer, *extensions, "-keyout", self.key, "-out", self.chain)
 
 
-class Member:
+class Member(Runner):
     """A member's machine outside any container."""
 
     def __init__(self, program, directory, name, ca):
-        self.program = program
         self.directory = directory / name
-        self.env = {f"ALTHING_{place.upper()}": str(self.directory / place) for place in ("ledger", "keys", "state")}
-        self.env["SSL_CERT_FILE"] = str(ca)
+        super().__init__(program, places(self.directory) | {"SSL_CERT_FILE": str(ca)})
         self.run("key", "new", name)
         self.public_key = self.directory / "keys" / f"{name}.pub.json"
-
-    def run(self, *arguments):
-        return json.loads(run(self.program, "--no-input", "--json", *arguments, env=self.env))
 
     def propose(self, *proposal):
         return self.run("propose", *proposal, "--title", "Test", "--approve")["proposal_id"]
 
     @contextmanager
     def serving(self, *options):
-        command = [self.program, "serve", "--json", "--log", "error", *options]
-        with background(*command, env=self.env, stdout=subprocess.PIPE) as server:
+        with self.background("serve", "--json", "--log", "error", *options, stdout=subprocess.PIPE) as server:
             assert server.stdout.readline(), "the server has ended"
             yield
