@@ -1,8 +1,8 @@
 import pytest
-from machine import RELEASES
+import releases
 
 
-@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/surface.txt")))
+@pytest.fixture(params=releases.names())
 def release(request):
-    """The directory with a release's fixtures."""
-    return RELEASES / request.param
+    """The commit of each release."""
+    return request.param

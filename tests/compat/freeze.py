@@ -8,56 +8,73 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-import attention_files
-import backup_files
-import board_files
-import completeness_files
-import contact_files
-import folder_files
-import history_files
-import import_files
-import lease_files
-import local_files
-import receipt_files
-import request_files
-import secretary_files
-import setup_files
-import signer_files
-import stop_files
+import releases
 import surface
-import term_files
-import text_log_files
-import timely_files
+import test_attention_files
+import test_backup_files
+import test_board_files
+import test_completeness_files
+import test_contact_files
+import test_folder_files
+import test_history_files
+import test_import_files
+import test_lease_files
+import test_local_files
+import test_receipt_files
+import test_request_files
+import test_secretary_files
+import test_setup_files
+import test_signer_files
+import test_stop_files
+import test_term_files
+import test_text_log_files
+import test_timely_files
+import test_use_files
+import test_verdict_files
+import test_warning_files
 import tour
-import use_files
-import verdict_files
-import warning_files
-from database import database, tool
-from machine import RELEASES, RESUMED, WRITTEN, Machine, clock_at, free_port, restore, wait_for
+from machine import RESUMED, WRITTEN, Machine, clock_at
+from support.ports import free_port
+from support.postgres import database
+from support.waiting import wait_until
 
 # The parts that need only the program, by the directory that they fill.
 SCENARIOS = {
-    "attention": [attention_files.failing_webhook, attention_files.stopped_server, attention_files.unretired_original],
-    "backups": [backup_files.archive, backup_files.unfinished_restore, backup_files.caches],
-    "board": [board_files.board, board_files.notifications],
-    "cluster-term": [stop_files.cluster_term],
-    "completeness": [completeness_files.gaps, completeness_files.anchors, completeness_files.optional_amount],
-    "contacts": [contact_files.contacts],
-    "history": [history_files.tombstones, history_files.lifted_block],
-    "imports": [import_files.imports],
-    "leases": [lease_files.killed, lease_files.outlasted, lease_files.gate, lease_files.fleet, lease_files.successors],
-    "models": [folder_files.file_list],
-    "receipts": [receipt_files.changed_group],
-    "requests": [request_files.requests],
-    "secretary": [secretary_files.secretary],
-    "signer": [signer_files.signer],
-    "stops": [stop_files.pending, stop_files.omission, stop_files.leases],
-    "terms": [term_files.term, term_files.forwarded_expiry, term_files.refused_token],
-    "text-logs": [text_log_files.text_log],
-    "timely": [timely_files.timely],
-    "uses": [use_files.second_use, use_files.renewal, use_files.owners],
-    "verdicts": [verdict_files.verdicts],
-    "warnings": [warning_files.undelivered_mail, warning_files.expiring_tokens],
+    "attention": [
+        test_attention_files.failing_webhook,
+        test_attention_files.stopped_server,
+        test_attention_files.unretired_original,
+    ],
+    "backups": [test_backup_files.archive, test_backup_files.unfinished_restore, test_backup_files.caches],
+    "board": [test_board_files.board, test_board_files.notifications],
+    "cluster-term": [test_stop_files.cluster_term],
+    "completeness": [
+        test_completeness_files.gaps,
+        test_completeness_files.anchors,
+        test_completeness_files.optional_amount,
+    ],
+    "contacts": [test_contact_files.contacts],
+    "history": [test_history_files.tombstones, test_history_files.lifted_block],
+    "imports": [test_import_files.imports],
+    "leases": [
+        test_lease_files.killed,
+        test_lease_files.outlasted,
+        test_lease_files.gate,
+        test_lease_files.fleet,
+        test_lease_files.successors,
+    ],
+    "models": [test_folder_files.file_list],
+    "receipts": [test_receipt_files.changed_group],
+    "requests": [test_request_files.requests],
+    "secretary": [test_secretary_files.secretary],
+    "signer": [test_signer_files.signer],
+    "stops": [test_stop_files.pending, test_stop_files.omission, test_stop_files.leases],
+    "terms": [test_term_files.term, test_term_files.forwarded_expiry, test_term_files.refused_token],
+    "text-logs": [test_text_log_files.text_log],
+    "timely": [test_timely_files.timely],
+    "uses": [test_use_files.second_use, test_use_files.renewal, test_use_files.owners],
+    "verdicts": [test_verdict_files.verdicts],
+    "warnings": [test_warning_files.undelivered_mail, test_warning_files.expiring_tokens],
 }
 
 
@@ -85,7 +102,7 @@ def files(args, work, out):
     transcript = tour.run(args.althing, args.source, work)
     shutil.copytree(work / "saved", out)
     write(out / "surface.txt", sorted(surface.of(args.althing, args.source, transcript)))
-    host = Machine(args.althing, restore(out / "host", work / "restored"))
+    host = Machine(args.althing, releases.make_private(shutil.copytree(out / "host", work / "restored")))
     answers = [
         {"command": line, "exit": code, "output": without_prose(host.lines(f"{line} --now {RESUMED}", code))}
         for line, code in tour.QUESTIONS.items()
@@ -94,13 +111,13 @@ def files(args, work, out):
 
 
 def local(args: argparse.Namespace, work: Path, out: Path) -> None:
-    for scenario in (local_files.operator, local_files.faults, local_files.migration):
+    for scenario in (test_local_files.operator, test_local_files.faults, test_local_files.migration):
         scenario(args.althing, args.source, work, work / "saved")
     shutil.copytree(work / "saved", out / "local")
 
 
 def python(args: argparse.Namespace, work: Path, out: Path) -> None:
-    setup_files.unfinished_setup(args.althing, args.source, work, work / "saved")
+    test_setup_files.unfinished_setup(args.althing, args.source, work, work / "saved")
     shutil.copytree(work / "saved", out / "python")
 
 
@@ -119,7 +136,7 @@ def postgres(args, work, out):
         tour.decide(machine, f"authorize-model {tour.MODEL}")
         write(work / "verified.json", [json.dumps(without_prose(machine.run("verify")))])
         write(work / "port", [port])
-        subprocess.run([tool("pg_dump"), "--no-owner", "--file", work / "dump.sql", url], check=True)
+        subprocess.run(["pg_dump", "--no-owner", "--file", work / "dump.sql", url], check=True)
     shutil.copytree(work, out / "postgres")
 
 
@@ -136,14 +153,14 @@ def cluster(args, work, out):
 
 def authorize_in_cluster(node, member, model):
     with node.background("run nodes/node1"):
-        wait_for(lambda: node.attempt("status nodes/node1").returncode == 0, "the node")
+        wait_until(lambda: node.attempt("status nodes/node1").returncode == 0, "the node")
         signer = "--ledger nodes/node1 --keys nodes/node1/keys --as node1"
         for statement in (f"propose authorize-model {model} --title Title", f"vote {model} approve"):
             member.run(f"{statement} {signer} --out statements.json")
             node.run("submit nodes/node1 statements.json")
             (node.home / "statements.json").unlink()
         # A node counts itself as missing until it has heard its own vote. Version 0.1.0 does not count at all.
-        wait_for(lambda: json.loads(node.attempt("status nodes/node1").stdout).get("has_quorum", True), "a quorum")
+        wait_until(lambda: json.loads(node.attempt("status nodes/node1").stdout).get("has_quorum", True), "a quorum")
         node.run("status nodes/node1")
 
 
@@ -158,4 +175,4 @@ if __name__ == "__main__":
     arguments = parser.parse_args()
     for part in arguments.parts:
         with tempfile.TemporaryDirectory() as directory:
-            parts[part](arguments, Path(directory), RELEASES / arguments.commit)
+            parts[part](arguments, Path(directory), releases.DIRECTORY / arguments.commit)

@@ -1,26 +1,21 @@
 """Runs a given `althing` program in a home directory of its own, optionally with a shifted clock."""
 
 import json
-import os
-import random
 import re
 import shlex
 import shutil
-import socket
 import subprocess
 import sys
 import time
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import datetime
 from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
-
-ROOT = Path(__file__).resolve().parents[2]
-RELEASES = ROOT / "tests/golden/releases"
-CURRENT = Path(os.environ.get("ALTHING", ROOT / "target/debug/althing")).absolute()
-TIMEOUT = 180
+import releases
+from support.program import ALTHING, Runner
+from support.waiting import TIMEOUT_SECONDS
 
 # Fixtures are written and read at fixed times, so their votes and grants never expire.
 WRITTEN = "2025-02-01T01:00:00Z"
@@ -41,36 +36,13 @@ def clock_at(moment):
     }
 
 
-def wait_for(condition, what):
-    deadline = time.monotonic() + TIMEOUT
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.1)
-    return result
-
-
-def free_port():
-    """Stays below the ephemeral range, where an outgoing connection could take the port before its server does."""
-    while True:
-        with suppress(OSError), socket.create_server(("127.0.0.1", random.randrange(12_000, 18_000))) as listener:
-            return listener.getsockname()[1]
-
-
-def restore(fixture, target):
-    """Copies a fixture and makes it private again, since git does not store permissions."""
-    shutil.copytree(fixture, target)
-    for path in [target, *target.rglob("*")]:
-        path.chmod(0o700 if path.is_dir() else 0o600)
-    return target
-
-
 def fixtures_named(part: str):
     """Makes a pytest fixture that restores machines by name, for each release that has the directory `part`."""
 
-    @pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob(f"*/{part}")))
+    @pytest.fixture(params=releases.having(part))
     def restored(request, tmp_path):
-        clock, fixtures = clock_at(RESUMED), RELEASES / request.param / part
-        return lambda name: Machine(CURRENT, restore(fixtures / name, tmp_path / name), clock)
+        clock = clock_at(RESUMED)
+        return lambda name: Machine(ALTHING, releases.restore(request.param, f"{part}/{name}", tmp_path / name), clock)
 
     return restored
 
@@ -81,21 +53,19 @@ class Machine:
         self.transcript = []
         home.mkdir(exist_ok=True)
 
-    def _options(self, **env):
-        return {"cwd": self.home, "env": {"HOME": str(self.home), **self.env, **env}, "text": True}
+    def _environment(self):
+        """Made for each command, because scenarios move the clock."""
+        return {"HOME": str(self.home), **self.env}
+
+    def _runner(self):
+        return Runner(self.program, self._environment(), self.home)
 
     def attempt(self, line, stdin=""):
-        command = [self.program, "--json", *shlex.split(line)]
-        return subprocess.run(command, input=stdin, capture_output=True, timeout=TIMEOUT, **self._options())
+        return self._runner().attempt("--json", *shlex.split(line), stdin=stdin)
 
     def lines(self, line, code=0, stdin=""):
         """Runs a command, checks its exit code and returns the JSON documents that it printed."""
-        result = self.attempt(line, stdin)
-        assert result.returncode == code, f"{line}: exit {result.returncode}\n{result.stdout}{result.stderr}"
-        try:
-            documents = [json.loads(result.stdout)]
-        except ValueError:
-            documents = [json.loads(text) for text in result.stdout.splitlines()]
+        documents = self._runner().lines(*shlex.split(line), code=code, stdin=stdin)
         self.transcript += [(line, document) for document in documents]
         return documents
 
@@ -108,17 +78,12 @@ class Machine:
 
     def python(self, source, script, **env):
         """Runs a script with the Python package of a source tree."""
-        options = self._options(PYTHONPATH=str(source / "crates/python"), **env)
-        subprocess.run([sys.executable, "-Bc", f"import althing_ledger as althing\n{script}"], check=True, **options)
+        env = self._environment() | {"PYTHONPATH": str(source / "crates/python")} | env
+        command = [sys.executable, "-Bc", f"import althing_ledger as althing\n{script}"]
+        subprocess.run(command, check=True, env=env, cwd=self.home)
 
-    @contextmanager
     def background(self, line):
-        command = [self.program, "--json", *shlex.split(line)]
-        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, **self._options()) as process:
-            try:
-                yield process
-            finally:
-                process.kill()
+        return self._runner().background("--json", *shlex.split(line), stdout=subprocess.PIPE, text=True)
 
     @contextmanager
     def serve(self, options="", port=0):
@@ -127,6 +92,11 @@ class Machine:
             assert "url" in started, started
             self.transcript.append(("serve", started))
             yield Server(started["url"], self.transcript, process)
+
+
+def save(saved: Path, **machines: Machine) -> None:
+    for name, machine in machines.items():
+        shutil.copytree(machine.home, saved / name, ignore=shutil.ignore_patterns("*.sock"))
 
 
 class Server:
@@ -150,7 +120,7 @@ class Server:
             headers["Authorization"] = f"Bearer {self.token}"
         if self.cookie:
             headers |= {"Cookie": self.cookie, "Sec-Fetch-Site": "same-origin"}
-        connection = HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT)
+        connection = HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT_SECONDS)
         connection.request("GET" if content is None else "POST", path, content, headers)
         response = connection.getresponse()
         text = response.read().decode()

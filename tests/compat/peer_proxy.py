@@ -5,7 +5,7 @@ from contextlib import suppress
 from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from machine import TIMEOUT
+from support.waiting import TIMEOUT_SECONDS
 
 
 class PeerProxy(ThreadingHTTPServer):
@@ -52,7 +52,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.server.open_paths.remove(self.path)
 
     def _pass_on(self, body: bytes) -> None:
-        connection = HTTPConnection("127.0.0.1", self.server.upstream_port, timeout=TIMEOUT)
+        connection = HTTPConnection("127.0.0.1", self.server.upstream_port, timeout=TIMEOUT_SECONDS)
         connection.request(self.command, self.path, body, dict(self.headers))
         response = connection.getresponse()
         answer = response.read()

@@ -1,7 +1,45 @@
-"""The files that `attention_files.py` had a release write still have their effect."""
+"""What a release's status had to point out is still pointed out."""
 
-from board_files import UNTOLD, chat
-from machine import Machine, fixtures_named, wait_for
+from pathlib import Path
+
+import tour
+from machine import Machine, fixtures_named, save
+from support.ports import free_port
+from support.waiting import wait_until
+from test_board_files import UNTOLD, chat
+
+
+def failing_webhook(program: Path, work: Path, saved: Path) -> None:
+    """Nothing listened at the webhook's address when a proposal was made."""
+    host = tour.found_alone(program, work / "poster")
+    with host.serve(f"--webhook http://127.0.0.1:{free_port()}/"):
+        wait_until((host.home / tour.LEDGER / "webhook.json").exists, "the server's first look")
+        host.run(f"propose authorize-agent {UNTOLD} --title Waiting")
+        wait_until(lambda: host.run("status")["webhook_failure"], "the failure")
+    save(saved, poster=host)
+
+
+def stopped_server(program: Path, work: Path, saved: Path) -> None:
+    """A server announced its address, and was killed."""
+    host = tour.found_alone(program, work / "announcer")
+    port = free_port()
+    peers = host.home / tour.LEDGER / "peers.json"
+    with host.serve(f"--url http://127.0.0.1:{port}", port):
+        wait_until(lambda: peers.exists() and "announced_here" in peers.read_text(), "the announcement")
+    save(saved, announcer=host)
+
+
+def unretired_original(program: Path, work: Path, saved: Path) -> None:
+    """An enrolled installation was restored from its backup, and the operator said nothing about the original."""
+    host = tour.found_alone(program, work / "original")
+    with host.serve():
+        wait_until(lambda: any((host.home / tour.LEDGER).glob("confirmations-v1/*")), "the enrolment")
+    host.run("backup ../backup.tar.gz --with-keys")
+
+    twin = Machine(program, work / "twin", host.env)
+    twin.run("restore ../backup.tar.gz")
+    save(saved, twin=twin)
+
 
 restored = fixtures_named("attention")
 
@@ -15,8 +53,8 @@ def test_a_failing_webhook_is_reported_until_it_accepts_what_it_missed(restored)
     assert "webhook_failing" in attention(host)
 
     with chat(host.port_in("webhook.json")) as (url, received), host.serve(f"--webhook {url}"):
-        wait_for(lambda: "webhook_failing" not in attention(host), "the delivery")
-        _, body = wait_for(lambda: received, "the webhook")[0]
+        wait_until(lambda: "webhook_failing" not in attention(host), "the delivery")
+        _, body = wait_until(lambda: received, "the webhook")[0]
     assert UNTOLD.encode() in body
 
 

@@ -5,11 +5,15 @@ import os
 import re
 import subprocess
 
+import releases
 import surface
 import tour
-from database import database, tool
 from freeze import authorize_in_cluster
-from machine import CURRENT, RESUMED, Machine, clock_at, free_port, restore
+from machine import RESUMED, Machine, clock_at
+from releases import restore
+from support.ports import free_port
+from support.postgres import database
+from support.program import ALTHING
 
 
 def assert_verified_as_before(home, report):
@@ -18,12 +22,12 @@ def assert_verified_as_before(home, report):
 
 
 def test_a_postgres_dump_opens_and_grows(release, tmp_path):
-    home = restore(release / "postgres", tmp_path / "home")
+    home = restore(release, "postgres", tmp_path / "home")
     # The local copy of the ledger is found by the database's address.
     with database(port=int((home / "port").read_text())) as url:
-        subprocess.run([tool("psql"), "-q", "-v", "ON_ERROR_STOP=1", "--file", home / "dump.sql", url], check=True)
+        subprocess.run(["psql", "-q", "-v", "ON_ERROR_STOP=1", "--file", home / "dump.sql", url], check=True)
         env = clock_at(RESUMED) | {"ALTHING_LEDGER": url}
-        machine, newcomer = Machine(CURRENT, home, env), Machine(CURRENT, tmp_path / "newcomer", env)
+        machine, newcomer = Machine(ALTHING, home, env), Machine(ALTHING, tmp_path / "newcomer", env)
         assert_verified_as_before(home, machine.run("verify"))
         newcomer.run(tour.CHECK)
         tour.decide(machine, f"revoke-model {tour.MODEL}")
@@ -31,14 +35,15 @@ def test_a_postgres_dump_opens_and_grows(release, tmp_path):
 
 
 def test_a_cluster_node_resumes(release, tmp_path):
-    home, clock = restore(release / "cluster", tmp_path / "home"), clock_at(RESUMED)
+    home, clock = restore(release, "cluster", tmp_path / "home"), clock_at(RESUMED)
     config = home / "nodes/node1/cluster.toml"
     config.write_text(re.sub(r"127\.0\.0\.1:\d+", f"127.0.0.1:{free_port()}", config.read_text()))
-    node, member = Machine(os.environ["ALTHING_CLUSTER"], home, clock), Machine(CURRENT, home, clock)
+    node, member = Machine(os.environ["ALTHING_CLUSTER"], home, clock), Machine(ALTHING, home, clock)
     assert_verified_as_before(home, node.run("verify nodes/node1"))
     authorize_in_cluster(node, member, "did:example:next")
     node.run("verify nodes/node1")
     for model in (tour.MODEL, "did:example:next"):
         member.run(f"check {model} --kind model --ledger nodes/node1")
     current = {*surface.commands(node.program), *surface.answers(node.transcript)}
-    assert surface.missing((home / "surface.txt").read_text().splitlines(), current) == []
+    released = releases.DIRECTORY / release / "cluster/surface.txt"
+    assert surface.missing(released.read_text().splitlines(), current) == []

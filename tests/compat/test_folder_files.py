@@ -1,7 +1,17 @@
-"""The files that `folder_files.py` had a release write still have their effect."""
+"""The file list of a folder that a release approved still has its effect."""
+
+from pathlib import Path
 
 import tour
-from machine import fixtures_named
+from machine import fixtures_named, save
+
+
+def file_list(program: Path, work: Path, saved: Path) -> None:
+    """The ledger lists the two files of an approved folder."""
+    host = tour.found_alone(program, work / "lister")
+    tour.approve_folder(host)
+    save(saved, lister=host)
+
 
 restored = fixtures_named("models")
 

@@ -12,14 +12,20 @@ from pathlib import Path
 
 import pytest
 import tour
-from machine import CURRENT, RELEASES, RESUMED, ROOT, TIMEOUT, Machine, clock_at, free_port, restore, wait_for
+from machine import RESUMED, Machine, clock_at
 from peer_proxy import PeerProxy
-from stop_files import STOP, found_four
+from releases import restore
+from support.ports import free_port
+from support.program import ALTHING as CURRENT
+from support.program import ROOT
+from support.waiting import TIMEOUT_SECONDS, wait_until
+from test_stop_files import STOP, found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
 OLD = RELEASED / "althing"
 OLD_VERSION = subprocess.check_output([OLD, "--version"], text=True).split()[1]
 IS_0_1_0 = OLD_VERSION == "0.1.0"
+POLLS_CARRY_STOPS = tuple(map(int, OLD_VERSION.split("."))) >= (0, 1, 5)
 both_ways = pytest.mark.parametrize("programs", [(OLD, CURRENT), (CURRENT, OLD)], ids=["old-host", "new-host"])
 
 
@@ -47,10 +53,10 @@ def test_a_replica_votes_cosigns_and_enforces_a_revocation(group):
             def check():
                 return local.attempt(f"/v1/check?{tour.QUERY}")[1]
 
-            wait_for(lambda: check().get("allowed"), "the grant")
+            wait_until(lambda: check().get("allowed"), "the grant")
             proposal = replica.run(f"propose revoke-model {tour.MODEL} --title Stop --approve")["proposal_id"]
             assert host.run(f"vote {proposal} approve --as ada")["status"] == "passed"
-            wait_for(lambda: check().get("reason") == "revoked", "the revocation")
+            wait_until(lambda: check().get("reason") == "revoked", "the revocation")
         assert_in_step(host, replica)
         assert replica.run("status")["seen"]["is_settled"]
 
@@ -97,14 +103,14 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
             # A replica's first model starts only in contact with the group.
             run = wrappers.enter_context(cid.background(command))
             for machine in (cid, dan):
-                wait_for(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
-            wait_for(lambda: cid.run("leases")["leases"], "the lease")
+                wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
+            wait_until(lambda: cid.run("leases")["leases"], "the lease")
 
         cid.run(STOP, 3)
-        wait_for(lambda: dan.run("status")["pending_stops"], "cid's proposal")
+        wait_until(lambda: dan.run("status")["pending_stops"], "cid's proposal")
         assert dan.run(STOP)["stopped"]
-        assert run.wait(TIMEOUT) == 3
-        wait_for(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop at bea")
+        assert run.wait(TIMEOUT_SECONDS) == 3
+        wait_until(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop at bea")
 
         def is_confirmed_by_cid():
             # Only cid ran the model.
@@ -112,9 +118,9 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
             return any(member["outcome"] == "stopped" for stop in stops for member in stop["members"])
 
         with host.serve(port=host_port):
-            wait_for(lambda: "frozen" in host.attempt(tour.CHECK).stdout, "the host to hear of the stop")
-            wait_for(lambda: not host.run("status")["pending_stops"], "the host to record it")
-            wait_for(is_confirmed_by_cid, "cid's confirmation")
+            wait_until(lambda: "frozen" in host.attempt(tour.CHECK).stdout, "the host to hear of the stop")
+            wait_until(lambda: not host.run("status")["pending_stops"], "the host to record it")
+            wait_until(is_confirmed_by_cid, "cid's confirmation")
 
 
 @pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no pending stops")
@@ -128,21 +134,21 @@ def test_a_poll_carries_a_stop_between_new_versions_and_announces_it_to_others(
     names = {"host": peer, "bea": peer, "cid": poller, "dan": poller}
     host, bea, cid, dan = members = [Machine(program, tmp_path / name) for name, program in names.items()]
     host_port = found_four(members)
-    are_both_new = OLD not in programs
+    are_both_new = OLD not in programs or POLLS_CARRY_STOPS
 
     port = free_port()
     with PeerProxy(port) as proxy, bea.serve(f"--url {proxy.url}", port), cid.serve() as local:
         with host.serve(port=host_port):
             for machine in (cid, dan):
-                wait_for(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
+                wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
         dan.run(STOP, 3)
-        wait_for(lambda: cid.run("--offline status")["pending_stops"], "dan's proposal")
+        wait_until(lambda: cid.run("--offline status")["pending_stops"], "dan's proposal")
         cid_id = next(node["id"] for node in cid.run("--offline members")["nodes"] if node["name"] == "cid")
-        wait_for(lambda: proxy.is_polled_by(cid_id), "cid's poll")
+        wait_until(lambda: proxy.is_polled_by(cid_id), "cid's poll")
 
         proxy.refuses_exchanges = are_both_new
         assert bea.run(STOP)["stopped"]
-        wait_for(lambda: local.attempt(f"/v1/check?{tour.QUERY}")[1].get("reason") == "frozen", "the stop at cid")
+        wait_until(lambda: local.attempt(f"/v1/check?{tour.QUERY}")[1].get("reason") == "frozen", "the stop at cid")
         assert cid.run(f"--offline {tour.CHECK}", 3)["reason"] == "frozen"
 
     assert proxy.has_carried_statements_to(cid_id) == are_both_new
@@ -151,7 +157,7 @@ def test_a_poll_carries_a_stop_between_new_versions_and_announces_it_to_others(
 def lose_a_wrapper(machine):
     """Kills a wrapper, and makes its lease look a minute old."""
     with machine.background(tour.wrapped(tour.MODEL, "--tolerance 600")):
-        wait_for(lambda: machine.run("leases")["leases"], "the lease")
+        wait_until(lambda: machine.run("leases")["leases"], "the lease")
         machine.run("status")
     age_leases(machine, 60)
 
@@ -174,7 +180,7 @@ def read_by_the_old_host(host, replica, stop, expected):
         (found,) = (cid_in(found) for found in host.run("status")["confirmations"] if found["proposal"] == stop)
         return found if expected.items() <= found.items() else None
 
-    shown = wait_for(outcome, f"the outcome {expected}")
+    shown = wait_until(outcome, f"the outcome {expected}")
     ledger = host.run("verify")["ledger"]
     for maker in (OLD, CURRENT):
         receipt = host.home / "stop.json"
@@ -247,7 +253,7 @@ def test_the_lease_of_an_old_wrapper_never_expires(group):
     with host.serve() as server:
         client.env["ALTHING_URL"] = server.url
         with client.background(tour.wrapped(tour.MODEL)):
-            wait_for(lambda: host.run("leases")["leases"], "the lease")
+            wait_until(lambda: host.run("leases")["leases"], "the lease")
     age_leases(host, 90 * 86_400)
     assert [(lease["lost"], lease["expires_at"]) for lease in host.run("leases")["leases"]] == [(True, None)]
 
@@ -263,7 +269,7 @@ def test_an_old_member_sees_no_confirmation_while_a_replica_with_a_token_is_sile
         with replica.serve("--access tokens") as local:
             fleet.run(f"join {local.url} --token {token}")
             fleet.run(f"run {tour.MODEL} --kind model -- /bin/true")
-            wait_for(lambda: fleet.run("status") and replica.run("leases")["machines"], "the fleet to be listed")
+            wait_until(lambda: fleet.run("status") and replica.run("leases")["machines"], "the fleet to be listed")
 
         stop = tour.decide(host, f"revoke-model {tour.MODEL}")
         assert "cid: no confirmation" in read_by_the_old_host(host, replica, stop, {"outcome": "unconfirmed"})
@@ -287,7 +293,7 @@ def test_an_old_process_is_named_beside_a_newer_one_of_its_member(group):
             replica.program = CURRENT
             replica.run("status")
             tour.decide(host, "authorize-agent did:example:agent")
-            wait_for(lambda: "beside a newer one" in str(host.run("status")), "the old server")
+            wait_until(lambda: "beside a newer one" in str(host.run("status")), "the old server")
 
 
 @both_ways
@@ -369,7 +375,7 @@ def test_a_new_client_applies_its_own_limit_to_an_old_server_that_is_cut_off(pro
         client = Machine(programs[1], tmp_path / "client", {"ALTHING_URL": server.url, "ALTHING_MAX_STALENESS": "1h"})
         client.run(tour.CHECK)
         client.env["ALTHING_MAX_STALENESS"] = "1s"
-        wait_for(lambda: client.attempt(tour.CHECK).returncode, "the limit to run out")
+        wait_until(lambda: client.attempt(tour.CHECK).returncode, "the limit to run out")
         assert client.run(tour.CHECK, 1)["error"]["code"] == "host.silent"
         script = f"""
 try:
@@ -382,7 +388,7 @@ except althing.Unreachable as error:
 
 @pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no inventory")
 def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp_path):
-    home = restore(RELEASES / RELEASED.name / "host", tmp_path / "host")
+    home = restore(RELEASED.name, "host", tmp_path / "host")
     old, new = (Machine(program, home, clock_at(RESUMED)) for program in (OLD, CURRENT))
     # The frozen ledgers state no facts, so the release adds some, and then changes them.
     for purpose in "Warning", "Triage":

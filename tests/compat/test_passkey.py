@@ -2,10 +2,11 @@
 
 import shutil
 
-from board_files import Passkey, b64, serve_founders
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from machine import TIMEOUT, fixtures_named
+from machine import fixtures_named
 from playwright.sync_api import expect, sync_playwright
+from support.waiting import TIMEOUT_SECONDS
+from test_board_files import Passkey, b64, serve_founders
 
 restored = fixtures_named("board")
 
@@ -44,8 +45,8 @@ def add_passkey(page, passkey):
 def test_a_released_passkey_logs_in(restored):
     with serve_founders(restored("handed-over")) as server, sync_playwright() as playwright:
         page = playwright.chromium.launch(executable_path=shutil.which("chromium")).new_page()
-        page.set_default_timeout(TIMEOUT * 1000)
+        page.set_default_timeout(TIMEOUT_SECONDS * 1000)
         add_passkey(page, Passkey("ada"))
         page.goto(server.url.replace("127.0.0.1", "localhost") + "/login")
         page.click("#login-passkey")
-        expect(page.locator(".reader")).to_contain_text("ada", timeout=TIMEOUT * 1000)
+        expect(page.locator(".reader")).to_contain_text("ada", timeout=TIMEOUT_SECONDS * 1000)

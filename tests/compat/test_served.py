@@ -7,13 +7,16 @@ from urllib.parse import quote
 
 import pytest
 import tour
-from machine import CURRENT, RESUMED, ROOT, Machine, clock_at, restore, wait_for
+from machine import RESUMED, Machine, clock_at
+from releases import restore
+from support.program import ALTHING, ROOT
+from support.waiting import wait_until
 
 
 @pytest.fixture
 def restored(release, tmp_path):
     clock = clock_at(RESUMED)
-    return lambda name: Machine(CURRENT, restore(release / name, tmp_path / name), clock)
+    return lambda name: Machine(ALTHING, restore(release, name, tmp_path / name), clock)
 
 
 def test_a_token_keeps_exactly_its_scopes(restored):
@@ -69,6 +72,6 @@ def test_a_failover_begun_before_the_upgrade_completes(restored):
 def test_an_elected_host_tells_its_predecessor_and_keeps_writing(restored):
     former, successor, candidate = restored("host"), restored("successor"), restored("candidate")
     with former.serve(port=candidate.port_in("host.json")), successor.serve(port=candidate.port_in("candidacy.json")):
-        wait_for((former.home / tour.LEDGER / "host.json").exists, "the former host to follow")
+        wait_until((former.home / tour.LEDGER / "host.json").exists, "the former host to follow")
         proposal = successor.run("propose authorize-agent did:example:next --title Next")["proposal_id"]
-        wait_for(lambda: former.attempt(f"proposal show {proposal}").returncode == 0, "the proposal")
+        wait_until(lambda: former.attempt(f"proposal show {proposal}").returncode == 0, "the proposal")

@@ -1,13 +1,162 @@
-"""The files that `stop_files.py` had a release write still have their effect."""
+"""What a release kept about stops, leases and peers still has its effect."""
 
 import json
+import shutil
 import subprocess
 import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
 import tour
-from machine import ROOT, fixtures_named, wait_for
-from stop_files import AGENT, LOST, SPOOLED, omitting_proxy
+from machine import WRITTEN, Machine, clock_at, fixtures_named, save
+from support.ports import free_port
+from support.program import ROOT
+from support.waiting import TIMEOUT_SECONDS, wait_until
+
+AGENT = "did:example:agent"
+LOST = "did:example:lost"
+OMITTED = "did:example:omitted"
+SPOOLED = "did:example:spooled"
+STOP = f"stop {tour.MODEL} --reason Incident"
+# With this term, the lease of a dead wrapper has not yet expired when the fixtures are read.
+UNEXPIRED = "--tolerance 86400"
+
+
+def found_four(members: list[Machine]) -> int:
+    """Founds a group of ada, who hosts, and bea, cid and dan, and grants a model and an agent. Returns the port."""
+    host, *others = members
+    for machine, name in zip(members, ("ada", "bea", "cid", "dan"), strict=True):
+        machine.run(f"key new {name} --algorithm ML-DSA-44")
+        machine.run(f"key show {name} --out ../{name}.json")
+    port = free_port()
+    founders = "--founder ada:2 --founder ../bea.json --founder ../cid.json --founder ../dan.json"
+    host.run(f"init --name Clinics {founders} --url http://127.0.0.1:{port} --out ../founding.json")
+    for machine in others:
+        machine.run("founding sign ../founding.json")
+    host.run("init --from ../founding.json")
+    with host.serve(port=port) as server:
+        for machine in others:
+            machine.run(f"join {server.url}")
+        for action in (f"authorize-model {tour.MODEL}", f"authorize-agent {AGENT}"):
+            proposal = host.run(f"propose {action} --title Title --approve")["proposal_id"]
+            for machine in others:
+                if machine.run(f"vote {proposal} approve")["status"] == "passed":
+                    break
+        for machine in others:
+            machine.run("status")
+    return port
+
+
+def pending(program: Path, work: Path, saved: Path) -> None:
+    """With the host down, bea and cid freeze the model, and bea alone asks to freeze the agent. Dan hears nothing."""
+    clock = clock_at(WRITTEN)
+    host, bea, cid, dan = members = [Machine(program, work / name, clock) for name in ("host", "bea", "cid", "dan")]
+    host_port, port = found_four(members), free_port()
+    with bea.serve(f"--url http://127.0.0.1:{port}", port):
+        with host.serve(port=host_port):
+            for machine in (cid, dan):
+                wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
+        bea.run(STOP, 3)
+        assert cid.run(STOP)["stopped"]
+        wait_until(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop")
+        bea.run(f"stop {AGENT} --reason Incident", 3)
+    (bea.home / "port").write_text(str(port))
+    save(saved, host=host, bea=bea, cid=cid, dan=dan)
+
+
+@contextmanager
+def omitting_proxy(port: int, upstream: str) -> Iterator[None]:
+    """Passes every request on to a host, except that it acknowledges statements and drops them."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def forward(self) -> None:
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            status, headers, answer = 200, [("Content-Type", "application/json")], b'{"recorded":[]}'
+            if self.path != "/v1/statements":
+                connection = HTTPConnection(upstream.removeprefix("http://"), timeout=TIMEOUT_SECONDS)
+                connection.request(self.command, self.path, body, dict(self.headers))
+                response = connection.getresponse()
+                status, headers, answer = response.status, response.getheaders(), response.read()
+            self.send_response_only(status)
+            for name, value in headers:
+                if name.lower() not in ("connection", "content-length", "transfer-encoding"):
+                    self.send_header(name, value)
+            self.send_header("Content-Length", str(len(answer)))
+            self.send_header("Connection", "close")
+            self.end_headers()
+            with suppress(ConnectionError):  # A command may exit without reading its answer.
+                self.wfile.write(answer)
+
+        do_GET = do_POST = forward
+
+    with ThreadingHTTPServer(("127.0.0.1", port), Handler) as proxy:
+        threading.Thread(target=proxy.serve_forever).start()
+        try:
+            yield
+        finally:
+            proxy.shutdown()
+
+
+def omission(program: Path, work: Path, saved: Path) -> None:
+    """A host has just begun to omit a replica's proposal, so the replica does not report that yet."""
+    clock = clock_at(WRITTEN)
+    host, replica = Machine(program, work / "omitter", clock), Machine(program, work / "omitted", clock)
+    tour.found(host, replica)
+    port = free_port()
+    with host.serve() as server, omitting_proxy(port, server.url):
+        replica.run(f"join http://127.0.0.1:{port}")
+        replica.attempt(f"propose authorize-agent {OMITTED} --title Title")
+        assert "omit" not in json.dumps(replica.run("status")["health"])
+    assert (replica.home / tour.LEDGER / "offered.json").exists()
+    save(saved, omitter=host, omitted=replica)
+
+
+def leases(program: Path, work: Path, saved: Path) -> None:
+    """One command was stopped and confirmed, one wrapper was killed, and one could not report its end."""
+    clock = clock_at(WRITTEN)
+    host, wrapper = Machine(program, work / "enforcer", clock), Machine(program, work / "wrapper", clock)
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("init --name Clinic --founder ada")
+    for model in (tour.MODEL, LOST, SPOOLED):
+        tour.decide(host, f"authorize-model {model}")
+
+    stop = tour.stop_a_command(host, tour.MODEL, ["ada"])
+    host.run(f"receipt create --stop {stop} --as ada --out stopped.json")
+
+    wrapper.env = clock | {"ALTHING_URL": f"http://127.0.0.1:{(port := free_port())}"}
+    with host.serve(port=port) as server, wrapper.background(tour.wrapped(SPOOLED, UNEXPIRED)) as process:
+        wait_until(lambda: SPOOLED in json.dumps(host.run("leases")), "the remote lease")
+        server.process.kill()
+        server.process.wait()
+        process.terminate()
+        process.wait()
+    (wrapper.home / "port").write_text(str(port))
+
+    with host.background(tour.wrapped(LOST, UNEXPIRED)):
+        wait_until(lambda: LOST in json.dumps(host.run("leases")), "the lease")
+    save(saved, enforcer=host, wrapper=wrapper)
+
+    host.run("leases --confirm off")
+    save(saved, unconfirming=host)
+
+
+def cluster_term(program: Path, work: Path, saved: Path) -> None:
+    """A host moved to a cluster, and then restored its ledger directory from a backup made before that."""
+    host = Machine(program, work / "clustered", clock_at(WRITTEN))
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("init --name Clinic --founder ada")
+    tour.decide(host, f"authorize-model {tour.MODEL}")
+    backup = shutil.copytree(host.home / tour.LEDGER, work / "backup")
+    host.run(f"cluster setup --listen 127.0.0.1:{free_port()}")
+    shutil.rmtree(host.home / tour.LEDGER)
+    backup.rename(host.home / tour.LEDGER)
+    save(saved, clustered=host)
+
 
 restored = fixtures_named("stops")
 restored_from_cluster = fixtures_named("cluster-term")
@@ -28,7 +177,7 @@ def test_a_pending_stop_reaches_the_host_with_the_ballots_of_others(restored):
     host, cid = restored("host"), restored("cid")
     host.run(f"{tour.CHECK} --offline")
     with host.serve(port=cid.port_in("host.json")):
-        wait_for(lambda: not cid.run("status")["pending_stops"], "the stop to be recorded")
+        wait_until(lambda: not cid.run("status")["pending_stops"], "the stop to be recorded")
     assert host.run(tour.CHECK, 3)["reason"] == "frozen"
 
 
@@ -36,7 +185,7 @@ def test_a_peer_is_asked_at_its_stored_address_and_its_incomplete_stop_is_joined
     bea, dan = restored("bea"), restored("dan")
     dan.run(f"{tour.CHECK} --offline")
     with bea.serve(port=(bea.home / "port").read_text()):
-        wait_for(lambda: dan.attempt(tour.CHECK).returncode == 3, "the stop from the peer")
+        wait_until(lambda: dan.attempt(tour.CHECK).returncode == 3, "the stop from the peer")
         (stop,) = dan.run(f"stop {AGENT} --reason Incident", 3)["stops"]
     assert stop["awaited"] == ["ada", "cid"]
 
@@ -89,7 +238,7 @@ def test_the_spooled_end_of_a_lease_is_delivered(restored):
     with host.serve(port=(wrapper.home / "port").read_text()) as server:
         wrapper.env = wrapper.env | {"ALTHING_URL": server.url}
         with wrapper.background(tour.wrapped(LOST)):
-            wait_for(lambda: SPOOLED not in open_leases(host), "the end of the lease")
+            wait_until(lambda: SPOOLED not in open_leases(host), "the end of the lease")
 
 
 @pytest.mark.parametrize(("name", "confirms"), [("enforcer", True), ("unconfirming", False)])

@@ -1,16 +1,21 @@
 import pytest
+import releases
 import surface
 import tour
-from machine import CURRENT, ROOT
+from support.program import ALTHING, ROOT
 
 
 @pytest.fixture(scope="module")
 def current(tmp_path_factory):
-    return surface.of(CURRENT, ROOT, tour.run(CURRENT, ROOT, tmp_path_factory.mktemp("tour")))
+    return surface.of(ALTHING, ROOT, tour.run(ALTHING, ROOT, tmp_path_factory.mktemp("tour")))
+
+
+def test_every_release_has_its_archive():
+    assert len(releases.names()) == 6
 
 
 def test_nothing_released_is_removed(release, current):
-    removed = surface.missing((release / "surface.txt").read_text().splitlines(), current)
+    removed = surface.missing((releases.DIRECTORY / release / "surface.txt").read_text().splitlines(), current)
     assert not removed, "removed or changed:\n" + "\n".join(removed)
 
 

@@ -1,8 +1,37 @@
-"""The files that `text_log_files.py` had a release write still have their effect."""
+"""A release's import of a plain-text log, and its refusal of a batch of spans, still have their effect."""
+
+from pathlib import Path
 
 import tour
-from machine import fixtures_named
-from text_log_files import line
+from machine import clock_at, fixtures_named, save
+
+MAPPING_FILE = f"{tour.LEDGER}/mappings/text.toml"
+MAPPING = r"""version = 1
+pattern = '^(?<at>\S+) call (?<call>\S+) to (?<engine>\S+)$'
+time = "at"
+timezone = "UTC"
+model = "engine"
+request = "call"
+"""
+
+
+def line(time: str, request: str) -> str:
+    return f"{time} call {request} to {tour.MODEL}\n"
+
+
+def text_log(program: Path, work: Path, saved: Path) -> None:
+    """One call has only a date, and the model was approved during that day."""
+    host = tour.found_alone(program, work / "importer")
+    host.env = clock_at("2025-02-01T02:00:00Z")
+    (host.home / MAPPING_FILE).parent.mkdir()
+    (host.home / MAPPING_FILE).write_text(MAPPING)
+    log = line("2025-02-01T01:30:00Z", "exact") + line("2025-02-01", "coarse")
+    host.run(f"record prediction --mapping {MAPPING_FILE} --lenient", stdin=log)
+
+    with host.serve() as server:
+        server.ask("/v1/traces", {"resourceSpans": "malformed"}, status=400)
+    save(saved, importer=host)
+
 
 restored = fixtures_named("text-logs")
 

@@ -1,10 +1,61 @@
-"""The files that `use_files.py` had a release write still have their effect."""
+"""What a release stored about uses and their owners still has its effect."""
+
+from pathlib import Path
 
 import pytest
 import tour
-from machine import fixtures_named, wait_for
-from use_files import APPROVED, PROPOSED, SYSTEM
-from warning_files import mailing
+from machine import Machine, fixtures_named, save
+from support.waiting import wait_until
+from test_request_files import OPTIONS
+from test_warning_files import mailing
+
+SYSTEM = "urn:model:Sepsis"
+APPROVED = "ward@clinic.example"
+PROPOSED = "kitchen@clinic.example"
+
+
+def import_row(host: Machine, row: str, options: str = "") -> None:
+    (host.home / "systems.csv").write_text(f"name,owner,owner mail,purpose\n{row}\n")
+    host.run(f"inventory import systems.csv {options}")
+    (host.home / "systems.csv").unlink()
+
+
+def propose_on_the_page(host: Machine, form: str) -> None:
+    with host.serve(OPTIONS) as chair:
+        chair.token = (host.home / "token").read_text()
+        chair.post_form("/propose", f"kind=authorize-model&title=Title&approve=on&{form}", status=303)
+
+
+def found_with_a_chair(program: Path, home: Path) -> Machine:
+    host = tour.found_alone(program, home)
+    (home / "token").write_text(host.run("token create chair --scope read --scope sign")["secret"])
+    return host
+
+
+def second_use(program: Path, work: Path, saved: Path) -> None:
+    """One department's use was revoked, and another department then had the same system approved."""
+    host = found_with_a_chair(program, work / "departments")
+    propose_on_the_page(host, f"subject={SYSTEM}&display_name=Sepsis&owner=Ward")
+    tour.decide(host, f"revoke-model {SYSTEM}")
+    propose_on_the_page(host, f"subject={SYSTEM}&display_name=Sepsis&owner=Theatre")
+    save(saved, departments=host)
+
+
+def renewal(program: Path, work: Path, saved: Path) -> None:
+    """An approval for 30 days was at once renewed for another 10."""
+    host = found_with_a_chair(program, work / "renewed")
+    grant = tour.decide(host, f"authorize-model {SYSTEM} --duration 30d")
+    propose_on_the_page(host, f"subject={SYSTEM}&replaces={grant}&duration=10d&extends=on")
+    save(saved, renewed=host)
+
+
+def owners(program: Path, work: Path, saved: Path) -> None:
+    """The owner of an approved use has an address, and so has the owner of one that is still being voted on."""
+    host = found_with_a_chair(program, work / "owners")
+    import_row(host, f"Sepsis,Ward,{APPROVED},Warning", "--approve")
+    import_row(host, f"Menu,Kitchen,{PROPOSED},Translation")
+    save(saved, owners=host)
+
 
 restored = fixtures_named("uses")
 
@@ -30,5 +81,5 @@ def test_an_owner_is_mailed_about_a_decision(restored, name, address):
 
     mail = host.home / "mailbox" / address
     with host.serve(mailing(host)):
-        wait_for(mail.exists, "the owner's mail")
+        wait_until(mail.exists, "the owner's mail")
     assert name in mail.read_text()

@@ -13,7 +13,9 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-from machine import WRITTEN, Machine, Server, clock_at, free_port, wait_for
+from machine import WRITTEN, Machine, Server, clock_at
+from support.ports import free_port
+from support.waiting import wait_until
 
 MODEL = "did:example:triage"
 CHECK = f"check {MODEL} --kind model --context environment=prod"
@@ -67,6 +69,15 @@ def found(host, replica, options=""):
     replica.run("founding show ../founding.json")
     replica.run("founding sign ../founding.json")
     return host.run("init --from ../founding.json")["ledger"]
+
+
+def found_alone(program: Path, home: Path, moment: str = WRITTEN) -> Machine:
+    """Founds a group of only ada, which grants the model."""
+    host = Machine(program, home, clock_at(moment))
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("init --name Clinic --founder ada")
+    decide(host, f"authorize-model {MODEL}")
+    return host
 
 
 def run(program, source, work):
@@ -233,7 +244,7 @@ def wrapped(model: str, options: str = "") -> str:
 def stop_a_command(host: Machine, model: str, signers: list[str]) -> str:
     """Freezes a model while a command runs under its grant. Returns the proposal once the stop is confirmed."""
     with host.background(wrapped(model)) as process:
-        wait_for(lambda: host.run("leases")["leases"], "the lease")
+        wait_until(lambda: host.run("leases")["leases"], "the lease")
         host.run("status --as ada")
         for signer in signers:
             host.run(f"stop {model} --reason Incident --as {signer}", 0 if signer == signers[-1] else 3)
@@ -243,7 +254,7 @@ def stop_a_command(host: Machine, model: str, signers: list[str]) -> str:
         stops = host.run("status --as ada")["confirmations"]
         return [stop for stop in stops if stop["subject"] == model and "'stopped'" in str(stop["members"])]
 
-    return wait_for(confirmed, "the confirmation")[0]["proposal"]
+    return wait_until(confirmed, "the confirmation")[0]["proposal"]
 
 
 def stops(host: Machine, server: Server) -> None:
@@ -358,13 +369,13 @@ def operations(program: Path, work: Path) -> list:
     failing = f"--mail board@clinic.example --sendmail /bin/false --webhook http://127.0.0.1:{free_port()}/"
     with host.serve(f"--access tokens {failing}") as server:
         server.token = token
-        wait_for((host.home / LEDGER / "webhook.json").exists, "the server's first look")
+        wait_until((host.home / LEDGER / "webhook.json").exists, "the server's first look")
         fleet.run(f"join {server.url} --token {token}")
         fleet.run(f"run {MODEL} --kind model -- /bin/true")
-        wait_for(lambda: fleet.attempt("status") and replica_ids(host), "the replica to be listed")
+        wait_until(lambda: fleet.attempt("status") and replica_ids(host), "the replica to be listed")
         decide(host, f"revoke-model {MODEL}")
         for warning in ("mail_failures", "webhook_failure", "expiring_tokens"):
-            wait_for(lambda warning=warning: json.loads(host.attempt("status").stdout)[warning], warning)
+            wait_until(lambda warning=warning: json.loads(host.attempt("status").stdout)[warning], warning)
         server.ask("/v1/status")
         for line in ("status", "token list", "leases", f"leases --clear {replica_ids(host)[0]}"):
             host.run(line)

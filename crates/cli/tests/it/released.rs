@@ -2,12 +2,16 @@
 //!
 //! `tests/compat/tour.py` shows what the fixtures hold. Those that need a server are tested beside it.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::Read as _;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use althing::values::digest::Digest;
 use serde_json::Value;
+use xz4rust::XzReader;
 
 use crate::harness::{Place, Ran, TRIAGE};
 
@@ -15,33 +19,51 @@ const RELEASES: [&str; 6] = [
     "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01",
 ];
 
+const ARCHIVE: &str = "fixtures.tar.xz";
+
 /// Two hours after the fixtures were written.
 const NOW: &str = "2025-02-01T03:00:00Z";
 
-fn fixtures(release: &str) -> PathBuf {
-    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/releases");
-    releases.join(release)
+/// The contents of every archived file, by a path such as `6b16a9d/host/token`.
+static FIXTURES: LazyLock<BTreeMap<PathBuf, Vec<u8>>> = LazyLock::new(|| {
+    let mut files = BTreeMap::new();
+    for release in RELEASES {
+        let packed = File::open(releases_dir().join(release).join(ARCHIVE)).unwrap();
+        let mut archive = tar::Archive::new(XzReader::new(packed));
+        for mut entry in archive.entries().unwrap().map(Result::unwrap) {
+            let mut contents = Vec::new();
+            entry.read_to_end(&mut contents).unwrap();
+            files.insert(Path::new(release).join(entry.path().unwrap()), contents);
+        }
+    }
+    files
+});
+
+fn releases_dir() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/releases")
 }
 
-fn host(release: &str) -> Place {
+/// Unpacks one directory of an archive. It is made private, because secrets that others can read are refused.
+fn restored(fixture: &str) -> Place {
     let place = Place::empty();
-    copy_private(&fixtures(release).join("host"), place.dir.path());
+    fs::set_permissions(place.dir.path(), Permissions::from_mode(0o700)).unwrap();
+    let mut private_dirs = DirBuilder::new();
+    private_dirs.recursive(true).mode(0o700);
+
+    for (path, contents) in FIXTURES.iter() {
+        let Ok(relative) = path.strip_prefix(fixture) else {
+            continue;
+        };
+        let target = place.dir.path().join(relative);
+        private_dirs.create(target.parent().unwrap()).unwrap();
+        fs::write(&target, contents).unwrap();
+        fs::set_permissions(&target, Permissions::from_mode(0o600)).unwrap();
+    }
     place
 }
 
-/// Git does not store permissions, and secrets that others can read are refused.
-fn copy_private(from: &Path, to: &Path) {
-    let mode = if from.is_dir() {
-        fs::create_dir_all(to).unwrap();
-        for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-            copy_private(&entry.path(), &to.join(entry.file_name()));
-        }
-        0o700
-    } else {
-        fs::copy(from, to).unwrap();
-        0o600
-    };
-    fs::set_permissions(to, Permissions::from_mode(mode)).unwrap();
+fn host(release: &str) -> Place {
+    restored(&format!("{release}/host"))
 }
 
 fn run(host: &Place, line: &str) -> Ran {
@@ -68,7 +90,7 @@ fn assert_contains(found: &Value, expected: &Value, path: &str) {
 }
 
 fn assert_same_answers(host: &Place, release: &str) {
-    let answers = fs::read_to_string(fixtures(release).join("answers.jsonl")).unwrap();
+    let answers = fs::read_to_string(releases_dir().join(release).join("answers.jsonl")).unwrap();
     for line in answers.lines() {
         let answer: Value = serde_json::from_str(line).unwrap();
         let command = answer["command"].as_str().unwrap();
@@ -78,6 +100,13 @@ fn assert_same_answers(host: &Place, release: &str) {
         let output = documents.map(Result::unwrap).collect();
         assert_contains(&output, &answer["output"], command);
     }
+}
+
+#[test]
+fn every_archived_release_is_tested() {
+    let entries = fs::read_dir(releases_dir()).unwrap().map(Result::unwrap);
+    let archived = entries.filter(|entry| entry.path().join(ARCHIVE).exists());
+    assert_eq!(archived.count(), RELEASES.len());
 }
 
 #[test]
@@ -92,8 +121,7 @@ fn every_answer_is_the_one_that_the_release_gave() {
 fn frozen_ledgers_keep_their_uses() {
     let recorded: Value = serde_json::from_str(include_str!("released_uses.json")).unwrap();
     for (fixture, expected) in recorded.as_object().unwrap() {
-        let place = Place::empty();
-        copy_private(&fixtures(fixture), place.dir.path());
+        let place = restored(fixture);
         let listed: Value =
             serde_json::from_str(&run(&place, "authorization list").stdout).unwrap();
         assert_eq!(listed["uses"], *expected, "{fixture}");
