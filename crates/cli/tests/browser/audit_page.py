@@ -77,7 +77,7 @@ def verifies_files_and_checkpoints(browser, file, ledger):
     page = browser.open(file.as_uri(), "file:")
     page.click("text=Verify files of your own")
     copy, note = file.with_name("copy.jsonl"), ledger.checkpoint.read_text()
-    whole = b"".join(ledger.lines())
+    whole = b"".join(ledger.entries())
     head, size, root, *rest = note.split("\n")
     for lines, checkpoint, says in [
         (whole, note, "Your checkpoint: the Merkle root"),
@@ -115,7 +115,7 @@ def main():
         ledger.output("export", "--format", "html", "--checkpoint", str(ledger.checkpoint), directory)
         file, browser = Path(directory) / "audit.html", Browser(chromium)
         is_for_everybody(browser, file)
-        finds_every_change(browser, file, ledger.lines(), pictures)
+        finds_every_change(browser, file, ledger.entries(), pictures)
         verifies_files_and_checkpoints(browser, file, ledger)
         knows_every_signature(browser, file)
     print("the exported page holds")

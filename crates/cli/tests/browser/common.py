@@ -79,7 +79,7 @@ class Ledger(Runner):
     def token(self, scope):
         return self.run("token", "create", "somebody", "--scope", scope)["secret"]
 
-    def lines(self):
+    def entries(self):
         return b"".join(path.read_bytes() for path in sorted((self.place / "ledger").glob("*.jsonl"))).splitlines(keepends=True)
 
 

@@ -264,7 +264,7 @@ def signed_by_nobody(lines, seq):
 
 
 def no_lie_passes(server, ledger, pictures):
-    lines = ledger.lines()
+    lines = ledger.entries()
     seq, line = next((seq, line) for seq, line in enumerate(lines, 1) if b'"vote_cast"' in line and b'"approve"' in line)
     last = len(lines[-1])
 
