@@ -124,7 +124,12 @@ pub struct SeededKey {
 enum Secret {
     StandIn,
     MlDsa(Arc<SigningKey>),
-    Deterministic(Arc<SigningKey>, Arc<SignBytes>),
+    Deterministic {
+        /// For installations, which store the key.
+        #[cfg(feature = "testing")]
+        key: Arc<SigningKey>,
+        sign: Arc<SignBytes>,
+    },
 }
 
 type SignBytes = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
@@ -187,7 +192,11 @@ impl SeededKey {
         Self {
             node: key.node_id(),
             key: key.public_key().clone(),
-            secret: Secret::Deterministic(Arc::new(key), sign),
+            secret: Secret::Deterministic {
+                #[cfg(feature = "testing")]
+                key: Arc::new(key),
+                sign,
+            },
         }
     }
 
@@ -234,7 +243,7 @@ impl SeededKey {
     pub(crate) fn signing_key(&self) -> Option<&SigningKey> {
         match &self.secret {
             Secret::StandIn => None,
-            Secret::MlDsa(key) | Secret::Deterministic(key, _) => Some(key),
+            Secret::MlDsa(key) | Secret::Deterministic { key, .. } => Some(key),
         }
     }
 
@@ -247,7 +256,9 @@ impl SeededKey {
         match &self.secret {
             Secret::StandIn => Signature::new(&stand_in(&self.key, message)).expect("short enough"),
             Secret::MlDsa(key) => key.sign_message(message).expect("the key can sign"),
-            Secret::Deterministic(_, sign) => Signature::new(&sign(message)).expect("short enough"),
+            Secret::Deterministic { sign, .. } => {
+                Signature::new(&sign(message)).expect("short enough")
+            }
         }
     }
 
