@@ -7,6 +7,9 @@
     reason = "tests change files, and fail loudly"
 )]
 
+#[path = "../../../tests/support/mod.rs"]
+mod support;
+
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -20,6 +23,7 @@ use althing::{Command, Context, Decision, Digest, Head, Seconds, Subscription, T
 use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::testing::TestNode;
 use althing_hosting::{Node, NodeError};
+use support::waiting::wait_for;
 
 const SEGMENT: &str = "ledger/00000000000000000001.jsonl";
 
@@ -225,11 +229,7 @@ fn a_damaged_snapshot_makes_a_node_unavailable_until_its_ledger_returns() {
         }
 
         fs::rename(root.path().join("away"), dir.join("ledger")).unwrap();
-        let recovered = (0..3_000).find_map(|_| {
-            std::thread::sleep(Duration::from_millis(10));
-            is_allowed(&node)
-        });
-        assert_eq!(recovered, Some(true));
+        assert!(wait_for("the node answers again", || is_allowed(&node)));
     }
 }
 

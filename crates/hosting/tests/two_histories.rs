@@ -10,6 +10,9 @@
     reason = "tests read and write files and fail loudly"
 )]
 
+#[path = "../../../tests/support/mod.rs"]
+mod support;
+
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::path::Path;
@@ -25,6 +28,7 @@ use althing::testing::{SignatureMode, genesis};
 use althing::values::time::Seconds;
 use althing::{Checkpoint, Command, Digest, Genesis, KeyAlgorithm, Policy, SigningKey};
 use althing_hosting::{CopyError, HttpHost, LedgerCopy, SignedHeads, known_checkpoint};
+use support::http::answer_next;
 
 fn key(dir: &Path) -> JournaledKey {
     let seed = Digest::of(b"althing test key 0");
@@ -97,18 +101,7 @@ fn a_witness_gets_the_proof_that_it_asks_for() {
     let url = format!("http://{}", listener.local_addr().unwrap());
     let line = "\u{2014} witness.example/w1 AAAAAHdpdG5lc3M=\n";
     let asked = thread::spawn(move || {
-        let answers = [("409 Conflict", "2\n"), ("200 OK", line)];
-        answers.map(|(status, body)| {
-            let (mut client, _) = listener.accept().unwrap();
-            let (mut request, mut chunk) = (String::new(), [0; 65_536]);
-            while !request.ends_with("=\n") || !request.contains("\u{2014}") {
-                let read = client.read(&mut chunk).unwrap();
-                request += std::str::from_utf8(&chunk[..read]).unwrap();
-            }
-            let head = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length:");
-            write!(client, "{head} {}\r\n\r\n{body}", body.len()).unwrap();
-            request.split("\r\n\r\n").nth(1).unwrap().to_owned()
-        })
+        [(409, "2\n"), (200, line)].map(|(status, body)| answer_next(&listener, status, body).1)
     });
     let files = althing::storage::LedgerFiles::of_dir(&ledger);
     let witness = HttpHost::new(&url, Vec::new()).unwrap();

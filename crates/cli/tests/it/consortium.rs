@@ -25,6 +25,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::{Ran, copy_dir, ran, words};
+use crate::support::http::{Answer, Request, connect, forward, mock, response};
+use crate::support::waiting::{eventually, wait_until};
 
 /// A library that sets the clock of a process forward by the seconds in a file.
 const CLOCK: &str = r#"
@@ -131,6 +133,12 @@ impl Year {
         self.ok(name, &format!("{line} --json")).json()
     }
 
+    fn get(&self, name: &str, path: &str, token: &str) -> Answer {
+        Request::new(&format!("GET {path}"))
+            .bearer(token)
+            .send(&self.url(name))
+    }
+
     /// Starts the server of an organization, and waits until it answers.
     fn serve(&self, name: &str) {
         self.serve_with(name, "");
@@ -151,15 +159,18 @@ impl Year {
         let mut command = self.command(name, &line);
         let server = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
         *one.server.borrow_mut() = Some(server);
-        let begun = Instant::now();
-        while TcpStream::connect(("127.0.0.1", one.port)).is_err() {
-            let log = fs::read_to_string(one.home.join("server.log")).unwrap();
-            assert!(
-                begun.elapsed() < Duration::from_secs(120),
-                "{name} does not answer: {log}"
-            );
-            thread::sleep(Duration::from_millis(10));
-        }
+        wait_until(&format!("{name} answers"), || {
+            let ended = one
+                .server
+                .borrow_mut()
+                .as_mut()
+                .unwrap()
+                .try_wait()
+                .unwrap();
+            let log = || fs::read_to_string(one.home.join("server.log")).unwrap();
+            assert!(ended.is_none(), "{name}'s server has ended: {}", log());
+            connect(&self.url(name)).is_some()
+        });
     }
 
     fn stop(&self, name: &str) {
@@ -193,7 +204,7 @@ impl Year {
         }
         // If a vote ended meanwhile, the first host waits for the ballots that its replicas may have kept.
         let host = &self.all[0];
-        following::eventually(|| {
+        eventually(|| {
             let waits = host.server.borrow().is_some()
                 && self.json(host.name, "status")["awaits_replicas"] == true;
             for one in self.all.iter().skip(1).filter(|_| waits) {
@@ -248,50 +259,17 @@ impl Drop for Year {
 }
 
 /// A host that takes ballots and keeps them to itself: it passes on everything else.
-fn drop_ballots(host: u16) -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = listener.local_addr().unwrap().port();
-    thread::spawn(move || {
-        for client in listener.incoming() {
-            let mut client = client.unwrap();
-            let request = read_request(&mut client);
-            let text = String::from_utf8_lossy(&request);
-            if text.starts_with("POST /v1/statements") && text.contains("{\"vote\"") {
-                let body = r#"{"recorded":[],"proposals":[]}"#;
-                let head = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length:";
-                let _ = client.write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes());
-                continue;
-            }
-            let mut server = TcpStream::connect(("127.0.0.1", host)).unwrap();
-            let request = text.replacen("\r\n", "\r\nconnection: close\r\n", 1);
-            server.write_all(request.as_bytes()).unwrap();
-            let mut answer = Vec::new();
-            let _ = server.read_to_end(&mut answer);
-            let _ = client.write_all(&answer);
-        }
-    });
-    port
-}
-
-fn read_request(client: &mut TcpStream) -> Vec<u8> {
-    let (mut request, mut chunk) = (Vec::new(), [0; 65_536]);
-    loop {
-        let text = String::from_utf8_lossy(&request).to_lowercase();
-        if let Some((head, body)) = text.split_once("\r\n\r\n") {
-            let length = head.split("content-length: ").nth(1);
-            let length = length
-                .and_then(|it| it.lines().next()?.parse().ok())
-                .unwrap_or(0);
-            if body.len() >= length {
-                return request;
-            }
-        }
-        let read = client.read(&mut chunk).unwrap_or(0);
-        if read == 0 {
-            return request;
-        }
-        request.extend(&chunk[..read]);
-    }
+fn drop_ballots(host: u16) -> String {
+    mock(move |request, client| {
+        let is_ballot = request.starts_with("POST /v1/statements") && request.contains("{\"vote\"");
+        let reply = if is_ballot {
+            response(200, r#"{"recorded":[],"proposals":[]}"#)
+        } else {
+            forward(host, &request)
+        };
+        // The client may have timed out.
+        let _ = client.write_all(&reply);
+    })
 }
 
 const EVERYBODY: [&str; 5] = ["aurora", "borealis", "clinic", "delta", "eir"];
@@ -423,17 +401,11 @@ fn votes_at_home(year: &Year) {
     let token = year.json("clinic", "token create anna --scope sign");
     let token = token["secret"].as_str().unwrap();
     let body = r#"{"decision": "approve", "rationale": "Seen."}"#;
-    let mut server = TcpStream::connect(("127.0.0.1", year.one("clinic").port)).unwrap();
-    write!(
-        server,
-        "POST /v1/proposals/{open}/votes HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\
-         authorization: Bearer {token}\r\ncontent-length: {}\r\n\r\n{body}",
-        body.len()
-    )
-    .unwrap();
-    let mut answer = String::new();
-    server.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    Request::new(&format!("POST /v1/proposals/{open}/votes"))
+        .bearer(token)
+        .body(body)
+        .send(&year.url("clinic"))
+        .is(200);
     let shown = year.json("aurora", &format!("proposal show {open}"));
     assert_eq!(shown["approve_weight"], 2);
 }
@@ -603,14 +575,7 @@ fn the_host_dies(year: &Year) {
     // The old host comes back, learns of it, and follows.
     year.serve("aurora");
     let followed = year.one("aurora").home.join("althing-ledger/host.json");
-    let begun = Instant::now();
-    while !followed.exists() {
-        assert!(
-            begun.elapsed() < Duration::from_secs(120),
-            "nobody tells it"
-        );
-        thread::sleep(Duration::from_millis(50));
-    }
+    eventually(|| followed.exists());
     assert_eq!(year.json("aurora", "status")["trouble"], Value::Null);
     for number in 0..4 {
         let model = format!("authorize-agent did:example:b{number}");
@@ -627,7 +592,7 @@ fn hosts_that_lie(year: &Year) {
         .unwrap()
         .to_owned();
     let liar = drop_ballots(year.one("borealis").port);
-    year.ok("delta", &format!("join http://127.0.0.1:{liar}"));
+    year.ok("delta", &format!("join {liar}"));
     let dropped = year
         .run("delta", &format!("vote {id} reject --json"))
         .exits(12)

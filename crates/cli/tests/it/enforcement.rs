@@ -17,8 +17,7 @@ use serde_json::{Value, json};
 
 use crate::harness::Says as _;
 use crate::harness::{Place, Ran, ran};
-
-const TIMEOUT: Duration = Duration::from_secs(120);
+use crate::support::waiting::TIMEOUT;
 
 /// Reports SIGTERM but goes on, and has a worker that keeps standard output open.
 const STUBBORN: &str = "sh -c 'trap \"echo term\" TERM; (trap \"\" TERM; echo up; exec sleep 600) & while :; do wait; done'";

@@ -32,6 +32,9 @@ mod plans;
 mod receipts;
 mod records;
 mod released;
+mod server;
 mod start_up;
 mod story;
+#[path = "../../../../tests/support/mod.rs"]
+mod support;
 mod typed;

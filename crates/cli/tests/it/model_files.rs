@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use crate::gate::{content_digest, write_folder};
 use crate::harness::{Place, copy_dir};
-use crate::operations::{KEYS, Server, recent_group, run_now, token};
+use crate::operations::{KEYS, recent_group, run_now, token};
+use crate::server::Server;
 
 const MODEL: [(&str, &str); 3] = [
     ("README.md", "card"),

@@ -24,6 +24,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Map, Value};
 
 use crate::harness::{Place, copy_dir, ran};
+use crate::server::Server;
+use crate::support::http::Request;
+use crate::support::waiting::eventually;
 
 /// Invented values in the shapes of real logs: `NaN`, whole 64-bit numbers, nested lists, times of all kinds.
 const LOGS: &str = include_str!("logs.jsonl");
@@ -232,12 +235,7 @@ fn a_log_that_goes_on_is_written_at_once_and_up_to_its_last_whole_line() {
         let mut child = place.command(&line).stdin(Stdio::piped()).spawn().unwrap();
         let mut log = child.stdin.take().unwrap();
         log.write_all(b"{\"tool\":\"create\"}\n").unwrap();
-        let mut waited = 0;
-        while place.run("records find").stdout.is_empty() {
-            std::thread::sleep(Duration::from_millis(20));
-            waited += 1;
-            assert!(waited < 1_000, "nothing is written");
-        }
+        eventually(|| !place.run("records find").stdout.is_empty());
         log.write_all(more.as_bytes()).unwrap();
         if end != "close" {
             kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
@@ -557,19 +555,7 @@ fn a_prediction_can_not_pass_for_a_deletion() {
 fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
     let place = Place::founded();
     let mut serve = place.command("serve --listen 127.0.0.1:0 --json");
-    let mut server = serve
-        .stderr(fs::File::create(place.path("log")).unwrap())
-        .spawn()
-        .unwrap();
-    let told = BufReader::new(server.stdout.take().unwrap())
-        .lines()
-        .next()
-        .unwrap()
-        .unwrap();
-    let address = told
-        .split('"')
-        .find_map(|it| it.strip_prefix("http://"))
-        .unwrap();
+    let server = Server::spawn(serve.stderr(fs::File::create(place.path("log")).unwrap()));
     for (client, kind) in [
         ("ward", "prediction"),
         ("pharmacy", "action"),
@@ -579,17 +565,13 @@ fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
             .command(&format!("token create {client} --scope record --json"))
             .output();
         let token = ran(client, create.unwrap()).exits(0).json();
-        let mut stream = std::net::TcpStream::connect(address).unwrap();
-        let request = format!(
-            "POST /v1/records/{kind}?subject=did:example:x HTTP/1.0\r\nauthorization: Bearer {}\r\ncontent-length: 1\r\n\r\n1",
-            token["secret"].as_str().unwrap()
-        );
-        stream.write_all(request.as_bytes()).unwrap();
-        std::io::read_to_string(stream).unwrap();
+        Request::new(&format!("POST /v1/records/{kind}?subject=did:example:x"))
+            .bearer(token["secret"].as_str().unwrap())
+            .body("1")
+            .send(&server.url);
     }
     // Another thread writes the log, so a kill could lose its last line.
-    kill_process(Pid::from_child(&server), Signal::TERM).unwrap();
-    server.wait().unwrap();
+    server.shut_down();
     let log = fs::read_to_string(place.path("log")).unwrap();
     for (client, expected) in [
         ("ward", "hands in records"),

@@ -6,7 +6,8 @@ use std::thread;
 use althing::Action;
 use althing::testing::actions;
 
-use super::harness::{TestCluster, wait_for};
+use super::harness::TestCluster;
+use crate::support::waiting::wait_for;
 
 /// The number under which the second process of node 4 runs.
 const TWIN: usize = 5;

@@ -5,7 +5,8 @@ use std::fs;
 use althing::testing::actions;
 use althing_cluster::client::ClusterClient;
 
-use super::harness::{TestCluster, ledger_bytes, wait_for};
+use super::harness::{TestCluster, ledger_bytes};
+use crate::support::waiting::wait_for;
 
 const ALL: [usize; 4] = [1, 2, 3, 4];
 

@@ -6,7 +6,8 @@
 
 use althing::testing::actions;
 
-use super::harness::{TestCluster, wait_for};
+use super::harness::TestCluster;
+use crate::support::waiting::wait_for;
 
 #[test]
 fn peers_receive_a_nodes_messages_after_a_half_open_connection() {

@@ -26,9 +26,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::network::{TestNetwork, set_clock};
-
-/// How long a test waits before it gives up. This is not an expected duration.
-const TIMEOUT: Duration = Duration::from_secs(180);
+use crate::support::waiting::TIMEOUT;
+use crate::support::waiting::wait_for;
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_althing-cluster");
 
@@ -358,16 +357,4 @@ fn signal(child: &Child, name: &str) {
 /// The lines of a ledger.
 pub fn ledger_bytes(dir: &Path) -> Vec<u8> {
     fs::read(dir.join("ledger/00000000000000000001.jsonl")).unwrap()
-}
-
-/// Polls until `attempt` returns a value, and panics after the timeout.
-pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = attempt() {
-            return found;
-        }
-        assert!(start.elapsed() < TIMEOUT, "waited in vain for {what}");
-        thread::sleep(Duration::from_millis(50));
-    }
 }

@@ -26,7 +26,8 @@ use arc_malachitebft_app_channel::app::types::{LocallyProposedValue, ProposedVal
 use arc_malachitebft_app_channel::{AppMsg, NetworkMsg};
 use tokio::sync::watch;
 
-use super::harness::{TestCluster, wait_for};
+use super::harness::TestCluster;
+use crate::support::waiting::wait_for;
 
 /// The invalid values, each with the error code for which honest nodes vote against it.
 const LIES: [(&str, Lie); 4] = [

@@ -22,4 +22,6 @@ mod network;
 mod restores;
 mod schedules;
 mod starts;
+#[path = "../../../../tests/support/mod.rs"]
+mod support;
 mod time;

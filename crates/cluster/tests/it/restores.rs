@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use althing_cluster::engine::WAL;
 
-use super::harness::{TestCluster, wait_for};
+use super::harness::TestCluster;
+use crate::support::waiting::wait_for;
 
 const ALL: [usize; 4] = [1, 2, 3, 4];
 

@@ -11,7 +11,8 @@ use althing::testing::actions;
 use althing::values::key::{PublicKey, Signature, SignatureVerifier};
 use althing::{Command, State};
 
-use super::harness::{TestCluster, ledger_bytes, wait_for};
+use super::harness::{TestCluster, ledger_bytes};
+use crate::support::waiting::wait_for;
 
 /// Gives the same answer for every signature.
 struct Always(bool);

@@ -3,7 +3,8 @@
 use althing::ProposalStatus;
 use althing::testing::actions;
 
-use super::harness::{TestCluster, wait_for};
+use super::harness::TestCluster;
+use crate::support::waiting::wait_for;
 
 const ALL: [usize; 4] = [1, 2, 3, 4];
 const WEEK: i64 = 7 * 86_400;

@@ -24,5 +24,7 @@ mod rows;
 mod server;
 mod stops;
 mod store;
+#[path = "../../../../tests/support/mod.rs"]
+mod support;
 mod tampering;
 mod waiting;

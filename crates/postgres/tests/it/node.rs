@@ -14,6 +14,7 @@ use althing_hosting::{Follower, Node, NodeBuilder};
 
 use crate::server::{self, PostgresCluster};
 use crate::store::{copy, table};
+use crate::support::waiting::eventually;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -49,11 +50,7 @@ pub fn follow(node: &Arc<Node>) -> (Follower, Receiver<String>) {
 }
 
 fn wait_until_healthy(node: &Node) {
-    let deadline = Instant::now() + TIMEOUT;
-    while health(node).state() != "ok" {
-        assert!(Instant::now() < deadline, "{:?}", health(node));
-        thread::sleep(Duration::from_millis(50));
-    }
+    eventually(|| health(node).state() == "ok");
 }
 
 fn assert_unreachable(node: &Node) {

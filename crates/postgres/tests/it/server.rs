@@ -291,15 +291,6 @@ impl Drop for Frozen {
     }
 }
 
-#[track_caller]
-pub fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
-    while !is_done() {
-        assert!(Instant::now() < end, "gave up waiting: {what}");
-        thread::sleep(Duration::from_millis(100));
-    }
-}
-
 impl Drop for PostgresCluster {
     fn drop(&mut self) {
         for index in 0..self.ports.len() {

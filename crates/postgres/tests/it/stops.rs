@@ -13,8 +13,9 @@ use althing_hosting::Node;
 
 use crate::access::documented_roles;
 use crate::node::{ask, authorized, builder, follow, health};
-use crate::server::{self, PostgresCluster, wait_until};
+use crate::server::{self, PostgresCluster};
 use crate::store::{copy, table};
+use crate::support::waiting::wait_until;
 
 /// Appends what `group` has and the database lacks, as another machine would. It ignores the write lock.
 fn publish(group: &TestGroup, cluster: &PostgresCluster) {

@@ -7,6 +7,7 @@ use althing::testing::actions;
 use althing_server::TokenScope::{Check, Read, Sign, Submit};
 
 use super::harness::{Group, Server};
+use crate::support::http::Request;
 
 #[test]
 fn a_login_with_a_wrong_date_is_told_the_time_to_retry_with() {
@@ -84,12 +85,10 @@ fn a_stream_goes_on_where_it_was_left_and_ends_with_its_token() {
     let mut group = Group::new();
     let server = Server::start(&group, "tokens");
     let bearer = group.token(&[Read]);
-    let mut stream = server.connect();
-    let request = format!(
-        "GET /v1/events?after=9 HTTP/1.1\r\nhost: localhost\r\nauthorization: {bearer}\r\n\
-         last-event-id: 1\r\nconnection: close\r\n\r\n"
-    );
-    stream.write_all(request.as_bytes()).unwrap();
+    let mut stream = Request::new("GET /v1/events?after=9")
+        .header("authorization", &bearer)
+        .header("last-event-id", "1")
+        .open(&server.address);
     let mut received = String::new();
     let mut read_to = |text: &str| {
         let mut some = [0; 1 << 16];

@@ -13,6 +13,7 @@ use althing_server::invitations::Invitations;
 use serde_json::{Value, json};
 
 use super::harness::{Answer, Group, Server};
+use crate::support::http::Request;
 
 pub const PROXY_SECRET: &str = "0123456789abcdef0123456789abcdef";
 pub const PROXY_RULES: [&str; 2] = ["group:board=sign", "user:ops@clinic.example=operator"];
@@ -175,12 +176,10 @@ fn a_key_login_is_fresh_limited_and_ends_with_the_membership() {
     server
         .ask("POST", "/v1/statements", &[("cookie", &cookie)], "[]")
         .is(401);
-    let (mut stream, mut status) = (server.connect(), [0; 12]);
-    write!(
-        stream,
-        "GET /v1/events HTTP/1.0\r\ncookie: {cookie}\r\n\r\n"
-    )
-    .unwrap();
+    let mut stream = Request::unchunked("GET /v1/events")
+        .header("cookie", &cookie)
+        .open(&server.address);
+    let mut status = [0; 12];
     stream.read_exact(&mut status).unwrap();
     assert!(status.ends_with(b"200"));
     group.pass(Action::RemoveNode { node });

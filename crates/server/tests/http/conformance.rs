@@ -8,12 +8,15 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value};
 
 use super::harness::{Answer, Group, Server};
+use crate::support::http::Request;
 
 /// The OpenAPI document. It comes from a server of its own, so that no test sees the request.
 pub static DESCRIPTION: LazyLock<Value> = LazyLock::new(|| {
     let group = Group::new();
-    let request = b"GET /openapi.json HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
-    Server::start(&group, "").send(request).unwrap().json()
+    let server = Server::start(&group, "");
+    Request::new("GET /openapi.json")
+        .send(&server.address)
+        .json()
 });
 
 /// Panics if the route is described, and its answer or a body that it accepted does not fit.

@@ -6,7 +6,8 @@ use althing::records::{RecordQuery, RecordsError};
 use althing::testing::actions;
 use althing_server::TokenScope;
 
-use super::harness::{Group, PATIENCE, Server};
+use super::harness::{Group, Server};
+use crate::support::waiting::TIMEOUT;
 
 const TRIAGE: &str = "/v1/gate?kind=model&subject=triage";
 
@@ -68,7 +69,7 @@ fn a_flood_of_denials_is_counted_in_few_records() {
         .sum::<u64>()
         != 600
     {
-        assert!(started.elapsed() < 2 * PATIENCE, "{events:?}");
+        assert!(started.elapsed() < TIMEOUT, "{events:?}");
         std::thread::sleep(Duration::from_millis(100));
         events.clear();
         let found = RecordQuery::default().search(&group.dir.join("ledger"), |record| {

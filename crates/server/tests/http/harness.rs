@@ -24,8 +24,9 @@ use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScop
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Time that anything may take before a test gives up.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub use crate::support::http::Answer;
+use crate::support::http::{Request, connect, exchange};
+use crate::support::waiting::wait_until;
 
 /// Three members of one weight, whose ledger this process writes to, too.
 pub struct Group {
@@ -229,14 +230,6 @@ pub struct Server {
     pub address: String,
 }
 
-/// An answer of a service.
-#[derive(Debug, Clone)]
-pub struct Answer {
-    pub status: u16,
-    pub headers: Vec<(String, String)>,
-    pub body: Vec<u8>,
-}
-
 impl Server {
     /// Starts a service on a group's ledger, with options such as `tokens` or `patience=1`.
     pub fn start(group: &Group, options: &str) -> Self {
@@ -249,45 +242,31 @@ impl Server {
             .stdout(Stdio::null())
             .spawn()
             .unwrap();
-        let start = Instant::now();
-        while !file.exists() {
+        wait_until("the service listens", || {
             assert!(child.try_wait().unwrap().is_none(), "the service has ended");
-            assert!(start.elapsed() < PATIENCE, "nobody listens");
-            thread::sleep(Duration::from_millis(5));
-        }
+            file.exists()
+        });
         let address = fs::read_to_string(file).unwrap();
         Self { child, address }
     }
 
     pub fn connect(&self) -> TcpStream {
-        let stream = TcpStream::connect(&self.address).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream
+        connect(&self.address).unwrap()
     }
 
     /// Sends bytes as they are; what came back, if that is an answer.
     pub fn send(&self, bytes: &[u8]) -> Option<Answer> {
-        let mut stream = self.connect();
-        // Who refuses does not read to the end.
-        let _ = stream.write_all(bytes);
-        let mut received = Vec::new();
-        let _ = stream.read_to_end(&mut received);
-        Answer::parse(&received)
+        Answer::parse(&exchange(self.connect(), bytes))
     }
 
     /// Sends a request. JSON in either direction has to fit the OpenAPI document.
     #[track_caller]
     pub fn ask(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
-        let mut request = format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n");
+        let mut request = Request::new(&format!("{method} {path}")).body(body);
         for (name, value) in headers {
-            request.push_str(&format!("{name}: {value}\r\n"));
+            request = request.header(name, value);
         }
-        let length = body.len();
-        request.push_str(&format!(
-            "content-length: {length}\r\nconnection: close\r\n\r\n{body}"
-        ));
-        let answer = self.send(request.as_bytes());
-        let answer = answer.unwrap_or_else(|| panic!("no answer to {method} {path}"));
+        let answer = request.send(&self.address);
         super::conformance::check(method, path, body, &answer);
         answer
     }
@@ -317,50 +296,5 @@ impl Drop for Server {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
-    }
-}
-
-impl Answer {
-    fn parse(received: &[u8]) -> Option<Self> {
-        let end = received
-            .windows(4)
-            .position(|window| window == b"\r\n\r\n")?;
-        let head = std::str::from_utf8(&received[..end]).ok()?;
-        let mut lines = head.split("\r\n");
-        let status = lines.next()?.split(' ').nth(1)?.parse().ok()?;
-        let headers = lines.filter_map(|line| line.split_once(": "));
-        let headers = headers.map(|(name, value)| (name.to_lowercase(), value.to_owned()));
-        Some(Self {
-            status,
-            headers: headers.collect(),
-            body: received[end + 4..].to_vec(),
-        })
-    }
-
-    #[track_caller]
-    pub fn is(self, status: u16) -> Self {
-        assert_eq!(self.status, status, "{}", self.text());
-        self
-    }
-
-    #[track_caller]
-    pub fn json(&self) -> Value {
-        serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
-    }
-
-    pub fn text(&self) -> String {
-        String::from_utf8_lossy(&self.body).into_owned()
-    }
-
-    pub fn header(&self, name: &str) -> Option<&str> {
-        let found = self.headers.iter().find(|(found, _)| found == name);
-        found.map(|(_, value)| value.as_str())
-    }
-
-    /// The status and, of a problem, the code.
-    pub fn outcome(&self) -> (u16, String) {
-        let json: Value = serde_json::from_slice(&self.body).unwrap_or_default();
-        let code = json["code"].as_str().unwrap_or_default();
-        (self.status, code.to_owned())
     }
 }

@@ -12,7 +12,8 @@ use althing::storage::LockTimeout;
 use althing::testing::actions;
 use althing_server::{ServerConfig, serve};
 
-use super::harness::{Group, PATIENCE, Server};
+use super::harness::{Group, Server};
+use crate::support::waiting::eventually;
 
 #[test]
 fn a_service_that_is_told_to_end_answers_what_it_has_taken() {
@@ -64,13 +65,7 @@ fn a_service_that_can_not_write_says_so_and_reads_on() {
     let group = Group::new();
     let server = Server::start(&group, "");
     let ready = || server.ask("GET", "/readyz", &[], "").outcome();
-    let wait_for = |status, code: &str| {
-        let start = Instant::now();
-        while ready() != (status, code.to_owned()) {
-            assert!(start.elapsed() < PATIENCE, "{:?}", ready());
-            thread::sleep(Duration::from_millis(20));
-        }
-    };
+    let wait_for = |status, code: &str| eventually(|| ready() == (status, code.to_owned()));
     let lock = File::open(group.dir.join("ledger/LOCK")).unwrap();
     lock.lock().unwrap();
     wait_for(503, "ledger.in-use");

@@ -29,3 +29,5 @@ mod records;
 mod requests;
 mod schemas;
 mod secretary;
+#[path = "../../../../tests/support/mod.rs"]
+mod support;

@@ -20,8 +20,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 
-use super::harness::{Group, PATIENCE, Server};
+use super::harness::{Group, Server};
 use super::secretary::{after, member};
+use crate::support::http::{answer_next, header};
+use crate::support::waiting;
 
 #[test]
 fn below_a_path_every_link_leads_there() {
@@ -65,29 +67,6 @@ fn below_a_path_every_link_leads_there() {
     );
 }
 
-/// Takes one request in, and answers with a status.
-fn receive(listener: &TcpListener, status: u16) -> (Vec<String>, String) {
-    let (stream, _) = listener.accept().unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    let mut reader = BufReader::new(&stream);
-    let lines = reader.by_ref().lines().map(Result::unwrap);
-    let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-    let length = header(&head, "content-length").parse().unwrap();
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).unwrap();
-    let answer = format!("HTTP/1.1 {status} So\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-    (&stream).write_all(answer.as_bytes()).unwrap();
-    (head, String::from_utf8(body).unwrap())
-}
-
-fn header<'a>(head: &'a [String], name: &str) -> &'a str {
-    let mut values = head.iter().filter_map(|line| line.split_once(": "));
-    values
-        .find(|(it, _)| it.eq_ignore_ascii_case(name))
-        .unwrap()
-        .1
-}
-
 #[test]
 fn a_webhook_is_told_of_each_entry_until_it_has_taken_it_also_after_a_restart() {
     let mut group = Group::new();
@@ -97,17 +76,17 @@ fn a_webhook_is_told_of_each_entry_until_it_has_taken_it_also_after_a_restart() 
     let taken = group.dir.join("ledger/webhook.json");
     wait_for(&taken, "");
     group.open(actions::authorize("triage"));
-    let (head, first) = receive(&listener, 503);
-    let (again, second) = receive(&listener, 204);
+    let (head, first) = answer_next(&listener, 503, "");
+    let (again, second) = answer_next(&listener, 204, "");
     assert_eq!(
-        (header(&head, "webhook-id"), &first),
-        (header(&again, "webhook-id"), &second)
+        (header(&head, "webhook-id").unwrap(), &first),
+        (header(&again, "webhook-id").unwrap(), &second)
     );
     wait_for(&taken, "\"entry\":2");
     drop(server);
     group.open(actions::authorize("other"));
     let _server = Server::start(&group, &options);
-    let (head, third) = receive(&listener, 200);
+    let (head, third) = answer_next(&listener, 200, "");
     let said: [Value; 2] = [&second, &third].map(|it| serde_json::from_str(it).unwrap());
     let seqs = said
         .each_ref()
@@ -133,7 +112,7 @@ fn a_webhook_is_told_of_each_entry_until_it_has_taken_it_also_after_a_restart() 
         .decode(secret.trim().strip_prefix("whsec_").unwrap())
         .unwrap();
     let [id, time, signature] =
-        ["id", "timestamp", "signature"].map(|it| header(&head, &format!("webhook-{it}")));
+        ["id", "timestamp", "signature"].map(|it| header(&head, &format!("webhook-{it}")).unwrap());
     let signature = BASE64
         .decode(signature.strip_prefix("v1,").unwrap())
         .unwrap();
@@ -143,20 +122,10 @@ fn a_webhook_is_told_of_each_entry_until_it_has_taken_it_also_after_a_restart() 
 
 /// Waits until a file has a text.
 pub fn wait_for(path: &Path, text: &str) -> String {
-    let start = Instant::now();
-    loop {
-        if let Ok(found) = fs::read_to_string(path)
-            && found.contains(text)
-        {
-            return found;
-        }
-        assert!(
-            start.elapsed() < PATIENCE,
-            "{} has no {text}",
-            path.display()
-        );
-        thread::sleep(Duration::from_millis(20));
-    }
+    waiting::wait_for(&format!("{} has {text}", path.display()), || {
+        let found = fs::read_to_string(path).ok()?;
+        found.contains(text).then_some(found)
+    })
 }
 
 fn expiring() -> Action {
@@ -169,7 +138,7 @@ fn expiring() -> Action {
 /// Takes requests up to the entry of an operation, and expects each to have an entry.
 fn receive_entries_until(listener: &TcpListener, operation: &str) {
     loop {
-        let body: Value = serde_json::from_str(&receive(listener, 200).1).unwrap();
+        let body: Value = serde_json::from_str(&answer_next(listener, 200, "").1).unwrap();
         assert!(body["data"]["entry"].is_object(), "{body}");
         if body["type"] == operation {
             return;
@@ -221,7 +190,10 @@ fn notices_wait_while_the_ledger_is_known_to_lack_entries() {
 
     installation.clear(Fault::HostBehind);
     group.open(actions::authorize("other"));
-    while !receive(&listener, 200).1.contains("notice.grant_expiring") {}
+    while !answer_next(&listener, 200, "")
+        .1
+        .contains("notice.grant_expiring")
+    {}
     wait_for(&mailed, "ends:");
 }
 
@@ -235,7 +207,8 @@ fn a_webhook_gets_notices_and_refusing_them_holds_up_no_entry() {
     );
     let taken = group.dir.join("ledger/webhook.json");
     wait_for(&taken, "\"notices\":[]");
-    let next = |status| serde_json::from_str::<Value>(&receive(&listener, status).1).unwrap();
+    let next =
+        |status| serde_json::from_str::<Value>(&answer_next(&listener, status, "").1).unwrap();
     let grant = group.pass(expiring());
     while next(200)["type"] != "authorization_granted" {}
     let refused = next(400);
@@ -348,10 +321,10 @@ fn a_webhook_gets_the_entries_that_replaced_others_in_a_failover() {
 
     let _server = Server::start(&group, &format!("webhook={url}"));
     assert!(wait_for(&taken, "\"term\":1").contains("\"entry\":1"));
-    let (head, body) = receive(&listener, 200);
+    let (head, body) = answer_next(&listener, 200, "");
     assert!(body.contains("host_changed"), "{body}");
     assert_ne!(
-        header(&head, "webhook-id"),
+        header(&head, "webhook-id").unwrap(),
         format!("{}-2", view.state.ledger)
     );
 }

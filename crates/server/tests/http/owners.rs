@@ -25,10 +25,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
-use super::harness::{Group, PATIENCE, Server};
+use super::harness::{Group, Server};
 use super::outside::wait_for;
 use super::requests::{invite, sign_first_draft, submit};
 use super::secretary::{Person, member};
+use crate::support::waiting::eventually;
+use crate::support::waiting::wait_for;
 
 fn pairs(fields: &[(&str, &str)]) -> Vec<(String, String)> {
     let fields = fields.iter();
@@ -158,15 +160,13 @@ fn mails_to(sent: &Path, address: &str) -> Vec<String> {
 
 /// The same, once one of them has this text.
 fn await_mail(sent: &Path, address: &str, text: &str) -> Vec<String> {
-    let start = Instant::now();
-    loop {
+    wait_for(&format!("{address} hears of {text}"), || {
         let mails = mails_to(sent, address);
-        if mails.iter().any(|mail| mail.contains(text)) {
-            return mails;
-        }
-        assert!(start.elapsed() < PATIENCE, "no {text} in {mails:#?}");
-        thread::sleep(Duration::from_millis(50));
-    }
+        mails
+            .iter()
+            .any(|mail| mail.contains(text))
+            .then_some(mails)
+    })
 }
 
 /// A server that appends its mail to the returned file.
@@ -293,11 +293,7 @@ fn an_expired_use_may_be_running_until_someone_records_that_it_is_off() {
     );
 
     let endings = || chair.get("/v1/status").json()["not_switched_off"].clone();
-    let start = Instant::now();
-    while endings()[0]["cause"] != "expiry" {
-        assert!(start.elapsed() < PATIENCE, "it never expires");
-        thread::sleep(Duration::from_millis(100));
-    }
+    eventually(|| endings()[0]["cause"] == "expiry");
     let is_flagged = || {
         chair
             .get("/inventory.csv?by=use")

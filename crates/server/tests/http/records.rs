@@ -9,6 +9,8 @@ use althing::testing::actions;
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, Group, Server};
+use crate::support::http::Request;
+use crate::support::waiting::eventually;
 
 #[test]
 fn what_a_service_did_is_recorded_and_signed_into_the_ledger() {
@@ -38,12 +40,7 @@ fn what_a_service_did_is_recorded_and_signed_into_the_ledger() {
         let logs = records.values().next()?;
         logs.values().next().map(|it| it.size)
     };
-    let mut waited = 0;
-    while anchor().is_none() {
-        sleep(Duration::from_millis(20));
-        waited += 1;
-        assert!(waited < 1_000, "nobody signs");
-    }
+    eventually(|| anchor().is_some());
     assert_eq!(anchor(), Some(3));
 }
 
@@ -94,12 +91,12 @@ fn bodies_go_through_the_same_pipeline_as_files() {
     let group = Group::new();
     let server = Server::start(&group, "signs");
     let post = |query: &str, body: &[u8]| {
-        let head = format!(
-            "POST /v1/records/prediction?subject=triage&{query} HTTP/1.0\r\nhost: localhost\r\n\
-             content-type: application/x-ndjson\r\ncontent-length: {}\r\n\r\n",
-            body.len()
-        );
-        server.send(&[head.as_bytes(), body].concat()).unwrap()
+        Request::new(&format!(
+            "POST /v1/records/prediction?subject=triage&{query}"
+        ))
+        .header("content-type", "application/x-ndjson")
+        .body(body)
+        .send(&server.address)
     };
     let gzip = concat!(
         env!("CARGO_MANIFEST_DIR"),
@@ -229,11 +226,10 @@ fn a_named_mapping_reads_a_body_and_unjudged_calls_are_counted_apart() {
 }
 
 fn export(server: &Server, media_type: &str, body: &[u8]) -> Answer {
-    let head = format!(
-        "POST /v1/traces HTTP/1.0\r\nhost: localhost\r\ncontent-type: {media_type}\r\ncontent-length: {}\r\n\r\n",
-        body.len()
-    );
-    let answer = server.send(&[head.as_bytes(), body].concat()).unwrap();
+    let answer = Request::new("POST /v1/traces")
+        .header("content-type", media_type)
+        .body(body)
+        .send(&server.address);
     assert_eq!(answer.header("content-type"), Some(media_type));
     answer
 }

@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 
 use super::conformance::{DESCRIPTION, other_fields, types};
 use super::described::contradict;
-use super::harness::{Group, PATIENCE, Server};
+use super::harness::{Group, Server};
+use crate::support::waiting::TIMEOUT;
 
 /// The only values whose shape the document leaves open.
 const FREE_FORM: [&str; 9] = [
@@ -232,7 +233,7 @@ fn the_answers_about_an_eventful_group_fit_their_schemas() {
         if empty.is_empty() && is_filled(&confirmations["confirmations"]) {
             break;
         }
-        assert!(start.elapsed() < PATIENCE, "{empty:?} {confirmations}");
+        assert!(start.elapsed() < TIMEOUT, "{empty:?} {confirmations}");
         thread::sleep(Duration::from_millis(50));
     }
 

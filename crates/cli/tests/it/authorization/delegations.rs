@@ -9,9 +9,11 @@ use althing::authorization::Installation;
 use althing_hosting::Node;
 use serde_json::Value;
 
+use super::Machine;
 use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};
-use super::{Machine, Server, wait_until};
 use crate::harness::{Place, ran};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 
 /// Each subject, with its answer from a readable ledger and from an unreadable one.
 const SUBJECTS: [(&str, Outcome, Outcome); 6] = [

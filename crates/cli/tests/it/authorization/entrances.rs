@@ -11,8 +11,9 @@ use althing::{Context, GrantKind, Ledger, Seconds, Subject, SubjectName};
 use althing_hosting::Node;
 use serde_json::Value;
 
-use super::{Machine, Server};
+use super::Machine;
 use crate::harness::ran;
+use crate::server::Server;
 use Outcome::{Allowed, Denied, Unavailable};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -239,7 +240,9 @@ impl Entrances<'_> {
         self.expect("/v1/records", |case| {
             let (kind, subject) = (record_kind(case), case.subject());
             let route = format!("POST /v1/records/{kind}?subject={subject}");
-            let (status, body) = server.request(&route, None, "{\"score\":1}");
+            let answer = server.ask(&route, None, "{\"score\":1}");
+            let status = answer.status;
+            let body = answer.text();
             assert_eq!(status, 200, "{body}");
             Some(self.last_record(case))
         });
@@ -290,10 +293,10 @@ impl Entrances<'_> {
             let output = self.command(line, Some(server)).output().unwrap();
             ran(line, output).exits(0).stderr.contains(phrase)
         };
-        let (head, _) = server.exchange("GET /v1/gate?subject=plain", None, "");
+        let gate = server.ask("GET /v1/gate?subject=plain", None, "");
         [
             server.check("plain")["warning"].is_string(),
-            head.contains("x-althing-warning"),
+            gate.header("x-althing-warning").is_some(),
             says("check plain", "may be missing"),
             says("run plain -- /bin/sh -c :", "may be missing"),
         ]

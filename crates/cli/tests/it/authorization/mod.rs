@@ -28,6 +28,8 @@ use althing::{Checkpoint, KeyStore};
 use serde_json::Value;
 
 use crate::harness::{Place, Ran, copy_dir, ran};
+use crate::server::Server;
+use crate::support::http::mock;
 
 const LEDGER: &str = "althing-ledger";
 const HOUR: u64 = 3_600;
@@ -35,33 +37,7 @@ const HOUR: u64 = 3_600;
 const NO_QUORUM: &str = r#"{"Err":{"code":"cluster.no-quorum","message":"no quorum"}}"#;
 
 /// A host that closes every connection.
-static DEAD_HOST: LazyLock<String> = LazyLock::new(|| fake_host(String::new()));
-
-/// Answers every request with the same bytes, and returns its URL.
-fn fake_host(response: String) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-            lines.take_while(|line| !line.is_empty()).for_each(drop);
-            let _ = stream.write_all(response.as_bytes());
-        }
-    });
-    url
-}
-
-#[track_caller]
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(
-            start.elapsed() < Duration::from_secs(120),
-            "timed out: {what}"
-        );
-        thread::sleep(Duration::from_millis(25));
-    }
-}
+static DEAD_HOST: LazyLock<String> = LazyLock::new(|| mock(|_, _| {}));
 
 /// A machine that runs on the system clock. Its ledger's history is dated back instead.
 struct Machine(Place);
@@ -213,77 +189,6 @@ impl Machine {
         let mut command = self
             .0
             .command(&format!("serve --listen 127.0.0.1:0 --json {options}"));
-        let process = command.stderr(log).spawn().unwrap();
-        let mut server = Server {
-            process,
-            url: String::new(),
-        };
-        let mut line = String::new();
-        BufReader::new(server.process.stdout.as_mut().unwrap())
-            .read_line(&mut line)
-            .unwrap();
-        let report: Value = serde_json::from_str(&line).unwrap_or_default();
-        let url = report["url"].as_str();
-        server.url = url
-            .unwrap_or_else(|| panic!("{line} {:?}", fs::read_to_string(self.0.path("server.log"))))
-            .to_owned();
-        server
-    }
-}
-
-struct Server {
-    process: Child,
-    url: String,
-}
-
-impl Server {
-    fn get(&self, path: &str) -> (u16, String) {
-        self.request(&format!("GET {path}"), None, "")
-    }
-
-    fn request(&self, line: &str, token: Option<&str>, body: &str) -> (u16, String) {
-        let (head, body) = self.exchange(line, token, body);
-        (head[9..12].parse().unwrap(), body)
-    }
-
-    /// Returns the head and the body of the response.
-    fn exchange(&self, line: &str, token: Option<&str>, body: &str) -> (String, String) {
-        let address = self.url.trim_start_matches("http://");
-        let token = token
-            .map(|token| format!("authorization: Bearer {token}\r\n"))
-            .unwrap_or_default();
-        let request = format!(
-            "{line} HTTP/1.0\r\nhost: {address}\r\n{token}content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        let mut stream = TcpStream::connect(address).unwrap();
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (head.to_owned(), body.to_owned())
-    }
-
-    fn check(&self, model: &str) -> Value {
-        serde_json::from_str(&self.get(&format!("/v1/check?kind=model&subject={model}")).1).unwrap()
-    }
-
-    #[track_caller]
-    fn gauge(&self, name: &str) -> u64 {
-        let (_, metrics) = self.get("/metrics");
-        let value = metrics
-            .lines()
-            .find_map(|line| line.strip_prefix(&format!("althing_{name} ")));
-        value
-            .unwrap_or_else(|| panic!("{name}: {metrics}"))
-            .parse()
-            .unwrap()
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        Server::spawn(command.stderr(log))
     }
 }

@@ -12,8 +12,9 @@ use althing::{Command, KeyStore, Timestamp};
 use althing_hosting::Node;
 use base64::Engine as _;
 
-use super::{DEAD_HOST, HOUR, LEDGER, Machine, wait_until};
+use super::{DEAD_HOST, HOUR, LEDGER, Machine};
 use crate::harness::{Place, copy_dir};
+use crate::support::waiting::wait_until;
 
 #[test]
 fn a_block_stops_a_running_server_at_once_and_is_shown_and_recorded() {
@@ -81,7 +82,7 @@ fn blocking_over_http_takes_an_operator_token_even_on_loopback() {
     let operator = host.token("on-call --operator");
     let server = host.serve("");
     for (route, was_allowed) in [("POST /v1/blocks", true), ("POST /v1/blocks/remove", false)] {
-        let status = |token| server.request(route, token, r#"{"subject":"plain"}"#).0;
+        let status = |token| server.ask(route, token, r#"{"subject":"plain"}"#).status;
         assert_eq!(
             (status(None), status(Some(every_scope.as_str()))),
             (401, 403)
@@ -98,7 +99,7 @@ fn blocking_over_http_takes_an_operator_token_even_on_loopback() {
 
     let warnings = |subject: &str| {
         let body = format!(r#"{{"subject":"{subject}"}}"#);
-        let (_, response) = server.request("POST /v1/blocks", Some(operator.as_str()), &body);
+        let (_, response) = server.request_text("POST /v1/blocks", &operator, &body);
         serde_json::from_str::<serde_json::Value>(&response).unwrap()["warnings"].to_string()
     };
     assert_eq!(warnings("plain"), "[]");
@@ -112,7 +113,7 @@ fn a_mistyped_block_is_found_by_its_short_name_unless_that_is_ambiguous() {
     let server = host.serve("");
     let remove = || {
         let body = r#"{"subject":"plaim"}"#;
-        let (status, response) = server.request("POST /v1/blocks/remove", Some(&operator), body);
+        let (status, response) = server.request_text("POST /v1/blocks/remove", &operator, body);
         let response: serde_json::Value = serde_json::from_str(&response).unwrap();
         (status, response)
     };

@@ -3,6 +3,7 @@
 #![allow(deprecated, reason = "these tests follow a host without joining it")]
 
 use std::fs;
+use std::io::Write as _;
 
 use althing::authorization::{Fault, Installation};
 use althing::ledger::clock::system_time;
@@ -11,8 +12,11 @@ use althing::{GrantKind, Seconds, SubjectName, Timestamp};
 
 use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};
 use super::entrances::{Case, Entrances};
-use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM, Server, fake_host, wait_until};
+use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM};
 use crate::harness::Place;
+use crate::server::Server;
+use crate::support::http::{mock, response_with};
+use crate::support::waiting::wait_until;
 
 /// The models of [`Machine::host`], whose answers depend on the situation, and their outcomes in the same order.
 const MODELS: [&str; 4] = ["plain", "fresh", "pending", "revoked"];
@@ -309,11 +313,9 @@ fn a_replica_of_a_cluster_no_longer_takes_the_former_hosts_word() {
     );
 }
 
-fn responding(status: &str, kind: &str, body: &str) -> String {
-    let length = body.len();
-    fake_host(format!(
-        "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-type: {kind}\r\ncontent-length: {length}\r\n\r\n{body}"
-    ))
+fn responding(status: u16, kind: &str, body: &str) -> String {
+    let response = response_with(status, &format!("content-type: {kind}\r\n"), body);
+    mock(move |_, client| drop(client.write_all(&response)))
 }
 
 /// A replica that has read up to its own member's removal.
@@ -355,9 +357,9 @@ fn every_entrance_gives_the_same_answer_for_every_cause_in_every_situation() {
     wait_until("the deadline is recorded", || {
         live.view().head != host.view().head
     });
-    let error_page = responding("200 OK", "text/html", "<h1>Maintenance</h1>");
+    let error_page = responding(200, "text/html", "<h1>Maintenance</h1>");
     let refusing = responding(
-        "401 Unauthorized",
+        401,
         "application/problem+json",
         r#"{"status":401,"code":"access.token-missing","detail":"no"}"#,
     );

@@ -30,7 +30,7 @@ fn server(machine: &Machine, statement: &str) -> String {
     let token = machine.token("writer --scope submit");
     let (_, body) = machine
         .serve("")
-        .request("POST /v1/statements", Some(&token), statement);
+        .request_text("POST /v1/statements", &token, statement);
     let reply: Value = serde_json::from_str(&body).unwrap();
     reply["code"].as_str().unwrap_or(RECORDED).to_owned()
 }

@@ -7,10 +7,10 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde_json::{Value, json};
 
 use super::Year;
-use super::following::{eventually, forward};
 use crate::harness::Says as _;
 use crate::harness::copy_dir;
 use crate::operations::contents;
+use crate::support::waiting::eventually;
 
 /// A wrapper that is killed with its command if the test fails.
 pub(super) struct Model(Child);
@@ -204,11 +204,7 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
     );
     let stop = group.latest_stop("b");
     let token = group.json("b", "token create reader --scope read")["secret"].clone();
-    let request = format!(
-        "GET / HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {}\r\n\r\n",
-        token.as_str().unwrap()
-    );
-    let today = String::from_utf8(forward(group.one("b").port, &request)).unwrap();
+    let today = group.get("b", "/", token.as_str().unwrap()).text();
     assert!(today.contains("has not stopped everywhere"), "{today}");
     let subject = stop["subject"].as_str().unwrap();
     let standing = group.json("b", &format!("status {subject}"));

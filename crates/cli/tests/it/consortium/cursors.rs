@@ -8,7 +8,9 @@ use std::time::Duration;
 use althing_hosting::Node;
 
 use super::Year;
-use super::following::{eventually, group, read_token};
+use super::following::{group, read_token};
+use crate::support::http::Request;
+use crate::support::waiting::eventually;
 
 /// The lines of the response to a request for `name`'s events.
 fn events(
@@ -17,13 +19,10 @@ fn events(
     token: &str,
     cursor: &str,
 ) -> impl Iterator<Item = String> + use<> {
-    let mut stream = TcpStream::connect(("127.0.0.1", group.one(name).port)).unwrap();
-    stream
-        .set_read_timeout(Some(Duration::from_secs(120)))
-        .unwrap();
-    let headers =
-        format!("host: localhost\r\nauthorization: Bearer {token}\r\nlast-event-id: {cursor}");
-    write!(stream, "GET /v1/events HTTP/1.0\r\n{headers}\r\n\r\n").unwrap();
+    let stream = Request::unchunked("GET /v1/events")
+        .bearer(token)
+        .header("last-event-id", cursor)
+        .open(&group.url(name));
     BufReader::new(stream)
         .lines()
         .map(Result::unwrap)

@@ -17,8 +17,10 @@ use althing::{Context, GrantKind, KeyStore};
 use althing_hosting::{Follower, Node};
 use serde_json::{Value, json};
 
-use super::{Year, read_request};
+use super::Year;
 use crate::harness::{Place, copy_dir, ran};
+use crate::support::http::{Request, forward, mock, response};
+use crate::support::waiting::eventually;
 
 const CHECK: &str = "check urn:m:x --kind model";
 
@@ -46,55 +48,6 @@ pub(super) fn group() -> Year {
     group.decide("authorize-model urn:m:x --duration 300d", &["a", "b"]);
     group.ok("c", &format!("join {url}"));
     group
-}
-
-#[track_caller]
-pub(super) fn eventually(mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(
-            start.elapsed() < Duration::from_secs(120),
-            "it never happened"
-        );
-        thread::sleep(Duration::from_millis(50));
-    }
-}
-
-/// A server that hands each request to `respond`. Returns its address.
-fn mock(respond: impl Fn(String, &mut TcpStream) + Send + 'static) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    thread::spawn(move || {
-        for mut client in listener.incoming().flatten() {
-            respond(
-                String::from_utf8(read_request(&mut client)).unwrap(),
-                &mut client,
-            );
-        }
-    });
-    url
-}
-
-pub(super) fn forward(port: u16, request: &str) -> Vec<u8> {
-    let mut server = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    server
-        .write_all(
-            request
-                .replacen("\r\n", "\r\nconnection: close\r\n", 1)
-                .as_bytes(),
-        )
-        .unwrap();
-    let mut response = Vec::new();
-    let _ = server.read_to_end(&mut response);
-    response
-}
-
-fn response(status: u16, body: &str) -> Vec<u8> {
-    format!(
-        "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
-        body.len()
-    )
-    .into_bytes()
 }
 
 fn redirect(group: &Year, name: &str, url: &str) {
@@ -383,36 +336,37 @@ fn a_server_logs_in_with_its_rotated_key_and_learns_of_its_removal() {
     let group = group();
     let token = read_token(&group, "b");
     group.serve_with("b", "--sign-as b");
-    let get = |path: &str| {
-        let request = format!(
-            "GET {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n"
-        );
-        String::from_utf8(forward(group.one("b").port, &request)).unwrap()
-    };
+    let get = |path: &str| group.get("b", path, &token);
     group.ok("b", "key new b2");
     group.ok("b", "rotate-key b2 --as b");
     // A restart ends the session of the old key.
     group.stop("a");
     group.serve("a");
     group.decide("authorize-model urn:m:y", &["a", "c"]);
-    eventually(|| get("/v1/check?kind=model&subject=urn:m:y").contains("\"allowed\":true"));
+    eventually(|| {
+        get("/v1/check?kind=model&subject=urn:m:y")
+            .text()
+            .contains("\"allowed\":true")
+    });
     let signer = group.json("b", "token create signer --scope sign")["secret"].clone();
     let draft = r#"{"title":"T","action":{"kind":"revoke-model","subject":"urn:m:y"}}"#;
-    let request = format!(
-        "POST /v1/proposals HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {}\r\ncontent-length: {}\r\n\r\n{draft}",
-        signer.as_str().unwrap(),
-        draft.len()
-    );
-    let proposed = String::from_utf8(forward(group.one("b").port, &request)).unwrap();
-    assert!(proposed.starts_with("HTTP/1.1 200"), "{proposed}");
+    Request::new("POST /v1/proposals")
+        .bearer(signer.as_str().unwrap())
+        .body(draft)
+        .send(&group.url("b"))
+        .is(200);
     group.stop("b");
     group.decide("remove-node b", &["a", "c"]);
     // The host may already have recorded the state that follows the removal.
     let before_revocation = group.json("a", "verify")["entries"].as_u64().unwrap();
     group.decide("revoke-model urn:m:x", &["a", "c"]);
     group.serve("b");
-    eventually(|| get("/v1/check?kind=model&subject=urn:m:x").contains("replica.removed"));
-    assert!(get("/readyz").starts_with("HTTP/1.1 503"));
+    eventually(|| {
+        get("/v1/check?kind=model&subject=urn:m:x")
+            .text()
+            .contains("replica.removed")
+    });
+    get("/readyz").is(503);
     assert!(group.json("b", "verify")["entries"].as_u64().unwrap() <= before_revocation);
 }
 

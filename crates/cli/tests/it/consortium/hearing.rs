@@ -11,8 +11,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
 use super::Year;
-use super::following::{eventually, forward, read_token};
+use super::following::read_token;
 use crate::harness::copy_dir;
+use crate::support::waiting::eventually;
 
 impl Year {
     /// The host `a`, the peer `b`, and `c` and `d` without servers.
@@ -26,18 +27,11 @@ impl Year {
         eventually(|| self.json(name, "--offline status")["health"]["state"] == expected);
     }
 
-    fn get(&self, name: &str, path: &str, token: &str) -> String {
-        let request = format!(
-            "GET {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n"
-        );
-        String::from_utf8(forward(self.one(name).port, &request)).unwrap()
-    }
-
     #[track_caller]
     fn await_gauge(&self, name: &str, gauge: &str, value: u8) {
         let token = read_token(self, name);
         let line = format!("\nalthing_{gauge} {value}\n");
-        eventually(|| self.get(name, "/metrics", &token).contains(&line));
+        eventually(|| self.get(name, "/metrics", &token).text().contains(&line));
     }
 
     /// The options of a server that leaves each mail in a file.
@@ -297,7 +291,9 @@ fn a_server_warns_of_an_expiring_token_in_use_and_of_a_stop_that_needs_signing_a
     group.await_gauge("b", "tokens_expiring", 1);
     eventually(|| group.mail("b").contains(&warning));
     assert!(!group.mail("b").contains(idle["id"].as_str().unwrap()));
-    let served = group.get("b", "/v1/status", &read_token(&group, "b"));
+    let served = group
+        .get("b", "/v1/status", &read_token(&group, "b"))
+        .text();
     assert!(
         served.contains(&format!("\"id\":{}", used["id"])),
         "{served}"

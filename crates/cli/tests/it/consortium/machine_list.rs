@@ -5,9 +5,10 @@ use std::fs;
 use serde_json::Value;
 
 use super::Year;
-use super::following::{eventually, group};
+use super::following::group;
 use crate::harness::Says as _;
 use crate::operations::contents;
+use crate::support::waiting::eventually;
 
 /// A second installation with the same keys.
 const LAPTOP: &str = "--ledger laptop --state laptop-state";

@@ -4,9 +4,9 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::following::eventually;
 use super::stopping::found_four;
 use super::{Year, ran};
+use crate::support::waiting::eventually;
 
 const TOO_FEW: &str = "receipt.too-few-signatures";
 

@@ -7,9 +7,10 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::Signal;
 
 use super::Year;
-use super::following::{eventually, group, read_token};
+use super::following::{group, read_token};
 use super::stopping::{four_members, signal_host};
 use crate::harness::Says as _;
+use crate::support::waiting::eventually;
 
 /// A wrapper around a process that sleeps.
 struct Wrapper(Child);

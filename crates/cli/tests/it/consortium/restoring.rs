@@ -10,7 +10,8 @@ use althing_hosting::Node;
 use althing_hosting::internal::{Elections, discard_history};
 
 use super::Year;
-use super::following::{eventually, group};
+use super::following::group;
+use crate::support::waiting::eventually;
 
 const CHECK: &str = "check urn:m:x --kind model";
 const GIVE_UP: &str = "restore --discard-history";

@@ -7,9 +7,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use super::Year;
-use super::following::{eventually, group};
+use super::following::group;
 use crate::harness::Says as _;
 use crate::operations::contents;
+use crate::support::waiting::eventually;
 
 const CHECK: &str = "check urn:m:x";
 

@@ -6,26 +6,18 @@ use rustix::process::{WaitOptions, waitpid};
 
 use super::*;
 use crate::harness::Says as _;
+use crate::support::http::Request;
+use crate::support::waiting::eventually;
 
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
 
+/// The body of a successful response.
 #[track_caller]
-pub(super) fn eventually(mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !holds() {
-        assert!(Instant::now() < deadline);
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
 pub(super) fn get(url: &str, path: &str) -> String {
-    let mut stream = std::net::TcpStream::connect(&url["http://".len()..]).unwrap();
-    write!(
-        stream,
-        "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n"
-    )
-    .unwrap();
-    std::io::read_to_string(stream).unwrap()
+    Request::new(&format!("GET {path}"))
+        .send(url)
+        .is(200)
+        .text()
 }
 
 impl Group {
@@ -438,7 +430,7 @@ fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
     let group = Group::granting("authorize-agent booker");
     let (_server, url) = group.serve();
     let get = |path: &str| get(&url, path);
-    assert!(get("/v1/gate?subject=booker").starts_with("HTTP/1.1 200"));
+    get("/v1/gate?subject=booker");
     // The server outlives the cancellation and SIGTERM, until the test lets it go.
     let server = "trap '' TERM; head -n 1; until [ -e may-exit ]; do sleep 0.1; done";
     group.0.file("server.sh", server);

@@ -8,8 +8,8 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::Sender;
 use std::thread;
 
-use super::leases::eventually;
 use super::*;
+use crate::support::waiting::eventually;
 
 const TERMINATED: Option<i32> = Some(143);
 

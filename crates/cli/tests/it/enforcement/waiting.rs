@@ -2,8 +2,9 @@
 
 use std::fs;
 
-use super::leases::{eventually, get};
+use super::leases::get;
 use super::*;
+use crate::support::waiting::eventually;
 
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
 

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use super::{OLD_SEGMENT, columns, fixture, installation, read_json};
 use crate::harness::Place;
 use crate::harness::Says as _;
-use crate::operations::{Server, contents};
+use crate::operations::contents;
+use crate::server::Server;
 
 const MIGRATE: &str = "migrate old --out althing-ledger";
 

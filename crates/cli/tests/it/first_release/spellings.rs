@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::{columns, installation};
 use crate::harness::{Place, TRIAGE};
-use crate::operations::{Server, decide, recent_group, run_now, token};
+use crate::operations::{decide, recent_group, run_now, token};
+use crate::server::Server;
 
 #[test]
 fn that_releases_readme_still_works() {

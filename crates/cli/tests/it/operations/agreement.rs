@@ -13,8 +13,9 @@ use proptest::test_runner::TestRunner;
 use scraper::{Html, Selector};
 use serde_json::Value;
 
-use super::{KEYS, Server, run_now, token};
+use super::{KEYS, run_now, token};
 use crate::harness::Place;
+use crate::server::Server;
 use althing::authorization::Installation;
 use althing::ledger::clock::system_time;
 use althing::rules::action::{FreezeTarget, RevocationTerms};

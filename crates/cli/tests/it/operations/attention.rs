@@ -10,10 +10,10 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
 use super::kept_ballots::member_token;
-use super::{
-    Server, decide, lasting_address, recent_group, replica_of, run_now, token, wait_until,
-};
+use super::{decide, lasting_address, recent_group, replica_of, run_now, token};
 use crate::harness::{Place, Says as _};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 use althing::Seconds;
 use althing::authorization::Installation;
 use althing::ledger::clock::system_time;

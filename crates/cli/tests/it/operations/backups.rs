@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use super::{Server, await_check, contents, decide, propose, recent_group, replica_of, token};
+use super::{await_check, contents, decide, propose, recent_group, replica_of, token};
 use crate::harness::{Place, TRIAGE};
+use crate::server::Server;
 
 fn link_all(place: &Place, backup: &Path) {
     for path in contents(place.dir.path()).keys() {

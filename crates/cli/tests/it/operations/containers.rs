@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{KEYS, Server, contents, decide, recent_group, replica_of, run_now, token};
+use super::{KEYS, contents, decide, recent_group, replica_of, run_now, token};
 use crate::harness::{Place, Ran, TRIAGE, ran};
+use crate::server::Server;
 
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o7777

@@ -3,8 +3,9 @@
 use std::fs;
 use std::sync::Arc;
 
-use super::{KEYS, Server, decide, lasting_address, recent_group, replica_of, run_now};
+use super::{KEYS, decide, lasting_address, recent_group, replica_of, run_now};
 use crate::harness::{Place, copy_dir};
+use crate::server::Server;
 use althing::authorization::PinnedHeads;
 use althing::{Context, KeyStore};
 use althing_hosting::{Node, StopRequest};

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::{KEYS, Server, recent_group, replica_of, run_now, token};
+use super::{KEYS, recent_group, replica_of, run_now, token};
 use crate::harness::Place;
+use crate::server::Server;
 use althing::ledger::clock::system_time;
 use althing::{KeyStore, Ledger, Statement};
 use althing_hosting::HostLogin;

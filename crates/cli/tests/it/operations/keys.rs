@@ -3,8 +3,9 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-use super::{KEYS, Server, await_check, contents, decide, recent_group, replica_of, run_now};
+use super::{KEYS, await_check, contents, decide, recent_group, replica_of, run_now};
 use crate::harness::{Place, TRIAGE};
+use crate::server::Server;
 
 #[test]
 fn a_replica_follows_and_signs_with_keys_laid_out_as_a_kubernetes_secret() {

@@ -16,9 +16,12 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::Value;
 
-use super::{Server, decide, recent_group, run_now, token, wait_until};
+use super::{decide, recent_group, run_now, token};
 use crate::harness::Place;
 use crate::harness::Says as _;
+use crate::server::Server;
+use crate::support::http::answer_next;
+use crate::support::waiting::wait_until;
 
 const PASSWORD: &str = " pass wörd ";
 const BOARD: &str = "board@clinic.example";
@@ -287,18 +290,8 @@ fn a_webhook_that_gives_up_is_reported_and_a_new_address_gets_its_backlog() {
         )
     };
     let answer = |receiver: &TcpListener, status: u16| {
-        let mut stream = BufReader::new(receiver.accept().unwrap().0);
-        let lines = (&mut stream).lines().map(Result::unwrap);
-        let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
-        let length = head
-            .iter()
-            .find_map(|it| it.strip_prefix("content-length: "));
-        let mut body = vec![0; length.unwrap().parse().unwrap()];
-        stream.read_exact(&mut body).unwrap();
-        let response =
-            format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-        stream.get_mut().write_all(response.as_bytes()).unwrap();
-        serde_json::from_slice::<Value>(&body).unwrap()["data"]["entry"]["seq"].clone()
+        let (_, body) = answer_next(receiver, status, "");
+        serde_json::from_str::<Value>(&body).unwrap()["data"]["entry"]["seq"].clone()
     };
     let failure = || run_now(&place, "status --json").json()["webhook_failure"].clone();
     let metrics = |server: &Server| server.request_text("GET /metrics", &token, "").1;

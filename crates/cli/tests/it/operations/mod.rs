@@ -27,6 +27,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::harness::{Place, Ran, TRIAGE, copy_dir, ran};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 
 /// The default key directory, relative to the home directory.
 pub const KEYS: &str = ".local/share/althing/keys";
@@ -80,86 +82,9 @@ fn await_check(place: &Place, options: &str, code: i32) {
     });
 }
 
-#[track_caller]
-pub fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !is_so() {
-        assert!(Instant::now() < deadline, "waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
 /// An address that a server can be started at more than once.
 fn lasting_address() -> String {
     format!("127.0.0.1:{}", althing::testing::free_ports(1))
-}
-
-/// A running `althing serve`, killed on drop.
-pub struct Server {
-    child: Child,
-    address: String,
-}
-
-impl Server {
-    /// Ends it as a service manager would, and waits for that.
-    pub fn shut_down(mut self) {
-        let pid = rustix::process::Pid::from_child(&self.child);
-        rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-        assert!(self.child.wait().unwrap().success());
-    }
-
-    pub fn start(place: &Place, options: &str) -> Self {
-        Self::start_at(place, "127.0.0.1:0", options)
-    }
-
-    fn start_at(place: &Place, address: &str, options: &str) -> Self {
-        let mut command = place.command(&format!("serve --listen {address} --log off {options}"));
-        Self::spawn(command.stderr(Stdio::inherit()))
-    }
-
-    fn spawn(command: &mut Command) -> Self {
-        let child = command.spawn().unwrap();
-        let mut server = Self {
-            child,
-            address: String::new(),
-        };
-        let mut line = String::new();
-        BufReader::new(server.child.stdout.as_mut().unwrap())
-            .read_line(&mut line)
-            .unwrap();
-        let address = line
-            .split_whitespace()
-            .find_map(|word| Some(word.split_once("://")?.1));
-        server.address = address.expect("the server prints its address").to_owned();
-        server
-    }
-
-    /// Sends a request such as `GET /readyz`; returns the status and the JSON body.
-    pub fn request(&self, request: &str, token: &str, body: &str) -> (u16, Value) {
-        let (status, body) = self.request_text(request, token, body);
-        (status, serde_json::from_str(&body).unwrap())
-    }
-
-    pub fn request_text(&self, request: &str, token: &str, body: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(&self.address).unwrap();
-        let request = format!(
-            "{request} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\nx-althing-token: {token}\r\n\
-             content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
-            body.len()
-        );
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (head[9..12].parse().unwrap(), body.to_owned())
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 /// Creates a token and returns its secret.

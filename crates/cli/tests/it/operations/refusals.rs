@@ -7,8 +7,10 @@ use serde_json::Value;
 
 use super::attention::kinds;
 use super::kept_ballots::member_token;
-use super::{Server, decide, recent_group, run_now, token, wait_until};
+use super::{decide, recent_group, run_now, token};
 use crate::harness::{Place, Says as _};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 
 fn encoded(text: &str) -> String {
     String::from_iter(text.bytes().map(|byte| format!("%{byte:02X}")))

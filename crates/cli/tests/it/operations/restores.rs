@@ -11,10 +11,12 @@ use serde_json::Value;
 use super::attention::kinds;
 use super::containers::apply_fs_group;
 use super::{
-    KEYS, Server, await_check, contents, decide, lasting_address, propose, recent_group,
-    replica_of, run_now, token, wait_until,
+    KEYS, await_check, contents, decide, lasting_address, propose, recent_group, replica_of,
+    run_now, token,
 };
 use crate::harness::{Place, TRIAGE, copy_dir, ran};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 
 const LEDGER: &str = "althing-ledger";
 

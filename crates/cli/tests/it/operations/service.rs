@@ -5,8 +5,10 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::{Server, decide, lasting_address, recent_group, run_now, token, wait_until};
+use super::{decide, lasting_address, recent_group, run_now, token};
 use crate::harness::{Place, TRIAGE};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 
 fn vector(name: &str) -> Vec<u8> {
     let vectors = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors");

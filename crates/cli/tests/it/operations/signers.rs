@@ -7,8 +7,9 @@ use std::thread;
 use althing::KeyAlgorithm;
 use althing::keys::SigningKey;
 
-use super::{KEYS, Server, contents, propose, run_now, token};
+use super::{KEYS, contents, propose, run_now, token};
 use crate::harness::{Place, TRIAGE};
+use crate::server::Server;
 
 /// What precedes an ML-DSA-44 public key in its DER form (RFC 9881).
 const PUBLIC_KEY_PREFIX: [u8; 22] = [

@@ -1,8 +1,9 @@
 //! The status of one model, and what an installation knows beyond its ledger.
 
-use super::{Server, decide, recent_group, replica_of, run_now, token};
+use super::{decide, recent_group, replica_of, run_now, token};
 use crate::harness::Place;
 use crate::harness::Says as _;
+use crate::server::Server;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Action, GrantTerms, KeyAlgorithm, Policy};
 

@@ -4,7 +4,8 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{Server, propose, recent_group, run_now, token};
+use super::{propose, recent_group, run_now, token};
+use crate::server::Server;
 
 #[test]
 fn a_sign_token_works_for_one_member_only() {

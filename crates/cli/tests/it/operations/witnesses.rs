@@ -11,30 +11,22 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use crate::harness::Place;
+use crate::support::http::answer_next;
 
 /// A witness that gives these responses in order. Returns its URL and the request bodies.
 fn witness(responses: &[(u16, &str)]) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let responses = responses.iter().map(|(status, body)| {
-        format!(
-            "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
-            body.len()
-        )
-    });
-    let responses: Vec<String> = responses.collect();
+    let responses = Vec::from_iter(
+        responses
+            .iter()
+            .map(|(status, body)| (*status, (*body).to_owned())),
+    );
     let (sender, requests) = channel();
     thread::spawn(move || {
-        for response in responses {
-            let mut client = BufReader::new(listener.accept().unwrap().0);
-            let lines = client.by_ref().lines().map(Result::unwrap);
-            let headers = lines.take_while(|line| !line.is_empty());
-            let lengths = headers
-                .filter_map(|line| line.strip_prefix("content-length: ")?.parse::<usize>().ok());
-            let mut body = vec![0; lengths.sum()];
-            client.read_exact(&mut body).unwrap();
-            sender.send(String::from_utf8(body).unwrap()).unwrap();
-            client.get_mut().write_all(response.as_bytes()).unwrap();
+        for (status, body) in responses {
+            let (_, request) = answer_next(&listener, status, &body);
+            sender.send(request).unwrap();
         }
     });
     (url, requests)

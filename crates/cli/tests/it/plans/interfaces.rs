@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::key;
 use super::scenarios::{Answer, MEMBER, Request, Site, check};
-use crate::operations::{Server, run_now, token};
+use crate::operations::{run_now, token};
+use crate::server::Server;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::plan::Intent;

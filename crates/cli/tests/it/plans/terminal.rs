@@ -4,7 +4,9 @@ use std::fs;
 
 use crate::harness::Place;
 use crate::harness::Says as _;
-use crate::operations::{Server, recent_group, run_now, wait_until};
+use crate::operations::{recent_group, run_now};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 use althing::Seconds;
 use althing::ledger::clock::system_time;
 

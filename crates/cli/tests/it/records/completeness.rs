@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 use super::found;
 use crate::harness::{Place, Says as _, ran};
-use crate::operations::{Server, decide, recent_group, run_now, token, wait_until};
+use crate::operations::{decide, recent_group, run_now, token};
+use crate::server::Server;
+use crate::support::waiting::wait_until;
 
 const RECORDS: &str = "althing-ledger/records";
 const FIRST_FILE: &str = "althing-ledger/records/ledger/00000000000000000001.jsonl";

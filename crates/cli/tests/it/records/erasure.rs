@@ -7,6 +7,7 @@ use serde_json::json;
 use super::formats::RECORD;
 use super::*;
 use crate::harness::Says as _;
+use crate::server::Server;
 
 const LOG: &[u8] = br#"{"user":"P-17","request":"r1","prompt":"Am I ill?","answer":"test positive"}
 {"user":"P-18","request":"r2","prompt":"Am I ill?","answer":"test negative"}"#;
@@ -154,17 +155,7 @@ fn a_receipt_discloses_one_record() {
 #[test]
 fn a_server_saves_its_log_name_and_erasability_for_every_writer() {
     let place = Place::founded();
-    let mut server = place
-        .command("serve --listen 127.0.0.1:0 --record-log ward --erasable --json")
-        .spawn()
-        .unwrap();
-    BufReader::new(server.stdout.take().unwrap())
-        .lines()
-        .next()
-        .unwrap()
-        .unwrap();
-    server.kill().unwrap();
-    server.wait().unwrap();
+    drop(Server::start(&place, "--record-log ward --erasable"));
     place.run_with(RECORD, LOG).exits(0);
     assert_eq!(place.json("records verify")["log"], "ward");
     assert_eq!(place.json("records forget P-17")["erased"], 1);

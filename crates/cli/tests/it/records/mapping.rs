@@ -6,6 +6,7 @@ use super::calls::{RUN, assert_judged, place, take_verdicts};
 use super::formats::sample;
 use super::once::Follower;
 use super::*;
+use crate::support::waiting::eventually;
 
 fn lines(rows: &[Value]) -> String {
     rows.iter().map(|row| format!("{row}\n")).collect()
@@ -788,11 +789,7 @@ fn a_followed_log_keeps_going_and_status_counts_its_unjudged_calls_apart() {
         place.now()
     );
     let follower = Follower(place.command(&follow).spawn().unwrap());
-    let is_done = (0..600).any(|_| {
-        std::thread::sleep(Duration::from_millis(100));
-        place.run("records find").stdout.lines().count() == 2
-    });
-    assert!(is_done);
+    eventually(|| place.run("records find").stdout.lines().count() == 2);
     drop(follower);
     assert_eq!(
         found(&place, "")[0]["happened_at"],

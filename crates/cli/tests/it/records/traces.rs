@@ -6,6 +6,7 @@ use super::calls::{RUN, assert_judged, judge, place, place_without_limit, take_v
 use super::formats::sample;
 use super::once::Follower;
 use super::*;
+use crate::support::waiting::eventually;
 
 #[test]
 fn every_call_in_a_trace_from_a_real_library_is_judged() {
@@ -280,11 +281,7 @@ fn a_followed_call_finds_its_parent_after_a_rotation() {
     );
     let _follower = Follower(place.command(&follow).spawn().unwrap());
     let wait_for = |count: usize| {
-        let is_done = (0..600).any(|_| {
-            std::thread::sleep(Duration::from_millis(100));
-            place.run("records find").stdout.lines().count() >= count
-        });
-        assert!(is_done);
+        eventually(|| place.run("records find").stdout.lines().count() >= count);
     };
     wait_for(1);
     fs::rename(place.path("app.log"), place.path("app.log.1")).unwrap();

@@ -9,7 +9,9 @@ use std::process::{Child, Command, Stdio};
 use althing::testing::free_ports;
 use serde_json::Value;
 
-use crate::server::{self, PostgresCluster, wait_until};
+use crate::server::{self, PostgresCluster};
+use crate::support::http::Request;
+use crate::support::waiting::wait_until;
 
 const REVOKE: &str = "stop triage --revoke --reason Drill";
 const BACK_UP: &str = "CREATE TABLE backup AS TABLE althing.batches";
@@ -123,15 +125,8 @@ impl Machine {
 
 /// The status of the response.
 fn get(port: u16, path: &str) -> Option<u16> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
-    write!(
-        stream,
-        "GET {path} HTTP/1.0\r\nHost: 127.0.0.1:{port}\r\n\r\n"
-    )
-    .ok()?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).ok()?;
-    response.split(' ').nth(1)?.parse().ok()
+    let answer = Request::new(&format!("GET {path}")).try_send(&format!("127.0.0.1:{port}"))?;
+    Some(answer.status)
 }
 
 /// A group of one, which has approved `triage`.

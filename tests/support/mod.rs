@@ -1,0 +1,13 @@
+//! The set-up that the Rust tests of several crates share. Each test program includes it with `#[path]`.
+
+#![allow(dead_code, reason = "no test program needs all of it")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::panic,
+    clippy::unwrap_used,
+    reason = "tests use sockets and clocks, and fail loudly"
+)]
+
+pub mod http;
+pub mod waiting;
