@@ -39,6 +39,8 @@ mod snapshots;
 mod specification;
 mod stop_receipts;
 mod succession;
+#[path = "../support/mod.rs"]
+mod support;
 
 use althing::ledger::{LedgerWriter, WriteTime};
 use althing::rules::Command;

@@ -9,6 +9,7 @@ use std::process::{Command as Process, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::is_full_sweep;
 use althing::chain::line::encode_batch;
 use althing::ledger::proofs::leaves;
 use althing::ledger::{LedgerView, LedgerWriter, ViewLoader};
@@ -483,7 +484,8 @@ fn killing_a_process_that_writes_a_snapshot_loses_nothing() {
     decide_models(&mut group, 100);
     fs::write(dir.join("all"), group.bytes()).unwrap();
     append(dir, &lines(&group)[..INTERVAL].concat());
-    for round in 0..24 {
+    let rounds = if is_full_sweep() { 24 } else { 8 };
+    for round in 0..rounds {
         let mut child = Process::new(std::env::current_exe().unwrap())
             .args(["snapshots::worker", "--exact", "--ignored", "--nocapture"])
             .env(WORKER_DIR, dir)

@@ -16,6 +16,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -24,8 +25,9 @@ use althing::testing::free_ports;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{Ran, copy_dir, ran, words};
+use crate::harness::{Ran, copy_dir, new_key, ran, words};
 use crate::support::http::{Answer, Request, connect, forward, mock, response};
+use crate::support::is_full_sweep;
 use crate::support::waiting::{eventually, wait_until};
 
 /// A library that sets the clock of a process forward by the seconds in a file.
@@ -37,7 +39,8 @@ const CLOCK: &str = r#"
 #include <time.h>
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
-    int (*real)(clockid_t, struct timespec *) = dlsym(RTLD_NEXT, "clock_gettime");
+    static __thread int (*real)(clockid_t, struct timespec *);
+    if (!real) real = dlsym(RTLD_NEXT, "clock_gettime");
     int result = real(clock, time);
     long ahead = 0;
     FILE *file = clock == CLOCK_REALTIME ? fopen(getenv("CLOCK_AHEAD"), "r") : NULL;
@@ -46,6 +49,17 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     return result;
 }
 "#;
+
+static CLOCK_LIBRARY: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("clock.c"), CLOCK).unwrap();
+    let built = Command::new("cc")
+        .args(["-shared", "-fPIC", "-o", "clock.so", "clock.c", "-ldl"])
+        .current_dir(&dir)
+        .status();
+    assert!(built.unwrap().success());
+    fs::read(dir.path().join("clock.so")).unwrap()
+});
 
 struct Organization {
     name: &'static str,
@@ -67,12 +81,7 @@ struct Year {
 impl Year {
     fn begin(names: &[&'static str]) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        fs::write(dir.path().join("clock.c"), CLOCK).unwrap();
-        let built = Command::new("cc")
-            .args(["-shared", "-fPIC", "-o", "clock.so", "clock.c", "-ldl"])
-            .current_dir(&dir)
-            .status();
-        assert!(built.unwrap().success());
+        fs::write(dir.path().join("clock.so"), &*CLOCK_LIBRARY).unwrap();
         let all = names.iter().map(|name| {
             let home = dir.path().join(name);
             fs::create_dir(&home).unwrap();
@@ -93,6 +102,27 @@ impl Year {
             votes: Cell::new(0),
             decisions: Cell::new(0),
         }
+    }
+
+    /// Founds the group `N`, and starts the server of its first founder. Nobody has joined yet.
+    fn found(&self, names: &[&str]) {
+        let mut founders = String::new();
+        for name in names {
+            let public = new_key(&self.one(name).home, name);
+            founders += &format!(" --founder '{}'", public.display());
+        }
+
+        let host = names[0];
+        let url = self.url(host);
+        self.ok(
+            host,
+            &format!("init --name N{founders} --url {url} --out ../founding.json"),
+        );
+        for name in &names[1..] {
+            self.ok(name, "founding sign ../founding.json");
+        }
+        self.ok(host, "init --from ../founding.json");
+        self.serve(host);
     }
 
     fn one(&self, name: &str) -> &Organization {
@@ -287,7 +317,7 @@ fn a_year_of_a_consortium() {
         "{} decisions, {votes} votes, {commands} commands by voters, no mail",
         year.decisions.get()
     );
-    assert!(year.decisions.get() >= 40);
+    assert!(year.decisions.get() >= if is_full_sweep() { 40 } else { 21 });
     assert_eq!(commands, 2 * votes);
 }
 
@@ -325,7 +355,9 @@ fn found() -> Year {
 }
 
 fn decides(year: &Year) {
-    for number in 0..20 {
+    // Later steps need only the model m7.
+    let models = if is_full_sweep() { 0..20 } else { 7..8 };
+    for number in models {
         let mut by = EVERYBODY;
         by.rotate_left(number % 5);
         let model = format!("authorize-model did:example:m{number} --scope environment=prod");

@@ -7,9 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::thread;
 
-use althing::Timestamp;
+use althing::{KeyAlgorithm, KeyStore, Timestamp};
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::operations::KEYS;
 
 pub const TRIAGE: &str = "did:example:triage";
 
@@ -43,7 +45,7 @@ impl Place {
     pub fn founded() -> Self {
         let place = Self::empty();
         for name in ["ada", "bea", "cid", "dan"] {
-            place.ok(&format!("key new {name}"));
+            new_key(place.dir.path(), name);
         }
         place.ok("init --name Clinics --founder ada --founder bea --founder cid --founder dan:2");
         place
@@ -176,6 +178,15 @@ impl Says for str {
         let unwrapped = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
         unwrapped(self).matches(&unwrapped(phrase)).count()
     }
+}
+
+/// Does what `althing key new` does in this home directory, without starting a process. Returns the public key's file.
+pub fn new_key(home: &Path, name: &str) -> PathBuf {
+    let dir = home.join(KEYS);
+    KeyStore::new(dir.clone())
+        .create(name, KeyAlgorithm::default(), None)
+        .unwrap();
+    dir.join(format!("{name}.pub.json"))
 }
 
 pub fn ran(line: &str, output: Output) -> Ran {

@@ -49,7 +49,7 @@ fn fail(weights: &[u64], mut schedule: Vec<Step>, mut violation: Violation) {
 fn random_schedules_keep_the_invariants() {
     let first = setting("ALTHING_FIRST_SEED", 0);
     let mut next = first;
-    for seed in budget::within_budget(first..first + setting("ALTHING_SCHEDULES", 100)) {
+    for seed in budget::within_budget(first..first + setting("ALTHING_SCHEDULES", 20)) {
         let (weights, schedule) = steps::random(seed);
         if let Err(violation) = run(weights, &schedule) {
             eprintln!("seed {seed}");

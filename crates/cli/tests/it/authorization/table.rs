@@ -16,6 +16,7 @@ use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM};
 use crate::harness::Place;
 use crate::server::Server;
 use crate::support::http::{mock, response_with};
+use crate::support::is_full_sweep;
 use crate::support::waiting::wait_until;
 
 /// The models of [`Machine::host`], whose answers depend on the situation, and their outcomes in the same order.
@@ -458,7 +459,12 @@ fn every_entrance_gives_the_same_answer_for_every_cause_in_every_situation() {
             .with_clients(),
     ];
     std::thread::scope(|scope| {
-        for row in rows {
+        for mut row in rows {
+            // The sample has every situation, but tries all causes in only one, and the clients in two.
+            if !is_full_sweep() && row.situation != "unreachable" {
+                row.denials.clear();
+                row.has_clients = row.situation == "fork";
+            }
             scope.spawn(move || row.verify());
         }
     });

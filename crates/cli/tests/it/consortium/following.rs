@@ -27,23 +27,8 @@ const CHECK: &str = "check urn:m:x --kind model";
 /// Members `a` (the host), `b` and `c`, who have granted `urn:m:x`, and the outsider `z`.
 pub(super) fn group() -> Year {
     let group = Year::begin(&["a", "b", "c", "z"]);
-    for name in ["a", "b", "c"] {
-        group.ok(name, &format!("key new {name}"));
-        group.ok(name, &format!("key show {name} --out ../{name}.pub.json"));
-    }
-    let (url, founders) = (
-        group.url("a"),
-        "--founder ../a.pub.json --founder ../b.pub.json --founder ../c.pub.json",
-    );
-    group.ok(
-        "a",
-        &format!("init --name N {founders} --url {url} --out ../founding.json"),
-    );
-    for name in ["b", "c"] {
-        group.ok(name, "founding sign ../founding.json");
-    }
-    group.ok("a", "init --from ../founding.json");
-    group.serve("a");
+    group.found(&["a", "b", "c"]);
+    let url = group.url("a");
     group.ok("b", &format!("join {url}"));
     group.decide("authorize-model urn:m:x --duration 300d", &["a", "b"]);
     group.ok("c", &format!("join {url}"));

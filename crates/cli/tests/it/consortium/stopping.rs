@@ -23,22 +23,8 @@ pub(super) fn four_members() -> Year {
 
 pub(super) fn found_four(group: &Year) {
     let names = ["a", "b", "c", "d"];
-    let mut founders = String::new();
-    for name in names {
-        group.ok(name, &format!("key new {name}"));
-        group.ok(name, &format!("key show {name} --out ../{name}.pub.json"));
-        founders += &format!(" --founder ../{name}.pub.json");
-    }
+    group.found(&names);
     let url = group.url("a");
-    group.ok(
-        "a",
-        &format!("init --name N{founders} --url {url} --out ../founding.json"),
-    );
-    for name in &names[1..] {
-        group.ok(name, "founding sign ../founding.json");
-    }
-    group.ok("a", "init --from ../founding.json");
-    group.serve("a");
     for name in &names[1..] {
         group.ok(name, &format!("join {url}"));
     }

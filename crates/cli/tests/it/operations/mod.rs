@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::harness::{Place, Ran, TRIAGE, copy_dir, ran};
+use crate::harness::{Place, Ran, TRIAGE, copy_dir, new_key, ran};
 use crate::server::Server;
 use crate::support::waiting::wait_until;
 
@@ -41,13 +41,10 @@ pub fn run_now(place: &Place, line: &str) -> Ran {
 /// A group of `ada` and `bea`, founded just now.
 pub fn recent_group() -> Place {
     let place = Place::empty();
-    for line in [
-        "key new ada",
-        "key new bea",
-        "init --name Clinics --founder ada --founder bea",
-    ] {
-        run_now(&place, line).exits(0);
+    for name in ["ada", "bea"] {
+        new_key(place.dir.path(), name);
     }
+    run_now(&place, "init --name Clinics --founder ada --founder bea").exits(0);
     place
 }
 

@@ -17,6 +17,7 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
 use crate::harness::{Place, copy_dir};
+use crate::support::is_full_sweep;
 
 /// With five equal members, two approvals are too few, three wait for the deadline, and four decide at once.
 const MEMBERS: [&str; 5] = ["ash", "birch", "cedar", "dogwood", "elm"];
@@ -329,13 +330,14 @@ fn play(start: &Place, kind: Kind, history: &(Option<Motion>, Vec<Motion>), foun
 
 #[test]
 fn what_is_said_about_a_waiting_vote_is_true() {
-    let rounds = std::env::var("PROPTEST_CASES").map_or(1, |cases| cases.parse().unwrap());
+    let default = usize::from(is_full_sweep());
+    let rounds = std::env::var("PROPTEST_CASES").map_or(default, |cases| cases.parse().unwrap());
     let mut runner = TestRunner::deterministic();
     let start = founded();
     let mut found = Findings::default();
 
     for kind in Kind::ALL {
-        // The usual turnout comes first, so that even one round meets every kind of fault.
+        // The usual turnout comes first, so that every kind of fault is met even without a random round.
         let usual = kind.motions().into_iter();
         let usual = usual.map(|(line, approvals, days_after)| Motion {
             line,

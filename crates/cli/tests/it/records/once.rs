@@ -7,6 +7,7 @@ use althing::records::{RecordQuery, RecordsError};
 
 use super::formats::RECORD;
 use super::*;
+use crate::support::is_full_sweep;
 
 fn rows(numbers: std::ops::Range<usize>) -> String {
     numbers
@@ -213,7 +214,7 @@ impl Follower {
 }
 
 #[test]
-fn following_survives_a_hundred_kills_and_rotations() {
+fn following_survives_kills_and_rotations() {
     let place = Place::founded();
     let log = place.path("app.log");
     let write = |text: &str| {
@@ -257,7 +258,8 @@ fn following_survives_a_hundred_kills_and_rotations() {
         }
     };
     let mut count = 0;
-    for round in 0..100 {
+    let rounds = if is_full_sweep() { 100 } else { 15 };
+    for round in 0..rounds {
         let mut follower = Follower::start(&place);
         append(&mut count);
         if round % 5 == 0 {
