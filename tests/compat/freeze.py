@@ -18,8 +18,10 @@ import test_contact_files
 import test_folder_files
 import test_history_files
 import test_import_files
+import test_installation_files
 import test_lease_files
 import test_local_files
+import test_process_files
 import test_receipt_files
 import test_request_files
 import test_secretary_files
@@ -35,11 +37,12 @@ import test_warning_files
 import tour
 from machine import RESUMED, WRITTEN, Machine, clock_at
 from support.ports import free_port
-from support.postgres import database
+from support.postgres import database, tool
 from support.waiting import wait_until
 
 # The parts that need only the program, by the directory that they fill.
 SCENARIOS = {
+    "abstentions": [test_request_files.abstentions],
     "attention": [
         test_attention_files.failing_webhook,
         test_attention_files.stopped_server,
@@ -56,6 +59,8 @@ SCENARIOS = {
     "contacts": [test_contact_files.contacts],
     "history": [test_history_files.tombstones, test_history_files.lifted_block],
     "imports": [test_import_files.imports],
+    "in-use": [test_use_files.rejected_imports],
+    "installations": [test_installation_files.returning, test_installation_files.reinstalled],
     "leases": [
         test_lease_files.killed,
         test_lease_files.outlasted,
@@ -64,6 +69,7 @@ SCENARIOS = {
         test_lease_files.successors,
     ],
     "models": [test_folder_files.file_list],
+    "processes": [test_process_files.waiting_wrapper, test_process_files.poller],
     "receipts": [test_receipt_files.changed_group],
     "requests": [test_request_files.requests],
     "secretary": [test_secretary_files.secretary],
@@ -134,10 +140,22 @@ def postgres(args, work, out):
         machine.run("key new ada --algorithm ML-DSA-44")
         machine.run("init --name Clinic --founder ada")
         tour.decide(machine, f"authorize-model {tour.MODEL}")
+        meet_a_second_server(machine)
         write(work / "verified.json", [json.dumps(without_prose(machine.run("verify")))])
         write(work / "port", [port])
-        subprocess.run(["pg_dump", "--no-owner", "--file", work / "dump.sql", url], check=True)
+        subprocess.run([tool("pg_dump"), "--no-owner", "--file", work / "dump.sql", url], check=True)
     shutil.copytree(work, out / "postgres")
+
+
+def meet_a_second_server(machine: Machine) -> None:
+    """Serves until the machine has found another server of its database at its public address."""
+    with tempfile.TemporaryDirectory() as directory:
+        other = test_installation_files.with_the_keys_of(machine, Path(directory))
+        with (
+            other.serve("--access tokens", free_port()) as active,
+            machine.serve(f"--access tokens --url {active.url}"),
+        ):
+            wait_until(lambda: "second_server" in test_attention_files.attention(machine), "the warning")
 
 
 def cluster(args, work, out):

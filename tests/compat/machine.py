@@ -1,5 +1,6 @@
 """Runs a given `althing` program in a home directory of its own, optionally with a shifted clock."""
 
+import fcntl
 import json
 import re
 import shlex
@@ -34,6 +35,14 @@ def clock_at(moment):
         "DONT_FAKE_MONOTONIC": "1",
         "NO_FAKE_STAT": "1",
     }
+
+
+@contextmanager
+def holding(lock: Path):
+    """Holds a lock, as if the process that wrote its file were still running."""
+    with lock.open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
 
 
 def fixtures_named(part: str):

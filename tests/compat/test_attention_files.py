@@ -7,6 +7,7 @@ from machine import Machine, fixtures_named, save
 from support.ports import free_port
 from support.waiting import wait_until
 from test_board_files import UNTOLD, chat
+from test_lease_files import enrol
 
 
 def failing_webhook(program: Path, work: Path, saved: Path) -> None:
@@ -32,8 +33,7 @@ def stopped_server(program: Path, work: Path, saved: Path) -> None:
 def unretired_original(program: Path, work: Path, saved: Path) -> None:
     """An enrolled installation was restored from its backup, and the operator said nothing about the original."""
     host = tour.found_alone(program, work / "original")
-    with host.serve():
-        wait_until(lambda: any((host.home / tour.LEDGER).glob("confirmations-v1/*")), "the enrolment")
+    enrol(host)
     host.run("backup ../backup.tar.gz --with-keys")
 
     twin = Machine(program, work / "twin", host.env)

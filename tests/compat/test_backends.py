@@ -4,16 +4,19 @@ import json
 import os
 import re
 import subprocess
+from contextlib import contextmanager
 
+import pytest
 import releases
 import surface
 import tour
 from freeze import authorize_in_cluster
-from machine import RESUMED, Machine, clock_at
+from machine import RESUMED, Machine, clock_at, holding
 from releases import restore
 from support.ports import free_port
-from support.postgres import database
+from support.postgres import database, tool
 from support.program import ALTHING
+from test_attention_files import attention
 
 
 def assert_verified_as_before(home, report):
@@ -21,17 +24,36 @@ def assert_verified_as_before(home, report):
     assert {field: report[field] for field in before} == before
 
 
-def test_a_postgres_dump_opens_and_grows(release, tmp_path):
-    home = restore(release, "postgres", tmp_path / "home")
+@contextmanager
+def on_its_database(release, target):
+    home = restore(release, "postgres", target)
     # The local copy of the ledger is found by the database's address.
     with database(port=int((home / "port").read_text())) as url:
-        subprocess.run(["psql", "-q", "-v", "ON_ERROR_STOP=1", "--file", home / "dump.sql", url], check=True)
-        env = clock_at(RESUMED) | {"ALTHING_LEDGER": url}
-        machine, newcomer = Machine(ALTHING, home, env), Machine(ALTHING, tmp_path / "newcomer", env)
-        assert_verified_as_before(home, machine.run("verify"))
+        subprocess.run([tool("psql"), "-q", "-v", "ON_ERROR_STOP=1", "--file", home / "dump.sql", url], check=True)
+        yield Machine(ALTHING, home, clock_at(RESUMED) | {"ALTHING_LEDGER": url})
+
+
+def test_a_postgres_dump_opens_and_grows(release, tmp_path):
+    with on_its_database(release, tmp_path / "home") as machine:
+        newcomer = Machine(ALTHING, tmp_path / "newcomer", machine.env)
+        assert_verified_as_before(machine.home, machine.run("verify"))
         newcomer.run(tour.CHECK)
         tour.decide(machine, f"revoke-model {tour.MODEL}")
         assert newcomer.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+def has_served_its_database(release):
+    return any(name.endswith("/server.lock") for name in releases.files_in(release, "postgres"))
+
+
+@pytest.mark.parametrize("release", list(filter(has_served_its_database, releases.names())))
+def test_a_second_server_on_postgres_is_reported_only_while_the_one_that_found_it_runs(release, tmp_path):
+    with on_its_database(release, tmp_path / "home") as machine:
+        ledger = machine.run("verify")["ledger"]
+        lock = machine.home / f".local/state/althing/databases/{ledger}/v1/server.lock"
+        with holding(lock):
+            assert "second_server" in attention(machine)
+        assert "second_server" not in attention(machine)
 
 
 def test_a_cluster_node_resumes(release, tmp_path):

@@ -1,5 +1,6 @@
 """What a release kept about silent processes and machines still has its effect."""
 
+import json
 import os
 import shutil
 from datetime import datetime
@@ -32,6 +33,14 @@ def kill_a_wrapper_on_a_replica(program: Path, work: Path, options: str = UNEXPI
         replica.run(f"join {server.url} --token {token}")
         kill_a_wrapper(replica, options)
     return host, replica
+
+
+def enrol(host: Machine) -> None:
+    """Serves until the enrolment is stored. The key that signed it is noted last."""
+    progress = host.home / tour.LEDGER / "confirming.json"
+    with host.serve():
+        wait_until(lambda: progress.exists() and json.loads(progress.read_text())["content"]["key"], "the enrolment")
+    assert any((host.home / tour.LEDGER).glob("confirmations-v1/*[0-9]"))
 
 
 def renew(file: Path, moment: str) -> None:
@@ -90,8 +99,7 @@ def fleet(program: Path, work: Path, saved: Path) -> None:
 def successors(program: Path, work: Path, saved: Path) -> None:
     """An enrolled installation has made a final backup. Nothing has run yet on the three restores of it."""
     host = tour.found_alone(program, work / "original")
-    with host.serve():
-        wait_until(lambda: any((host.home / tour.LEDGER).glob("confirmations-v1/*")), "the enrolment")
+    enrol(host)
     spare = Machine(program, work / "archive", host.env)
     host.run("backup ../archive/final.tar.gz --final --with-keys")
     save(saved, original=host, archive=spare)

@@ -1,11 +1,11 @@
-"""A team's request and the switch-off of a use, as a release stored them, still have their effect."""
+"""Teams' requests, questions for a team and switch-offs, as a release stored them, still have their effect."""
 
 import re
 from pathlib import Path
 
 import pytest
 import tour
-from machine import Server, fixtures_named, save
+from machine import WRITTEN, Machine, Server, clock_at, fixtures_named, save
 
 OPTIONS = "--sign-as ada --access tokens"
 
@@ -45,7 +45,23 @@ def requests(program: Path, work: Path, saved: Path) -> None:
     save(saved, desk=host)
 
 
+def abstentions(program: Path, work: Path, saved: Path) -> None:
+    """Two members have abstained on a request, and only one has chosen to send the reason to the team."""
+    host = Machine(program, work / "panel", clock_at(WRITTEN))
+    tour.found(host, Machine(program, work / "absent", host.env))
+    token = host.run("token create chair --scope read --scope sign")["secret"]
+    with host.serve(OPTIONS) as chair:
+        chair.token = token
+        (host.home / "link").write_text(send_request(chair, "Scribe"))
+        sign_the_draft(chair)
+        vote = host.run("proposal show urn:model:Scribe")["proposal_id"]
+        chair.post_form(f"/proposals/{vote}", "decision=abstain&rationale=Is+it+biased&to_owner=on", status=303)
+    host.run(f"vote {vote} abstain --reason 'My partner works there' --as bea")
+    save(saved, panel=host)
+
+
 restored = fixtures_named("requests")
+restored_with_abstentions = fixtures_named("abstentions")
 
 
 @pytest.mark.parametrize(("correction", "expected"), [(None, "Triage"), ("Sepsis", "Sepsis")])
@@ -64,3 +80,11 @@ def test_a_request_can_be_corrected_through_its_link_and_signed(restored, correc
 def test_a_use_that_was_switched_off_needs_no_attention(restored):
     status = restored("desk").run("status")
     assert [stop["use"]["subject"] for stop in status["not_switched_off"]] == ["urn:model:Menu"]
+
+
+def test_a_team_sees_only_the_abstention_that_was_addressed_to_it(restored_with_abstentions):
+    host = restored_with_abstentions("panel")
+    with host.serve(OPTIONS) as server:
+        page = server.ask((host.home / "link").read_text())
+    assert "Is it biased" in page
+    assert "My partner" not in page

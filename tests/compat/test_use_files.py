@@ -57,7 +57,22 @@ def owners(program: Path, work: Path, saved: Path) -> None:
     save(saved, owners=host)
 
 
+def rejected_imports(program: Path, work: Path, saved: Path) -> None:
+    """Two imported systems were rejected, and only Menu was switched off. Scribe was rejected before it ever ran."""
+    host = found_with_a_chair(program, work / "rejected")
+    import_row(host, "Sepsis,Ward,,Warning\nMenu,Kitchen,,Translation")
+    with host.serve(OPTIONS) as chair:
+        chair.token = (host.home / "token").read_text()
+        form = "kind=authorize-model&title=Title&subject=urn:model:Scribe&display_name=Scribe&owner=Ward"
+        chair.post_form("/propose", form, status=303)
+        for name in ("Scribe", "Sepsis", "Menu"):
+            vote = host.run(f"vote urn:model:{name} reject")["proposal_id"]
+        chair.post_form(f"/proposals/{vote}/switched-off", f"use={vote}&note=Uninstalled", status=303)
+    save(saved, rejected=host)
+
+
 restored = fixtures_named("uses")
+restored_in_use = fixtures_named("in-use")
 
 
 def test_an_approval_stays_with_the_use_that_it_was_signed_for(restored):
@@ -83,3 +98,8 @@ def test_an_owner_is_mailed_about_a_decision(restored, name, address):
     with host.serve(mailing(host)):
         wait_until(mail.exists, "the owner's mail")
     assert name in mail.read_text()
+
+
+def test_a_rejected_use_needs_attention_if_it_was_running_and_is_not_switched_off(restored_in_use):
+    stops = restored_in_use("rejected").run("status")["not_switched_off"]
+    assert [(stop["use"]["subject"], stop["cause"]) for stop in stops] == [(SYSTEM, "rejection")]

@@ -9,6 +9,8 @@ import json
 import shlex
 import shutil
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PrivateKey
@@ -120,8 +122,10 @@ def run(program, source, work):
         mappings(host, server)
         plans(host)
         file_lists(host, server)
+        upgrades(host, server)
         uses(host, server)
         refusals(host, server)
+        second_import(host)
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
@@ -263,6 +267,7 @@ def stops(host: Machine, server: Server) -> None:
     host.run(f"propose renew {model} --title Title --as ada")
     stop = stop_a_command(host, model, ["ada", "bea"])
     host.run(f"receipt create --stop {stop} --as ada --as bea --out stopped.json")
+    assert host.run(f"status {model}")["confirmations"]
     host.run("receipt show stopped.json --members members.json")
     host.run(f"stop {model} --revoke --reason Withdrawn --as ada", 3)
     for line in ("grants list", f"grants {model}", f"log {model}", "members list", "members show cid"):
@@ -314,6 +319,36 @@ def file_lists(host: Machine, server: Server) -> None:
     server.ask(f"/v1/check?subject={FOLDER_MODEL}&kind=model&context=artifact={'0' * 64}&files=true")
 
 
+@contextmanager
+def waiting_for_the_approved_files(host: Machine) -> Iterator[None]:
+    with host.background(wrapped(FOLDER_MODEL, "--artifact model --resume")):
+        wait_until(lambda: "approved_files" in host.attempt("leases").stdout, "the waiting wrapper")
+        yield
+
+
+def upgrades(host: Machine, server: Server) -> None:
+    """The folder's files have changed, so a wrapper waits, and a member proposes the new ones."""
+    with waiting_for_the_approved_files(host):
+        for line in ("leases", "status --as ada", f"status {FOLDER_MODEL}"):
+            assert host.run(line)["waiting_wrappers"]
+        for path in ("/v1/status", "/metrics"):
+            server.ask(path)
+    host.run(f"propose renew {FOLDER_MODEL} --artifact model --as ada")
+
+
+def second_import(host: Machine) -> None:
+    """The file has a row that the board has refused, and lacks one that it has approved."""
+    (host.home / "systems.csv").write_text("name,owner\nMenu,Kitchen\nScribe,Ward\n")
+    host.run("inventory import systems.csv --as ada")
+    for member in ("ada", "bea"):
+        host.run(f"vote urn:model:Menu reject --reason Untested --as {member}")
+        host.run(f"vote urn:model:Scribe approve --as {member}")
+
+    (host.home / "systems.csv").write_text("name,owner\nMenu,Kitchen\n")
+    report = host.run("inventory import systems.csv --as ada")
+    assert report["refused"] and report["missing"]
+
+
 def uses(host: Machine, server: Server) -> None:
     """Revokes an imported system that nothing enforces."""
     system = "urn:model:Sepsis"
@@ -343,6 +378,8 @@ def signer_seed(name: str) -> bytes:
 def write_signer(machine: Machine, name: str) -> None:
     """Writes the script that stands in for an HSM. It is named after its key; see `import_with_signer`."""
     script = f"""import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PrivateKey
 sys.stdout.buffer.write(MLDSA44PrivateKey.from_seed_bytes({signer_seed(name)!r}).sign(sys.stdin.buffer.read()))"""
     (machine.home / name).write_text(f"exec {shlex.join([sys.executable, '-Bc', script])}\n")

@@ -15,8 +15,8 @@ use xz4rust::XzReader;
 
 use crate::harness::{Place, Ran, TRIAGE};
 
-const RELEASES: [&str; 6] = [
-    "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01",
+const RELEASES: [&str; 7] = [
+    "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01", "f074793",
 ];
 
 const ARCHIVE: &str = "fixtures.tar.xz";
