@@ -13,7 +13,6 @@
 #[path = "../../../tests/support/mod.rs"]
 mod support;
 
-use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;

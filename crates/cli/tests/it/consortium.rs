@@ -13,12 +13,9 @@ mod stopping;
 use std::cell::{Cell, RefCell};
 use std::fs;
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use crate::harness::Says as _;
 use althing::testing::free_ports;

@@ -1,6 +1,6 @@
 //! Who may do what, and what nobody should send.
 
-use std::io::{Read as _, Write as _};
+use std::io::Read as _;
 
 use althing::Timestamp;
 use althing::testing::actions;

@@ -1,7 +1,7 @@
 //! Invitations, logins with a key or through a proxy, and the inventory.
 
 use std::fs;
-use std::io::{BufRead as _, Read as _, Write as _};
+use std::io::{BufRead as _, Read as _};
 
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::claim;

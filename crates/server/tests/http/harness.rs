@@ -1,12 +1,11 @@
 //! A group with its keys, a service on its ledger, and a small client.
 
-use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-use std::{env, fs, thread};
+use std::time::Duration;
+use std::{env, fs};
 
 use althing::keys::{KeyStore, MlDsaVerifier};
 use althing::ledger::LedgerWriter;

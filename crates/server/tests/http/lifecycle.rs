@@ -3,8 +3,6 @@
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::process::Command as Process;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use althing::Decision;
 use althing::ledger::LedgerWriter;

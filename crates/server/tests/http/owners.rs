@@ -3,8 +3,6 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
@@ -29,8 +27,8 @@ use super::harness::{Group, Server};
 use super::outside::wait_for;
 use super::requests::{invite, sign_first_draft, submit};
 use super::secretary::{Person, member};
+use crate::support::waiting;
 use crate::support::waiting::eventually;
-use crate::support::waiting::wait_for;
 
 fn pairs(fields: &[(&str, &str)]) -> Vec<(String, String)> {
     let fields = fields.iter();
@@ -160,7 +158,7 @@ fn mails_to(sent: &Path, address: &str) -> Vec<String> {
 
 /// The same, once one of them has this text.
 fn await_mail(sent: &Path, address: &str, text: &str) -> Vec<String> {
-    wait_for(&format!("{address} hears of {text}"), || {
+    waiting::wait_for(&format!("{address} hears of {text}"), || {
         let mails = mails_to(sent, address);
         mails
             .iter()

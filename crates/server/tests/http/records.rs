@@ -1,8 +1,5 @@
 //! Records of what services did.
 
-use std::thread::sleep;
-use std::time::Duration;
-
 use althing::records::{RecordLog, RecordQuery, RecordsError};
 use althing::storage::LockTimeout;
 use althing::testing::actions;

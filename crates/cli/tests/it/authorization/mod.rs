@@ -9,12 +9,10 @@ mod table;
 mod writes;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::LazyLock;
-use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use althing::Timestamp;
@@ -25,7 +23,6 @@ use althing::ledger::clock::system_time;
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::Cosignature;
 use althing::{Checkpoint, KeyStore};
-use serde_json::Value;
 
 use crate::harness::{Place, Ran, copy_dir, ran};
 use crate::server::Server;

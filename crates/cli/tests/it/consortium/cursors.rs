@@ -1,9 +1,7 @@
 //! Event streams across a failover that replaces entries which their readers have seen.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::TcpStream;
-use std::time::Duration;
+use std::io::{BufRead as _, BufReader};
 
 use althing_hosting::Node;
 
