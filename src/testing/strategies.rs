@@ -25,7 +25,8 @@ use crate::rules::policy::{Policy, Requirement};
 use crate::values::scope::Scope;
 use crate::values::time::Seconds;
 
-/// Histories of up to `max_steps` steps that reach every proposal kind, event and check reason.
+/// Histories of up to `max_steps` steps that reach every proposal kind, event and check reason, and that change
+/// members' names, weights, roles and domains.
 ///
 /// With 60 steps, each of them occurs in at least a tenth of the stories.
 pub fn stories(max_steps: usize) -> impl Strategy<Value = Story> {
@@ -125,7 +126,10 @@ pub fn steps() -> impl Strategy<Value = HistoryStep> {
     ]
 }
 
-/// Histories of at most `most` steps. Each gives a valid ledger.
+/// Histories of at most `most` steps, including some that the rules refuse. Each gives a valid ledger.
+///
+/// They have no agents, delegations, lifted freezes, failovers, anchored records or state entries, and never change a
+/// member's name, roles or domain. To test a read model, use [`stories`], which have all of those.
 pub fn histories(most: usize) -> impl Strategy<Value = GeneratedHistory> {
     (electorates(), policies(), vec(steps(), 0..=most)).prop_map(|(weights, policy, steps)| {
         GeneratedHistory {

@@ -2,10 +2,78 @@
 
 mod stories;
 
+use std::collections::BTreeSet;
+
+use althing::rules::action::MemberChange;
+use althing::rules::event::OPERATIONS;
 use althing::testing::{GeneratedHistory, HistoryStep, ProposedMatter, strategies};
-use althing::{Event, Policy};
+use althing::{Event, Policy, ProposalKind};
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::TestRunner;
+
+const MEMBER_CHANGES: [&str; 4] = ["new name", "new weight", "new roles", "new domain"];
+
+/// Those of [`MEMBER_CHANGES`] that an event makes.
+fn member_changes(event: &Event) -> Vec<&'static str> {
+    let Event::NodeChanged { change, .. } = event else {
+        return Vec::new();
+    };
+    let MemberChange {
+        name,
+        weight,
+        roles,
+        domain,
+        node: _,
+    } = change;
+    let are_set = [
+        name.is_some(),
+        weight.is_some(),
+        roles.is_some(),
+        domain.is_some(),
+    ];
+    let changes = MEMBER_CHANGES.into_iter().zip(are_set);
+    changes
+        .filter_map(|(change, is_set)| is_set.then_some(change))
+        .collect()
+}
+
+#[test]
+fn histories_leave_out_only_what_their_documentation_lists() {
+    let mut missing = BTreeSet::from(OPERATIONS);
+    missing.extend(ProposalKind::ALL.iter().map(|kind| kind.name()));
+    missing.extend(MEMBER_CHANGES);
+
+    let mut runner = TestRunner::deterministic();
+    for _ in 0..128 {
+        let history = strategies::histories(60).new_tree(&mut runner);
+        let group = history.unwrap().current().play();
+        for proposal in group.state.proposals.iter() {
+            missing.remove(proposal.content.action.kind().name());
+        }
+        for dated in &group.history {
+            missing.remove(dated.event.operation());
+            for change in member_changes(&dated.event) {
+                missing.remove(change);
+            }
+        }
+    }
+
+    let documented = [
+        "authorize-agent",
+        "revoke-agent",
+        "delegation",
+        "revoke-delegation",
+        "lift-freeze",
+        "freeze_lifted",
+        "host_changed",
+        "records_anchored",
+        "state_recorded",
+        "new name",
+        "new roles",
+        "new domain",
+    ];
+    assert_eq!(missing, BTreeSet::from(documented));
+}
 
 #[test]
 fn most_histories_with_grants_have_one_and_many_revoke_it() {

@@ -7,8 +7,8 @@ use proptest::test_runner::TestRunner;
 use super::Story;
 use super::play::Player;
 use super::script::{
-    ENVIRONMENTS, End, MEMBERS, Motion, ProposalLabel, SUBJECTS, ScriptMoment, ScriptName, Step,
-    Terms,
+    Changes, ENVIRONMENTS, End, MEMBERS, Motion, ProposalLabel, ROLES, SUBJECTS, ScriptMoment,
+    ScriptName, Step, Terms,
 };
 use super::shrink::StoryTree;
 use crate::{Decision, GrantKind, ProposalStatus};
@@ -214,7 +214,7 @@ impl Author<'_> {
     }
 
     fn motion(&mut self) -> Option<Motion> {
-        Some(match self.dice.below(25) {
+        Some(match self.dice.below(26) {
             0..=2 => Motion::Grant(self.terms(GrantKind::Model)),
             3..=5 => Motion::Grant(self.terms(GrantKind::Agent)),
             6..=9 => {
@@ -261,22 +261,39 @@ impl Author<'_> {
                 Motion::Freeze(target, self.dice.one_of([1, 3]))
             }
             20..=22 => Motion::Lift(self.active_freeze()?),
+            23 => self.member_change()?,
             _ => self.membership()?,
         })
     }
 
     fn membership(&mut self) -> Option<Motion> {
         Some(match self.dice.below(5) {
-            0 => Motion::Add(
-                MEMBERS
-                    .into_iter()
-                    .find(|name| self.player.member(name).is_none())?,
-            ),
-            1 => Motion::Reweigh(self.member()?, self.dice.one_of([1, 2, 4])),
+            0 => Motion::Add(self.free_name()?),
+            1 => self.member_change()?,
             2 => Motion::Remove(self.member()?),
             3 => Motion::ReplaceKey(self.member()?),
             _ => Motion::RequireApprovers(self.dice.one_of([2, 3])),
         })
+    }
+
+    /// The first name that no member has. It is often one that a member had earlier.
+    fn free_name(&self) -> Option<ScriptName> {
+        MEMBERS
+            .into_iter()
+            .find(|name| self.player.member(name).is_none())
+    }
+
+    fn member_change(&mut self) -> Option<Motion> {
+        let member = self.member()?;
+        let free_name = self.free_name();
+        let dice = &mut self.dice;
+        let changes = Changes {
+            name: if dice.one_in(2) { free_name } else { None },
+            weight: dice.one_in(2).then(|| dice.one_of([1, 2, 4])),
+            roles: dice.one_in(2).then(|| dice.one_of(ROLES)),
+            domain: dice.one_in(2).then(|| dice.one_of(["north", "south"])),
+        };
+        Some(Motion::Change(member, changes))
     }
 
     fn terms(&mut self, kind: GrantKind) -> Terms {

@@ -6,15 +6,15 @@ use serde_json::json;
 
 use super::PlayedStep;
 use super::script::{
-    End, Motion, ProposalLabel, Script, ScriptMoment, ScriptName, Step, Terms, subject,
+    Changes, End, Motion, ProposalLabel, Script, ScriptMoment, ScriptName, Step, Terms, subject,
 };
-use crate::rules::action::{FreezeTarget, RevocationTerms};
+use crate::rules::action::{FreezeTarget, MemberChange, RevocationTerms};
 use crate::rules::preview::duration;
 use crate::rules::statements::RecordsAnchor;
 use crate::testing::TestGroup;
 use crate::values::time::Seconds;
 use crate::{
-    Action, Command, Decision, Digest, Event, GrantKind, GrantTerms, ProposalId, Timestamp,
+    Action, Command, Decision, Digest, Event, GrantKind, GrantTerms, ProposalId, Timestamp, Weight,
 };
 
 pub(super) struct Player {
@@ -306,10 +306,7 @@ impl Player {
                 }
                 (action, format!("add {name}"))
             }
-            Motion::Reweigh(name, weight) => (
-                Action::ChangeNode(self.group.change(self.member(name)?, weight)),
-                format!("set {name}'s weight to {weight}"),
-            ),
+            Motion::Change(name, changes) => self.member_change(name, changes)?,
             Motion::Remove(name) => (
                 self.group.remove(self.member(name)?),
                 format!("remove {name}"),
@@ -331,6 +328,37 @@ impl Player {
                 )
             }
         })
+    }
+
+    fn member_change(&self, member: ScriptName, plan: Changes) -> Option<(Action, String)> {
+        let mut change = MemberChange {
+            domain: None,
+            name: None,
+            node: self.group.id(self.member(member)?),
+            roles: None,
+            weight: None,
+        };
+        let mut words = Vec::new();
+
+        if let Some(name) = plan.name {
+            change.name = Some(name.parse().ok()?);
+            words.push(format!("name to {name}"));
+        }
+        if let Some(weight) = plan.weight {
+            change.weight = Weight::new(weight);
+            words.push(format!("weight to {weight}"));
+        }
+        if let Some(roles) = plan.roles {
+            change.roles = roles.iter().map(|role| role.parse().ok()).collect();
+            words.push(format!("roles to [{}]", roles.join(", ")));
+        }
+        if let Some(domain) = plan.domain {
+            change.domain = Some(domain.parse().ok()?);
+            words.push(format!("domain to {domain}"));
+        }
+
+        let words = format!("set {member}'s {}", words.join(", "));
+        Some((Action::ChangeNode(change), words))
     }
 
     fn grant(&self, plan: Terms) -> Option<(Action, String)> {

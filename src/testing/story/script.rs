@@ -12,6 +12,9 @@ pub(super) const SUBJECTS: [ScriptName; 2] = ["triage", "scribe"];
 
 pub(super) const ENVIRONMENTS: [ScriptName; 2] = ["prod", "test"];
 
+/// The first founder starts with `safety`, so these add, swap and take away roles.
+pub(super) const ROLES: [&[ScriptName]; 3] = [&[], &["legal"], &["legal", "safety"]];
+
 pub(super) type ScriptName = &'static str;
 
 pub(super) type ProposalLabel = usize;
@@ -63,10 +66,19 @@ pub(super) enum Motion {
     Freeze(Option<ScriptName>, u32),
     Lift(Option<ScriptName>),
     Add(ScriptName),
-    Reweigh(ScriptName, u64),
+    Change(ScriptName, Changes),
     Remove(ScriptName),
     ReplaceKey(ScriptName),
     RequireApprovers(u32),
+}
+
+/// The properties of a member that a proposal sets. After a rename, steps use the new name.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Changes {
+    pub(super) name: Option<ScriptName>,
+    pub(super) weight: Option<u64>,
+    pub(super) roles: Option<&'static [ScriptName]>,
+    pub(super) domain: Option<ScriptName>,
 }
 
 #[derive(Clone, Copy, PartialEq)]

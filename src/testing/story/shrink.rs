@@ -4,7 +4,7 @@ use proptest::strategy::ValueTree;
 
 use super::Story;
 use super::play::Player;
-use super::script::{Motion, Script, Step, Terms};
+use super::script::{Changes, Motion, Script, ScriptName, Step, Terms};
 
 pub(in crate::testing) struct StoryTree {
     /// The smallest story that is known to fail.
@@ -92,6 +92,7 @@ fn simpler(script: &Script) -> Vec<Script> {
             for motion in plainer(motion) {
                 offer(&|script| script.steps[index] = Step::Propose(by, label, motion));
             }
+            offer(&|script| undo_rename(script, index));
         }
     }
 
@@ -104,11 +105,25 @@ fn remove_founder(script: &mut Script, index: usize) {
         return;
     }
     let (removed, _) = script.founders.remove(index);
-    for step in &mut script.steps {
+    hand_over(&mut script.steps, removed, script.founders[0].0);
+}
+
+/// Takes a rename out of a proposal, and lets the member go on under its old name.
+fn undo_rename(script: &mut Script, index: usize) {
+    if let Step::Propose(_, _, Motion::Change(member, changes)) = &mut script.steps[index]
+        && let Some(new_name) = changes.name.take()
+    {
+        let old_name = *member;
+        hand_over(&mut script.steps[index..], new_name, old_name);
+    }
+}
+
+fn hand_over(steps: &mut [Step], from: ScriptName, to: ScriptName) {
+    for step in steps {
         if let Step::Propose(by, ..) | Step::Vote(by, ..) = step
-            && *by == removed
+            && *by == from
         {
-            *by = script.founders[0].0;
+            *by = to;
         }
     }
 }
@@ -128,6 +143,23 @@ fn plainer(motion: Motion) -> Vec<Motion> {
             Motion::Grant(terms)
         })),
         Motion::Revoke(kind, subject, Some(_)) => vec![Motion::Revoke(kind, subject, None)],
+        Motion::Change(member, changes) => {
+            let fewer = [
+                Changes {
+                    weight: None,
+                    ..changes
+                },
+                Changes {
+                    roles: None,
+                    ..changes
+                },
+                Changes {
+                    domain: None,
+                    ..changes
+                },
+            ];
+            Vec::from(fewer.map(|changes| Motion::Change(member, changes)))
+        }
         _ => Vec::new(),
     }
 }

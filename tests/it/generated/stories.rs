@@ -13,6 +13,8 @@ use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
 use proptest::{prop_assert, prop_assert_eq, proptest};
 
+use super::{MEMBER_CHANGES, member_changes};
+
 /// The length that the guide recommends.
 const STEPS: usize = 60;
 
@@ -234,7 +236,7 @@ fn checks_match_a_full_scan_at_the_time_and_in_hindsight() {
 fn every_proposal_kind_event_and_check_reason_is_in_a_tenth_of_all_stories() {
     const CASES: usize = 128;
     let mut counts = BTreeMap::<&str, usize>::new();
-    for story in generated(11).take(CASES) {
+    for story in generated(12).take(CASES) {
         let mut seen = BTreeSet::new();
         for proposal in story.group().state.proposals.iter() {
             seen.insert(proposal.status.name());
@@ -245,6 +247,11 @@ fn every_proposal_kind_event_and_check_reason_is_in_a_tenth_of_all_stories() {
         for step in story.steps() {
             assert!(!step.entries().is_empty() || step.to_string().starts_with("the clock"));
             seen.extend(step.entries().iter().map(|entry| entry.event.operation()));
+            seen.extend(
+                step.entries()
+                    .iter()
+                    .flat_map(|entry| member_changes(&entry.event)),
+            );
             let mut members = step.state().members.iter();
             if members.any(|(_, member)| member.statements_left(step.now()) == 0) {
                 seen.insert("a spent budget");
@@ -279,6 +286,7 @@ fn every_proposal_kind_event_and_check_reason_is_in_a_tenth_of_all_stories() {
         .chain(reasons)
         .chain(OPERATIONS)
         .chain(evidence)
+        .chain(MEMBER_CHANGES)
     {
         assert!(
             counts.get(name).is_some_and(|count| count * 10 >= CASES),
@@ -292,7 +300,7 @@ fn counterexamples_shrink_to_the_steps_that_matter() {
     // Each decision takes a proposal and one approval.
     for (seed, bug, steps) in [
         (0, DropsScope, 2),
-        (1, IgnoresDuration, 3),
+        (3, IgnoresDuration, 3),
         (2, IgnoresLiftedFreeze, 6),
     ] {
         let result = runner(seed).run(&stories(STEPS), |story| {
@@ -305,6 +313,26 @@ fn counterexamples_shrink_to_the_steps_that_matter() {
         println!("{bug:?}: {story:?}");
         assert_eq!(story.steps().skip(1).count(), steps);
         assert!(format!("{story:?}").contains(" approves proposal 1; proposal 1 passes"));
+    }
+}
+
+#[test]
+fn a_new_name_or_role_shrinks_to_one_decision_that_changes_nothing_else() {
+    for (seed, change) in [(0, "new name"), (1, "new roles")] {
+        let changes = |story: &Story| {
+            let history = story.group().history.iter();
+            Vec::from_iter(history.flat_map(|dated| member_changes(&dated.event)))
+        };
+        let result = runner(seed).run(&stories(STEPS), |story| {
+            prop_assert!(!changes(&story).contains(&change));
+            Ok(())
+        });
+
+        let Err(TestError::Fail(_, story)) = result else {
+            panic!("no story has a {change}")
+        };
+        assert_eq!(changes(&story), [change], "{story:?}");
+        assert_eq!(story.steps().skip(1).count(), 2, "{story:?}");
     }
 }
 
