@@ -22,21 +22,41 @@ pub(crate) fn allows(state: &State, model: &Subject, at: Timestamp) -> bool {
 impl World<'_> {
     /// The model of a planned stop that honest members with a majority want, and that no later vote reverses.
     fn wanted_stop(&self, place: usize) -> Option<Subject> {
-        let (votes, state) = (&self.scenario.votes, &self.ledger().state);
-        let (plan, planned) = (&votes[place], &self.planned[place]);
+        let plan = &self.scenario.votes[place];
         let model = plan.propose.stopped()?;
-        let is_reversed = votes
+        // The other rule sets are only for comparison, and promise nothing about stops.
+        if self.scenario.rules != RuleSet::Althing || !self.is_validly_proposed(place) {
+            return None;
+        }
+        if plan.honest != Opinion::Approve || !self.is_majority(self.honest_members()) {
+            return None;
+        }
+
+        let mut later = self
+            .scenario
+            .votes
             .iter()
-            .any(|later| later.day >= plan.day && later.propose.allowed().as_ref() == Some(&model));
+            .filter(|vote| vote.day >= plan.day);
+        let is_reversed = later.any(|vote| vote.propose.allowed().as_ref() == Some(&model));
+        (!is_reversed).then_some(model)
+    }
+
+    /// Returns whether a planned proposal was signed, and is in the ledger or can still enter it.
+    fn is_validly_proposed(&self, place: usize) -> bool {
+        let planned = &self.planned[place];
+        if planned.attempts.is_empty() || planned.refusal.is_some() {
+            return false;
+        }
+
+        let state = &self.ledger().state;
         let is_member = |member: usize| state.members.present(self.members[member].node).is_some();
-        let is_wanted = (planned.vote(state).is_some()
-            || self.proposer(plan).is_some_and(is_member))
-            && plan.honest == Opinion::Approve
-            && self.scenario.rules == RuleSet::Althing
-            && !planned.attempts.is_empty()
-            && planned.refusal.is_none()
-            && 2 * self.weight(state, self.honest_members()) > state.members.total_weight();
-        (is_wanted && !is_reversed).then_some(model)
+        let proposer = self.proposer(&self.scenario.votes[place]);
+        planned.vote(state).is_some() || proposer.is_some_and(is_member)
+    }
+
+    fn is_majority(&self, members: MemberSet) -> bool {
+        let state = &self.ledger().state;
+        2 * self.weight(state, members) > state.members.total_weight()
     }
 
     fn is_freeze(&self, place: usize) -> bool {
@@ -97,9 +117,9 @@ impl World<'_> {
                 let seat = state.members.get(self.members[member].node);
                 let may_be_void =
                     status.is_none() && seat.is_some_and(|seat| seat.replacements > 0);
-                (self.mode == Mode::Host || may_be_void)
-                    && self.now > signed_at.saturating_add(Seconds::days(2))
-                    && !self.honours(member, place, &model)
+                let may_be_lost = self.mode == Mode::Host || may_be_void;
+                let is_overdue = self.now > signed_at.saturating_add(Seconds::days(2));
+                may_be_lost && is_overdue && !self.honours(member, place, &model)
             }
             Some(status) => status == ProposalStatus::Rejected,
         }
@@ -177,12 +197,15 @@ impl World<'_> {
     /// signed, even if the host is unreachable.
     pub(crate) fn check_pending_stops(&mut self, member: usize) {
         let votes = &self.scenario.votes;
-        let peers = self.links.reachable(member).and(self.obeying());
         // A restore loses ballots, and a change of members or keys voids them.
-        let is_exempt = !self.setup.has_peers()
-            || !self.setup.restores.is_empty()
-            || votes.iter().any(|vote| vote.propose.member().is_some());
-        if is_exempt || !self.is_synced() || !peers.contains(member) {
+        let changes_members = votes.iter().any(|vote| vote.propose.member().is_some());
+        if changes_members || !self.setup.restores.is_empty() {
+            return;
+        }
+
+        let peers = self.links.reachable(member).and(self.obeying());
+        let has_heard_peers = self.setup.has_peers() && self.is_synced();
+        if !has_heard_peers || !peers.contains(member) {
             return;
         }
 
@@ -216,7 +239,6 @@ impl World<'_> {
 
     /// Returns whether approvals by `members` alone gave a stop a majority within a day, and it has not expired.
     fn is_signed_by(&self, place: usize, members: MemberSet) -> bool {
-        let state = &self.ledger().state;
         self.planned[place].attempts.iter().any(|(id, signed_at)| {
             let approvers = members.iter().filter(|member| {
                 self.members[*member]
@@ -227,8 +249,8 @@ impl World<'_> {
                             && *at < signed_at.saturating_add(Seconds::DAY)
                     })
             });
-            (!self.is_freeze(place) || self.now < signed_at.saturating_add(FREEZE))
-                && 2 * self.weight(state, approvers.collect()) > state.members.total_weight()
+            let has_expired = self.is_freeze(place) && self.now >= signed_at.saturating_add(FREEZE);
+            !has_expired && self.is_majority(approvers.collect())
         })
     }
 
