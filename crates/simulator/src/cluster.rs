@@ -8,7 +8,7 @@ mod rounds;
 mod victims;
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use arc_malachitebft_core_types::{PolkaCertificate, Timeout};
 use crate::founding::{START, SimulatedVerifier};
 use crate::network::MemberSet;
 use crate::promise::Promise;
-use crate::trace::{ArrowKind, RoundReport};
+use crate::trace::{ArrowKind, DecisionSource, RoundReport};
 use crate::world::World;
 use context::EngineContext;
 
@@ -51,9 +51,15 @@ pub(crate) struct Message {
     seen: Cell<MemberSet>,
 }
 
-/// A decided value, and its round.
+/// A decided value.
 #[derive(Clone)]
-pub(crate) struct Decided(Rc<Value>, u32);
+pub(crate) struct Decided {
+    value: Rc<Value>,
+    /// The round that the node was in.
+    round: u32,
+    /// The round of the deciding precommits. It is an earlier one if they arrived late.
+    quorum_round: u32,
+}
 
 /// Something that happens to a node.
 pub(crate) enum ClusterEvent {
@@ -120,8 +126,6 @@ pub(crate) struct Cluster {
     twins: BTreeMap<(u64, u32), Digest>,
     /// A cache of `victims::of`, keyed by the honest nodes and their weights.
     victims: RefCell<BTreeMap<Vec<(usize, u64)>, MemberSet>>,
-    /// The values that Byzantine nodes have made invalid on purpose.
-    invalid: BTreeSet<Digest>,
     /// For each height, the first value that an honest node decided, and that node.
     chain: Vec<(Digest, usize)>,
     pub(crate) rounds: BTreeMap<(u64, u32), RoundReport>,
@@ -179,8 +183,8 @@ impl World<'_> {
             }
             ClusterEvent::Decisions(decisions) => {
                 for decided in decisions {
-                    if decided.0.height == self.cluster.nodes[member].height() {
-                        self.decide(member, decided);
+                    if decided.value.height == self.cluster.nodes[member].height() {
+                        self.decide(member, decided, DecisionSource::CatchUp);
                     }
                 }
             }

@@ -37,6 +37,32 @@ impl ScenarioFile {
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
     }
+
+    /// The TOML as people write it, with one line for each member, vote and fault, and without the lesson.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn to_short_toml(&self) -> String {
+        let long = self.to_string();
+        let Ok(mut table) = long.parse::<toml::Table>() else {
+            return long;
+        };
+        table.remove("lesson");
+        let mut fields = Vec::from_iter(table);
+        fields.sort_by_key(|(key, value)| (key != "name", value.is_array(), key != "members"));
+
+        let mut text = String::new();
+        for (key, value) in fields {
+            text += &match value.as_array() {
+                Some(items) if items.len() > 1 => {
+                    let lines =
+                        String::from_iter(items.iter().map(|item| format!("    {item},\n")));
+                    format!("{key} = [\n{lines}]\n")
+                }
+                _ => format!("{key} = {value}\n"),
+            };
+        }
+        text
+    }
 }
 
 impl fmt::Display for ScenarioFile {

@@ -24,7 +24,6 @@
 //! A [`Simulation`] accepts your own adversary, invariant or rules. A [`Sweep`] computes which coalitions can decide,
 //! block or lock up a group, and compares Althing's rules with [others](RuleSet).
 
-mod chart;
 mod cluster;
 mod dishonest;
 mod ending;
@@ -36,7 +35,6 @@ mod host;
 mod host_attack;
 mod host_rule;
 mod hosted;
-mod lanes;
 #[doc(hidden)]
 pub mod machines;
 mod member;

@@ -1,6 +1,7 @@
 //! Charts of sweeps: the weight at which a group locks up or is taken over.
 
 use althing::rules::action::Matter;
+use althing_views::text::{escaped, shortened};
 use maud::{Markup, html};
 
 use crate::sweep::{Sweep, SweepRow};
@@ -13,6 +14,7 @@ const BAR: u64 = 336;
 const BAR_HEIGHT: u64 = 26;
 const ROW: u64 = 38;
 const HEAD: u64 = 132;
+const TITLE_LETTERS: usize = 64;
 
 /// The highest total weight for which a bar is divided into one cell per unit.
 const MOST_CELLS: u64 = 24;
@@ -54,7 +56,9 @@ impl Sweep {
         let total: u64 = groups.iter().map(|rows| height(rows)).sum();
         let mut top = 0;
         let picture = html! {
-            svg xmlns="http://www.w3.org/2000/svg" viewBox={ "0 0 " (WIDTH) " " (total) } font-family="system-ui, sans-serif" font-size="14" {
+            // Without a height, a browser would shrink several groups to fit one screen.
+            svg xmlns="http://www.w3.org/2000/svg" viewBox={ "0 0 " (WIDTH) " " (total) } width="100%" height=(total)
+                preserveAspectRatio="xMidYMin" font-family="system-ui, sans-serif" font-size="14" {
                 title { "The weight at which a group is locked up or taken over" }
                 rect width=(WIDTH) height=(total) fill="#fff" {}
                 @for rows in groups {
@@ -74,7 +78,7 @@ fn group(rows: &[&SweepRow]) -> Markup {
     let bottom = HEAD + ROW * rows.len() as u64;
 
     html! {
-        text x="20" y="34" font-size="20" font-weight="bold" { (first.group) }
+        text x="20" y="34" font-size="20" font-weight="bold" { (shortened(&escaped(&first.group), TITLE_LETTERS)) }
         (head(SILENT, "If this many lose their keys …", &[
             (Fate::Works, "the rest decides"), (Fate::Lost, "LOCK-UP"), (Fate::Majority, "too few are left"),
         ]))

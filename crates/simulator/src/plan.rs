@@ -129,7 +129,7 @@ impl fmt::Display for PlannedAction {
 }
 
 /// The progress of a planned vote.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Planned {
     /// Its proposals, and when they were signed. Only a stop that lapses is proposed again.
     pub(crate) attempts: Vec<(ProposalId, Timestamp)>,

@@ -1,18 +1,27 @@
 //! Reports of runs: the outcome of each vote, and each day's events.
+//!
+//! This file holds the data. `verdict`, `votes`, `heights`, `faults` and `story` put it into words, once, and `terminal`
+//! and `page` lay those out.
+
+mod chart;
+mod faults;
+mod heights;
+mod lanes;
+mod page;
+mod story;
+mod terminal;
+mod verdict;
+mod votes;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use althing::rules::state::ProposalState;
-use althing::values::merkle::MerkleAccumulator;
 use althing::values::slug::Slug;
-use althing::{Digest, Entry, ProposalStatus, State};
-use althing_views::SettledState;
-use althing_views::filter::EntryFilter;
-use althing_views::pages::{self, LedgerDocument};
+use althing::{Digest, Entry, ProposalStatus, State, Timestamp};
 use althing_views::summary::EventSummary;
-use althing_views::timeline::TimelineReader;
+use althing_views::wording::words;
 use serde::Serialize;
 
 use crate::member::Participant;
@@ -20,11 +29,10 @@ use crate::network::MemberSet;
 use crate::plan::Planned;
 use crate::promise::{Breach, Promise};
 use crate::scenario::{Behaviour, Scenario};
-use crate::setup::Mode;
-use crate::timing::{DecisionTime, Exposure, StopReport, in_words};
+use crate::setup::{Mode, Setup};
+use crate::timing::{DecisionTime, Exposure, StopReport};
 use crate::trace::{RoundReport, Trace};
 use crate::world::{World, day_of};
-use crate::{chart, lanes, replica};
 
 /// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -71,6 +79,20 @@ pub struct Report {
     pub(crate) ledger: PlayedLedger,
     #[serde(skip)]
     pub(crate) trace: Trace,
+    #[serde(skip)]
+    played: PlayedScenario,
+}
+
+/// The scenario of a run, and how far the run got with it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct PlayedScenario {
+    scenario: Scenario,
+    setup: Setup,
+    planned: Vec<Planned>,
+    honest_nodes: MemberSet,
+    /// The member whose ledger is reported, if another member's ledger conflicts with it.
+    side_of_fork: Option<usize>,
+    ended_at: Timestamp,
 }
 
 /// The ledger that a run has written.
@@ -126,8 +148,21 @@ impl Report {
         world.trace.lanes = world
             .members
             .iter()
-            .map(|member| (member.name.clone(), faults(&world, member)))
+            .map(|member| (member.name.clone(), faults::label(&world, member)))
             .collect();
+
+        let has_forked = world.members.iter().any(|member| {
+            let mut pairs = member.replica.entries.iter().zip(&ledger.entries);
+            pairs.any(|(theirs, ours)| theirs.hash != ours.hash)
+        });
+        let played = PlayedScenario {
+            scenario: scenario.clone(),
+            setup: world.setup.clone(),
+            planned: world.planned.clone(),
+            honest_nodes: world.honest_nodes,
+            side_of_fork: has_forked.then_some(reader),
+            ended_at: world.now,
+        };
 
         let state = &ledger.state;
         let votes = scenario.votes.iter().zip(&world.planned);
@@ -162,7 +197,7 @@ impl Report {
             exposures: world.exposures(&ledger),
             mode: world.mode,
             warning: warning(&world, state),
-            refusal_reasons: refusal_reasons(scenario, &world, state),
+            refusal_reasons: refusal_reasons(&world),
             stops: world.stop_reports(state),
             rounds: std::mem::take(&mut world.cluster.rounds)
                 .into_values()
@@ -170,6 +205,7 @@ impl Report {
             notes: world.hosted.notes,
             trace: world.trace,
             ledger,
+            played,
         }
     }
 }
@@ -199,16 +235,8 @@ fn warning(world: &World<'_>, last: &State) -> Option<String> {
     ))
 }
 
-fn refusal_reasons(scenario: &Scenario, world: &World<'_>, state: &State) -> Vec<String> {
+fn refusal_reasons(world: &World<'_>) -> Vec<String> {
     let mut lines = Vec::new();
-    for (plan, planned) in scenario.votes.iter().zip(&world.planned) {
-        if let (None, Some((code, reason))) = (planned.vote(state), &planned.refusal) {
-            lines.push(format!(
-                "\"{}\" was refused: {reason} [{code}]",
-                plan.propose
-            ));
-        }
-    }
     for (code, reason) in &world.refusal_reasons {
         lines.push(match world.refusals.get(code) {
             Some(times @ 2..) => format!("Refused {times} times, first because: {reason} [{code}]"),
@@ -216,23 +244,6 @@ fn refusal_reasons(scenario: &Scenario, world: &World<'_>, state: &State) -> Vec
         });
     }
     lines
-}
-
-/// Lists a member's permanent faults, for the label of its lane.
-fn faults(world: &World<'_>, member: &Participant) -> String {
-    let rules = world
-        .setup
-        .rounds
-        .iter()
-        .filter(|rule| rule.members.contains(&member.name));
-    let mut faults: Vec<String> = rules.map(|rule| rule.fault.label().to_owned()).collect();
-    if !member.is_honest() {
-        faults.push(format!("{:?}", member.behaviour).to_lowercase());
-    }
-    if member.number == 0 && !world.host_attacks.is_empty() {
-        faults.push("dishonest host".to_owned());
-    }
-    faults.join(", ")
 }
 
 impl VoteReport {
@@ -312,113 +323,37 @@ impl fmt::Display for ReportRow {
 }
 
 impl Report {
-    /// The outcome, line by line.
+    /// The outcome, line by line. The last line is the verdict on the invariants.
     #[must_use]
     pub fn outcome(&self) -> Vec<String> {
-        let votes = self.votes.iter().enumerate().map(|(index, vote)| {
-            let status = vote.status.map_or("not opened", ProposalStatus::name);
-            let time = self.decision_times.iter().find(|time| time.vote == index);
-            let after = time
-                .map(|time| format!(" after {}", in_words(time.seconds)))
-                .unwrap_or_default();
-            format!("{}: {status}{after}, {}", vote.title, vote.reason)
-        });
-
-        let exposures = self
-            .exposures
-            .chunk_by(Exposure::has_same_revocation)
-            .map(|members| {
-                let times = members
-                    .iter()
-                    .map(|exposure| format!("{} for {}", exposure.member, exposure.length()));
-                format!(
-                    "After its revocation, {} was still allowed by {}",
-                    members[0].subject,
-                    times.collect::<Vec<_>>().join(", ")
-                )
-            });
-
-        let accused: Vec<&str> = self.accused.iter().map(Slug::as_str).collect();
-        let caught = format!("Caught equivocating: {}", accused.join(", "));
-        let promises = match &self.breach {
-            None => "All invariants held in this run. One seed proves nothing; `althing simulate search FILE` tries more."
-                .to_owned(),
-            Some(breach) => breach.to_string(),
-        };
-        let caught = Some(caught).filter(|_| !accused.is_empty());
-        let stops = self
-            .stops
-            .iter()
-            .map(|stop| format!("\"{}\" {}", self.votes[stop.vote].title, stop.summary()));
-        let caveat = (self.mode == Mode::Cluster && !self.stops.is_empty()).then(|| {
-            "Only stops in the ledger count here. A real cluster also denies pending ones, without a quorum".to_owned()
-        });
-
-        (self.warning.iter().cloned())
-            .chain(stops)
-            .chain(caveat)
-            .chain(self.notes.iter().cloned())
-            .chain(votes)
-            .chain(exposures)
-            .chain(self.rounds_summary())
-            .chain(caught)
-            .chain(self.refusal_reasons.iter().cloned())
-            .chain([promises])
-            .collect()
-    }
-
-    /// The outcome with the verdict on the invariants first.
-    fn result(&self) -> Vec<String> {
-        let mut lines = self.outcome();
-        lines.rotate_right(1);
+        let verdict = verdict::Verdict::of(self);
+        let mut lines = verdict.warnings;
+        for row in votes::rows(self) {
+            lines.push(row.sentence());
+            lines.extend(row.notes);
+        }
+        lines.extend(votes::caveat(self).map(str::to_owned));
+        lines.extend(heights::summary(&heights::all(self)));
+        lines.extend(verdict.liars);
+        lines.extend(self.refusal_reasons.iter().cloned());
+        lines.push(
+            self.breach
+                .as_ref()
+                .map_or(verdict.headline, Breach::to_string),
+        );
         lines
     }
+}
 
-    fn rounds_summary(&self) -> Option<String> {
-        let longest = self.rounds.iter().map(|round| round.round + 1).max()?;
-        let heights = self.rounds.chunk_by(|one, next| one.height == next.height);
-        let decided = heights
-            .filter(|rounds| rounds.iter().any(|round| round.decided))
-            .count();
-        Some(format!(
-            "Heights decided: {decided}. Rounds: {}, at most {longest} at one height",
-            self.rounds.len()
-        ))
-    }
+/// "a, b and c".
+fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
+    words::listed(items.into_iter().map(|item| item.to_string())).unwrap_or_default()
+}
 
-    /// The run as a self-contained HTML report, styled like a real ledger's pages.
-    #[must_use]
-    pub fn page(&self) -> String {
-        let PlayedLedger { state, entries, .. } = &self.ledger;
-        let timeline = TimelineReader {
-            state,
-            filter: &EntryFilter::default(),
-            longest_line: 0,
-        };
-        let lines = (self.ledger.signed_lines.clone()).unwrap_or_else(|| replica::lines(entries));
-        let rows = lines.split(|byte| *byte == b'\n').zip(1..=self.entries);
-        let rows = rows.filter_map(|(line, seq)| timeline.row(seq, line));
-
-        let mut tree = MerkleAccumulator::new();
-        entries.iter().for_each(|it| tree.push(&it.hash));
-        let head = entries.last().map_or(Digest::ZERO, |it| it.hash);
-        let settled = SettledState::new(state, state.now);
-        let mut document = LedgerDocument::of(&settled, head, tree.root(), rows.collect(), None);
-        document.state.name.clone_from(&self.scenario);
-        let lesson = Some(self.lesson.clone()).filter(|it| !it.is_empty());
-        let page = pages::file(&LedgerDocument {
-            simulation: Some(self.result().into_iter().chain(lesson).collect()),
-            ..document
-        });
-
-        let pictures = [
-            lanes::overview(self),
-            chart::timeline(self),
-            lanes::rounds(self),
-        ];
-        let pictures = pictures.map(maud::Markup::into_string).concat();
-        page.replacen("</header>", &format!("{pictures}</header>"), 1)
-    }
+/// Names with the form of the verb that fits them: "a votes", or "a and b vote".
+fn clause(names: &[impl fmt::Display], singular: &str, plural: &str) -> String {
+    let verb = if names.len() == 1 { singular } else { plural };
+    format!("{} {verb}", listed(names))
 }
 
 /// A line of a report's text. A terminal wraps the prose beside the label.
@@ -431,50 +366,12 @@ pub struct ReportLine {
 }
 
 impl ReportLine {
-    pub(crate) fn of(prose: String) -> Self {
-        Self {
+    pub(crate) fn split(text: &str) -> Vec<Self> {
+        let line = |prose: &str| Self {
             label: String::new(),
-            prose,
-        }
-    }
-}
-
-impl Report {
-    /// The lines that it displays as.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn lines(&self) -> Vec<ReportLine> {
-        let heading = format!("{} ({}, seed {})", self.scenario, self.mode, self.seed);
-        let mut lines = vec![ReportLine::of(heading), ReportLine::default()];
-        lines.extend(self.result().into_iter().map(ReportLine::of));
-        if !self.lesson.is_empty() {
-            lines.extend([ReportLine::default(), ReportLine::of(self.lesson.clone())]);
-        }
-
-        lines.push(ReportLine::default());
-        for rows in self.timeline.chunk_by(|one, next| one.day == next.day) {
-            for (place, row) in rows.iter().enumerate() {
-                let day = if place == 0 {
-                    format!("day {}", row.day)
-                } else {
-                    String::new()
-                };
-                lines.push(ReportLine {
-                    label: format!("{day:<8}"),
-                    prose: row.to_string(),
-                });
-            }
-        }
-        lines
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for ReportLine { label, prose } in self.lines() {
-            writeln!(f, "{label}{prose}")?;
-        }
-        Ok(())
+            prose: prose.to_owned(),
+        };
+        text.lines().map(line).collect()
     }
 }
 

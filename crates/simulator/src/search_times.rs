@@ -1,8 +1,8 @@
 //! How long votes and stops took over many seeds.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
+use althing_views::layout::{Column, Table, Text};
 use serde::Serialize;
 
 use crate::report::Report;
@@ -114,37 +114,63 @@ impl Spread {
     }
 }
 
-impl fmt::Display for Spread {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let words = |seconds: Option<u64>| seconds.map_or_else(|| "never".to_owned(), in_words);
-        write!(
-            f,
-            "median {}, worst {} (seed {})",
-            words(self.median_seconds),
-            words(self.worst_seconds),
-            self.worst_seed
-        )?;
-        if self.never > 0 {
-            write!(f, "; never in {} of {}", self.never, self.count)?;
-        }
-        Ok(())
-    }
-}
-
 impl VoteTimes {
-    /// The title, and a line for each time that was measured.
+    /// A row for each time that was measured.
+    #[must_use]
+    pub fn table(votes: &[Self]) -> Table {
+        let mut table = Table::new([
+            Column::wrapped("vote"),
+            Column::fixed("time until"),
+            Column::fixed("median"),
+            Column::fixed("worst"),
+            Column::number("worst seed"),
+            Column::fixed("never"),
+        ]);
+        let words = |seconds: Option<u64>| seconds.map_or_else(|| "never".to_owned(), in_words);
+
+        for vote in votes {
+            let rows = [
+                (vote.title.as_str(), "decided", &vote.to_decide),
+                ("", "stopped everywhere", &vote.to_stop),
+            ];
+            for (title, until, spread) in rows {
+                let Some(spread) = spread else { continue };
+                let never = match spread.never {
+                    0 => String::new(),
+                    never => format!("{never} of {}", spread.count),
+                };
+                table.row([
+                    title.to_owned(),
+                    until.to_owned(),
+                    words(spread.median_seconds),
+                    words(spread.worst_seconds),
+                    spread.worst_seed.to_string(),
+                    never,
+                ]);
+            }
+        }
+        table
+    }
+
+    /// The seed of the slowest stop or, without stops, of the slowest decision.
+    #[must_use]
+    pub fn worst_seed(votes: &[Self]) -> Option<u64> {
+        let length = |spread: &&Spread| spread.worst_seconds.unwrap_or(u64::MAX);
+        let stop = votes
+            .iter()
+            .flat_map(|vote| &vote.to_stop)
+            .max_by_key(length);
+        let decision = votes
+            .iter()
+            .flat_map(|vote| &vote.to_decide)
+            .max_by_key(length);
+        Some(stop.or(decision)?.worst_seed)
+    }
+
+    /// The lines of this vote's [table](Self::table).
     #[must_use]
     pub fn lines(&self) -> Vec<ReportLine> {
-        let mut lines = vec![ReportLine::of(self.title.clone())];
-        for (label, spread) in [
-            ("time to decide:", &self.to_decide),
-            ("time to stop:", &self.to_stop),
-        ] {
-            lines.extend(spread.as_ref().map(|spread| ReportLine {
-                label: format!("  {label:<16}"),
-                prose: spread.to_string(),
-            }));
-        }
-        lines
+        let table = Self::table(std::slice::from_ref(self));
+        ReportLine::split(&Text::new().table(table).plain())
     }
 }

@@ -15,7 +15,7 @@ use crate::member::Participant;
 use crate::plan::{FREEZE, Opinion, PlannedAction};
 use crate::report::PlayedLedger;
 use crate::trace::Fault;
-use crate::world::{World, day_of};
+use crate::world::World;
 
 /// The time from signing a planned proposal to the end of its vote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -73,46 +73,6 @@ pub struct StopReach {
     pub periods: Vec<Range<Timestamp>>,
     /// The total length of the periods; `None` if the member never stopped.
     pub seconds: Option<u64>,
-}
-
-impl StopReport {
-    pub(crate) fn summary(&self) -> String {
-        let (planned, day) = (u64::from(self.planned_day), day_of(self.proposed_at));
-        if day > planned {
-            format!(
-                "(planned for day {planned}, but proposed only on day {day}) {}",
-                self.reach()
-            )
-        } else {
-            format!("(day {day}) {}", self.reach())
-        }
-    }
-
-    fn reach(&self) -> String {
-        let missed = self.members.iter().filter(|reach| reach.seconds.is_none());
-        let missed: Vec<&str> = missed.map(|reach| reach.member.as_str()).collect();
-
-        match self.members.iter().max_by_key(|reach| reach.seconds) {
-            _ if missed.len() == self.members.len() => "stopped nobody".to_owned(),
-            Some(StopReach {
-                member,
-                seconds: Some(seconds),
-                ..
-            }) if missed.is_empty() => {
-                let longest = in_words(*seconds);
-                format!(
-                    "reached everyone; after the proposal, {member} allowed the model longest, for {longest}"
-                )
-            }
-            longest => {
-                let longest = in_words(longest.and_then(|reach| reach.seconds).unwrap_or(0));
-                format!(
-                    "never reached {}; the others allowed the model for at most {longest}",
-                    missed.join(", ")
-                )
-            }
-        }
-    }
 }
 
 pub(crate) const fn seconds(period: &Range<Timestamp>) -> u64 {

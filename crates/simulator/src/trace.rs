@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::world::HOUR;
 
 /// The maximum number of messages to keep for one height, for the overview, and for the whole run.
-const ARROWS_PER_HEIGHT: usize = 800;
+const ARROWS_PER_HEIGHT: usize = 2_400;
 const ARROWS_IN_OVERVIEW: usize = 3_000;
 const ARROWS: usize = 200_000;
 
@@ -111,7 +111,6 @@ pub(crate) struct Arrow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mark {
     Timeout,
-    Decision,
     Failover,
     Restore,
 }
@@ -120,6 +119,51 @@ pub(crate) enum Mark {
 pub(crate) enum Fault {
     Crash,
     Partition,
+}
+
+impl Fault {
+    pub(crate) const fn label(self) -> &'static str {
+        match self {
+            Self::Crash => "down",
+            Self::Partition => "cut off",
+        }
+    }
+}
+
+/// The value that one node decided at a height.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct NodeDecision {
+    pub(crate) round: u32,
+    pub(crate) value: Digest,
+    pub(crate) at: Timestamp,
+    pub(crate) source: DecisionSource,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DecisionSource {
+    /// The node counted a quorum itself.
+    Precommits,
+    /// The node fell behind, and a peer sent it the decision.
+    CatchUp,
+}
+
+/// A message from a Byzantine node to one peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ByzantineMessage {
+    pub(crate) from: usize,
+    pub(crate) to: usize,
+    pub(crate) round: u32,
+    pub(crate) step: ConsensusStep,
+    pub(crate) value: Option<Digest>,
+}
+
+/// What a height's [`RoundReport`]s leave out.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct HeightTrace {
+    /// The weight of each member that has a seat.
+    pub(crate) weights: BTreeMap<usize, u64>,
+    pub(crate) decisions: BTreeMap<usize, NodeDecision>,
+    pub(crate) byzantine_messages: Vec<ByzantineMessage>,
 }
 
 /// The data for the report's diagrams. Arrows and marks are keyed by height, and height 0 is the overview.
@@ -132,10 +176,21 @@ pub(crate) struct Trace {
     pub(crate) marks: BTreeMap<u64, Vec<(usize, Timestamp, Mark)>>,
     /// The heights that had more arrows than were kept.
     pub(crate) truncated: BTreeSet<u64>,
+    pub(crate) heights: BTreeMap<u64, HeightTrace>,
+    /// The values that Byzantine nodes have made invalid on purpose.
+    pub(crate) invalid: BTreeSet<Digest>,
     arrow_count: usize,
 }
 
 impl Trace {
+    pub(crate) fn name(&self, member: usize) -> &Slug {
+        &self.lanes[member].0
+    }
+
+    pub(crate) fn height(&mut self, height: u64) -> &mut HeightTrace {
+        self.heights.entry(height).or_default()
+    }
+
     pub(crate) fn arrow(
         &mut self,
         (height, kind): (u64, ArrowKind),

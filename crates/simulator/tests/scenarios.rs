@@ -13,9 +13,12 @@ mod host;
 mod modes;
 #[path = "scenarios/pace.rs"]
 mod pace;
+#[path = "scenarios/reports.rs"]
+mod reports;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::{Mutex, OnceLock};
 
 use althing::ProposalStatus::{self, Passed, Rejected};
 use althing::rules::evidence::Evidence;
@@ -28,19 +31,50 @@ fn gallery() -> PathBuf {
         .collect()
 }
 
-#[test]
-fn the_html_page_contains_the_timeline_and_the_outcome() {
-    let text = std::fs::read_to_string(gallery().join("one-liar.toml")).unwrap();
-    let report = run(&text.parse().unwrap(), 0).unwrap();
-    // The page links members' names, so compare its text without the tags.
-    let page = report.page();
-    let parts = page.split('>').filter_map(|it| it.split('<').next());
-    let words = parts.collect::<String>().replace("&quot;", "\"");
-    let rows = report.timeline.iter().map(|it| it.what.clone());
-    for line in rows.chain(report.outcome()) {
-        assert!(words.contains(&line), "{line} in {words}");
+fn text(name: &str) -> String {
+    std::fs::read_to_string(gallery().join(name).with_extension("toml")).unwrap()
+}
+
+/// The run of a scenario with seed 0. It is played once, however many tests look at it.
+fn shared_run(text: &str) -> &'static Report {
+    static RUNS: Mutex<BTreeMap<String, &OnceLock<Report>>> = Mutex::new(BTreeMap::new());
+    let run = *RUNS
+        .lock()
+        .unwrap()
+        .entry(text.to_owned())
+        .or_insert_with(|| Box::leak(Box::default()));
+    run.get_or_init(|| {
+        Simulation::default()
+            .run_file(&text.parse().unwrap(), 0)
+            .unwrap()
+    })
+}
+
+fn example(name: &str) -> &'static Report {
+    shared_run(&text(name))
+}
+
+fn example_in_rules_mode(name: &str) -> &'static Report {
+    shared_run(&in_rules_mode(name))
+}
+
+fn in_rules_mode(name: &str) -> String {
+    format!(
+        "mode = 'rules'\n{}",
+        text(name).replace("mode = \"rules\"\n", "")
+    )
+}
+
+/// Asserts that a report's text has these passages in this order, however it is wrapped and aligned.
+#[track_caller]
+fn assert_says(report: &Report, passages: &[&str]) {
+    let words = Vec::from_iter(report.to_string().split_whitespace()).join(" ");
+    let mut rest = words.as_str();
+    for passage in passages {
+        (_, rest) = rest
+            .split_once(passage)
+            .unwrap_or_else(|| panic!("{passage:?} in\n{report}"));
     }
-    assert!(report.timeline.len() > 20 && page.contains("Simulation"));
 }
 
 /// The final statuses of the votes that were opened.
@@ -50,6 +84,21 @@ fn statuses(report: &Report) -> Vec<ProposalStatus> {
 
 #[test]
 fn each_scenario_of_the_gallery_ends_as_it_says() {
+    check_gallery(|name| example_in_rules_mode(name).clone());
+}
+
+#[test]
+#[ignore = "slow; .ci/simulate runs it"]
+fn each_scenario_of_the_gallery_ends_alike_with_other_seeds() {
+    for seed in 1..5 {
+        check_gallery(|name| {
+            let file = in_rules_mode(name).parse().unwrap();
+            Simulation::default().run_file(&file, seed).unwrap()
+        });
+    }
+}
+
+fn check_gallery(play: impl Fn(&str) -> Report) {
     type Expected = (
         &'static [ProposalStatus],
         &'static [&'static str],
@@ -81,22 +130,15 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
     let files = std::fs::read_dir(gallery()).unwrap().count();
     assert_eq!(files, cases.len() + modes::SCENARIOS);
     for (name, (votes, accused, breach)) in cases {
-        let text = std::fs::read_to_string(gallery().join(name).with_extension("toml")).unwrap();
-        let text = text.replace("mode = \"rules\"\n", "");
-        let scenario: ScenarioFile = format!("mode = 'rules'\n{text}")
-            .parse()
-            .unwrap_or_else(|error| panic!("{name}: {error}"));
-        for seed in 0..5 {
-            let report = Simulation::default().run_file(&scenario, seed).unwrap();
-            assert_eq!(statuses(&report), votes, "{report}");
-            assert_eq!(
-                report.breach.as_ref().map(|it| it.promise),
-                breach,
-                "{report}"
-            );
-            let found: Vec<&str> = report.accused.iter().map(|it| it.as_str()).collect();
-            assert_eq!(found, accused, "{report}");
-        }
+        let report = play(name);
+        assert_eq!(statuses(&report), votes, "{report}");
+        assert_eq!(
+            report.breach.as_ref().map(|it| it.promise),
+            breach,
+            "{report}"
+        );
+        let found: Vec<&str> = report.accused.iter().map(|it| it.as_str()).collect();
+        assert_eq!(found, accused, "{report}");
     }
 }
 
@@ -240,6 +282,7 @@ fn random_groups_satisfy_every_invariant() {
 
 /// The same search finds the weaknesses of the alternative rule sets.
 #[test]
+#[ignore = "slow; .ci/simulate runs it"]
 fn random_groups_take_over_and_lock_up_under_other_rules() {
     for (rules, expected) in [
         (RuleSet::Quorum, Promise::Majority),
@@ -304,19 +347,27 @@ fn no_other_decision_hides_that_a_member_missed_a_freeze() {
     }
 }
 
+const NEWCOMER_IS_CUT_OFF: &str =
+    r#"outages = [{ members = ["n"], from_day = 1, until_day = 10 }]"#;
+
 #[test]
 fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
-    let outage = r#"outages = [{ members = ["n"], from_day = 1, until_day = 10 }]"#;
+    check_newcomer("rules", 2, NEWCOMER_IS_CUT_OFF);
+    check_newcomer("rules", 6, NEWCOMER_IS_CUT_OFF);
+}
+
+#[test]
+#[ignore = "slow; .ci/simulate runs it"]
+fn a_stop_does_not_reach_a_real_newcomer_that_is_cut_off_or_deceived() {
     let hiding = r#"peers = false
         host = [{ attack = "hide", statements = "revocations", members = ["n"], until_day = 10 }]"#;
-    for (mode, admitted, fault) in [
-        ("host", 2, outage),
-        ("host", 6, hiding),
-        ("rules", 2, outage),
-        ("rules", 6, outage),
-    ] {
-        let report = play(&format!(
-            r#"
+    check_newcomer("host", 2, NEWCOMER_IS_CUT_OFF);
+    check_newcomer("host", 6, hiding);
+}
+
+fn check_newcomer(mode: &str, admitted: u32, fault: &str) {
+    let report = play(&format!(
+        r#"
             name = "A newcomer is away"
             mode = "{mode}"
             members = [{{ name = "a", count = 3 }}, {{ name = "n", joins_later = true }}]
@@ -324,12 +375,11 @@ fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
                      {{ day = 4, propose.revoke = "m" }}]
             {fault}
             "#
-        ));
+    ));
 
-        let newcomer = report.stops[0].members.last().unwrap();
-        assert_eq!(newcomer.member.as_str(), "n", "{report}");
-        assert!(newcomer.seconds > Some(86_400), "{report}");
-    }
+    let newcomer = report.stops[0].members.last().unwrap();
+    assert_eq!(newcomer.member.as_str(), "n", "{report}");
+    assert!(newcomer.seconds > Some(86_400), "{report}");
 }
 
 #[test]
@@ -368,6 +418,7 @@ fn a_stop_is_proposed_again_after_its_proposers_key_was_replaced() {
 }
 
 #[test]
+#[ignore = "slow; .ci/simulate runs it"]
 fn a_host_that_a_restore_has_halted_is_replaced_or_reported() {
     let restores =
         ["host", "a-1"].map(|name| format!(r#"{{ member = "{name}", backup_day = 1, day = 2 }}"#));

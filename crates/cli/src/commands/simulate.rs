@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use althing::ProposalStatus;
 use althing_hosting::internal::codes;
 use althing_simulator::{
-    Mode, Report, ReportLine, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes,
-    Simulation, Sweep, SweepRow, VoteTimes,
+    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes, Simulation, Sweep,
+    SweepRow, VoteTimes,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -17,7 +17,9 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::statement_file::{read_text, write_text};
-use althing_views::layout::{Column, Table, Text, escaped, green, plural, red};
+use althing_views::layout::{
+    Column, Table, Text, bold, escaped, green, plural, red, shell_word, width,
+};
 
 /// Simulate consensus rounds, outages and dishonest members, and compare voting rules.
 #[derive(Debug, Subcommand)]
@@ -126,7 +128,10 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
                     })?;
             }
 
-            output.report(&report);
+            output.report(&RunReport {
+                report,
+                file: file_argument(&it.scenario),
+            });
             Ok(exit)
         }
         SimulateCommand::Search(it) => {
@@ -152,17 +157,12 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
     }
 }
 
-/// Escapes and wraps lines that may contain untrusted names.
-fn wrapped(lines: Vec<ReportLine>) -> String {
-    let mut text = Text::new();
-    for ReportLine { label, prose } in lines {
-        let mut body = Text::new();
-        for line in prose.split('\n') {
-            body.line(escaped(line.trim_end_matches('\r')));
-        }
-        text.hanging(label, body);
+/// A scenario's path in a command to copy.
+fn file_argument(path: &Path) -> String {
+    if path == Path::new("-") {
+        return "FILE".to_owned();
     }
-    text.to_string()
+    shell_word(&path.to_string_lossy())
 }
 
 const fn exit(is_broken: bool) -> ExitReason {
@@ -206,7 +206,10 @@ struct SearchReport {
     /// Set if a third or more of the given scenario's weight is faulty.
     warning: Option<String>,
     #[serde(skip)]
-    is_one_scenario: bool,
+    title: String,
+    /// The given scenario, as an argument.
+    #[serde(skip)]
+    file: Option<String>,
 }
 
 /// The smallest scenario found that violates an invariant, and the report of its run.
@@ -214,6 +217,10 @@ struct SearchReport {
 struct Counterexample {
     scenario: String,
     report: Report,
+    #[serde(skip)]
+    original: ScenarioFile,
+    #[serde(skip)]
+    smallest: ScenarioFile,
 }
 
 fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
@@ -224,7 +231,11 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
     }
 
     let given = search.scenario.as_deref().map(read_scenario).transpose()?;
-    found.is_one_scenario = given.is_some();
+    found.file = search.scenario.as_deref().map(file_argument);
+    found.title = match &given {
+        Some(given) => escaped(&given.scenario().name),
+        None => format!("Random groups in {}", search.mode),
+    };
 
     let mut times = SearchTimes::default();
     for seed in search.from..search.from.saturating_add(search.runs) {
@@ -242,7 +253,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         let report = simulation.run_file(&file, seed)?;
 
         let passed = |status: &Option<ProposalStatus>| *status == Some(ProposalStatus::Passed);
-        times.add(&report, found.is_one_scenario);
+        times.add(&report, given.is_some());
         found.runs += 1;
         found.votes += report.votes.len();
         found.passed += report.votes.iter().filter(|it| passed(&it.status)).count();
@@ -256,6 +267,8 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
             found.counterexample = Some(Counterexample {
                 report: simulation.run_file(&smallest, seed)?,
                 scenario: smallest.to_string(),
+                original: file,
+                smallest,
             });
             break;
         }
@@ -269,43 +282,93 @@ impl CommandReport for SearchReport {
     const SCHEMA: &'static str = "althing.simulate-search/1";
 
     fn text(&self) -> String {
-        let unit = if self.is_one_scenario {
-            "seed"
-        } else {
-            "random group"
-        };
-        let mut text = format!(
-            "{}, {}, {} passed, {} caught equivocating\n",
-            plural(self.runs, unit),
-            plural(self.votes, "vote"),
-            self.passed,
-            plural(self.accused, "member"),
-        );
-
-        for vote in &self.times {
-            text += &wrapped(vote.lines());
-        }
-        if let Some(warning) = &self.warning {
-            text += &Text::of(escaped(warning)).to_string();
+        if self.runs == 0 {
+            return "No seed was tried.\n".to_owned();
         }
 
-        match &self.counterexample {
-            None => format!("{text}{}\n", green("all invariants held")),
-            Some(Counterexample { scenario, report }) => format!(
-                "{text}{}\n\n{}\nThe scenario, for `althing simulate run FILE --seed {}`:\n\n{scenario}",
-                red("an invariant was violated; this is the smallest scenario found"),
-                report.text(),
-                report.seed,
-            ),
-        }
+        let mut text = Text::of(format!(
+            "{}: {} tried",
+            bold(&self.title),
+            plural(self.runs, "seed")
+        ));
+        text.gap().append(match &self.counterexample {
+            Some(found) => found.text(),
+            None => self.totals(),
+        });
+        text.to_string()
     }
 }
 
-impl CommandReport for Report {
+impl SearchReport {
+    fn totals(&self) -> Text {
+        let mut verdict = green("All invariants held.");
+        verdict += &format!(" {} of {} passed.", self.passed, plural(self.votes, "vote"));
+        if self.accused > 0 {
+            verdict += &format!(
+                " A member was caught equivocating {}.",
+                plural(self.accused, "time")
+            );
+        }
+
+        let mut text = Text::of(verdict);
+        if let Some(warning) = &self.warning {
+            text.warning(escaped(warning));
+        }
+        text.gap().table(VoteTimes::table(&self.times)).gap();
+        if let (Some(file), Some(seed)) = (&self.file, VoteTimes::worst_seed(&self.times)) {
+            text.line(format!(
+                "To see the worst run: althing simulate run {file} --seed {seed}"
+            ));
+        }
+        text
+    }
+}
+
+impl Counterexample {
+    fn text(&self) -> Text {
+        let size = |file: &ScenarioFile| {
+            let members = plural(file.scenario().each_member().len(), "member");
+            format!(
+                "{members} and {}",
+                plural(file.scenario().votes.len(), "vote")
+            )
+        };
+        let seed = self.report.seed;
+        let mut verdict = red(&format!("Seed {seed} violates an invariant."));
+        let before = size(&self.original);
+        let after = size(&self.smallest);
+        if before != after {
+            verdict += &format!(" Shrunk from {before} to {after}.");
+        }
+        let mut text = Text::of(verdict);
+
+        // The name and the lesson describe the original, and may not be true of what is left of it.
+        let mut report = self.report.clone();
+        report.scenario = "The smallest scenario found".to_owned();
+        report.lesson.clear();
+        text.gap().append(report.to_text("FILE", width())).gap();
+
+        text.line(format!("To repeat it, save the lines below as found.toml: althing simulate run found.toml --seed {seed}"));
+        text.gap()
+            .verbatim(self.smallest.to_short_toml().trim_end());
+        text
+    }
+}
+
+/// A run's report, with the scenario's path for the next command.
+#[derive(Serialize)]
+#[serde(transparent)]
+struct RunReport {
+    report: Report,
+    #[serde(skip)]
+    file: String,
+}
+
+impl CommandReport for RunReport {
     const SCHEMA: &'static str = "althing.simulate-run/1";
 
     fn text(&self) -> String {
-        wrapped(self.lines())
+        self.report.to_text(&self.file, width()).to_string()
     }
 }
 

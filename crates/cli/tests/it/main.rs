@@ -33,6 +33,7 @@ mod receipts;
 mod records;
 mod released;
 mod server;
+mod simulate;
 mod start_up;
 mod story;
 #[path = "../../../../tests/support/mod.rs"]

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{ClusterEvent, Message, victims};
 use crate::network::MemberSet;
 use crate::scenario::Behaviour;
-use crate::trace::{ArrowKind, Fault, RoundVote};
+use crate::trace::{ArrowKind, ByzantineMessage, Fault, RoundVote};
 use crate::world::{Happening, SECOND, World, day_of};
 
 /// A consensus message that a `custom` member is about to send to one peer.
@@ -139,7 +139,7 @@ impl World<'_> {
             };
             let event = ClusterEvent::Messages(vec![Rc::clone(message)]);
             self.transmit((from, to), after, (place.height, kind), event);
-            self.note_vote(from, message);
+            self.note_vote(from, to, message);
         }
 
         let told = versions
@@ -265,7 +265,7 @@ impl World<'_> {
                 voter: place.node,
             });
             let id = self.new_value(from, vec![Command::Vote(ballot)], self.now);
-            self.cluster.invalid.insert(id);
+            self.trace.invalid.insert(id);
             return Some(id);
         }
 
@@ -281,11 +281,24 @@ impl World<'_> {
         twin.filter(|twin| Some(*twin) != value).or(opposite)
     }
 
-    fn note_vote(&mut self, from: usize, message: &Message) {
+    fn note_vote(&mut self, from: usize, to: usize, message: &Message) {
         let (place, choice) = &message.signed;
         if let Some(report) = self.cluster.rounds.get_mut(&(place.height, place.round)) {
             let vote = choice.value.map_or(RoundVote::Nil, RoundVote::Value);
             report.note(&self.members[from].name, place.step, vote);
+        }
+        if !self.honest_nodes.contains(from) {
+            let sent = ByzantineMessage {
+                from,
+                to,
+                round: place.round,
+                step: place.step,
+                value: choice.value,
+            };
+            self.trace
+                .height(place.height)
+                .byzantine_messages
+                .push(sent);
         }
     }
 

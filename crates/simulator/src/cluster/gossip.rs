@@ -77,7 +77,7 @@ impl World<'_> {
     fn missing(&self, from: usize, to: usize) -> Vec<ClusterEvent> {
         let (node, peer) = (&self.cluster.nodes[from], &self.cluster.nodes[to]);
         if let Some(later @ [next, ..]) = node.decided.get(peer.decided.len()..) {
-            let continues = next.0.previous == *peer.writer.head();
+            let continues = next.value.previous == *peer.writer.head();
             return Vec::from_iter(continues.then(|| ClusterEvent::Decisions(later.to_vec())));
         }
         if node.writer.head() != peer.writer.head() {

@@ -15,7 +15,7 @@ use super::context::{EngineContext, Id, Validators, ValueProposal, Vote};
 use super::{ClusterEvent, Decided, Message, Value};
 use crate::promise::Promise;
 use crate::replica::read_entries;
-use crate::trace::{Mark, RoundReport};
+use crate::trace::{DecisionSource, Mark, NodeDecision, RoundReport};
 use crate::world::{HOUR, Happening, World};
 
 /// From this round on every timeout is an hour. A height that can't be decided would otherwise take a round every
@@ -63,6 +63,18 @@ impl World<'_> {
             && !node.log.iter().any(|(message, _)| is_worthwhile(message))
         {
             return false;
+        }
+
+        let weights = &mut self.trace.height(height).weights;
+        if weights.is_empty() {
+            for (number, id) in self.cluster.ids.iter().enumerate() {
+                weights.extend(
+                    state
+                        .members
+                        .present(*id)
+                        .map(|seat| (number, seat.weight.get())),
+                );
+            }
         }
 
         let validators = Validators::of(state, &self.cluster.ids);
@@ -210,7 +222,12 @@ impl World<'_> {
             }
             Output::Decide(round, proposal) => {
                 if let Some(value) = self.cluster.values.get(&proposal.value.0) {
-                    self.decide(member, Decided(Rc::clone(value), number(round)));
+                    let decided = Decided {
+                        value: Rc::clone(value),
+                        round: number(round),
+                        quorum_round: number(proposal.round),
+                    };
+                    self.decide(member, decided, DecisionSource::Precommits);
                 }
             }
         }
@@ -262,8 +279,12 @@ impl World<'_> {
     }
 
     /// Records a decided value in a node's ledger.
-    pub(super) fn decide(&mut self, member: usize, decided: Decided) {
-        let Decided(value, round) = decided.clone();
+    pub(super) fn decide(&mut self, member: usize, decided: Decided, source: DecisionSource) {
+        let Decided {
+            value,
+            round,
+            quorum_round,
+        } = decided.clone();
         let (node, now) = (&mut self.cluster.nodes[member], self.now);
         let stored = node.writer.store().bytes().len();
         let follows = node.judge(&value).cloned();
@@ -292,7 +313,16 @@ impl World<'_> {
         }
 
         self.observe(member);
-        self.trace.mark(value.height, member, now, Mark::Decision);
+        let decision = NodeDecision {
+            round: quorum_round,
+            value: value.id,
+            at: now,
+            source,
+        };
+        self.trace
+            .height(value.height)
+            .decisions
+            .insert(member, decision);
         if let Some(report) = self.cluster.rounds.get_mut(&(value.height, round)) {
             report.decided = true;
         }
@@ -308,7 +338,7 @@ impl World<'_> {
         if !self.honest_nodes.contains(member) {
             return;
         }
-        let is_valid = !self.cluster.invalid.contains(&value.id);
+        let is_valid = !self.trace.invalid.contains(&value.id);
         self.checker.require(is_valid, Promise::SameState, || {
             format!("height {} decided an invalid value", value.height)
         });

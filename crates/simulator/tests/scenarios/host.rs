@@ -14,9 +14,7 @@ const GRANT: &str = "votes = [{ day = 0, propose = { authorize = 'triage' } }]\n
 const HIDDEN: &str = include_str!("../../../../examples/scenarios/hidden-revocation.toml");
 
 fn play(text: &str) -> Report {
-    Simulation::default()
-        .run_file(&format!("mode = 'rules'\n{text}").parse().unwrap(), 0)
-        .unwrap()
+    shared_run(&format!("mode = 'rules'\n{text}")).clone()
 }
 
 fn attacked(rule: &str) -> Report {
@@ -66,8 +64,14 @@ fn the_result_says_how_long_a_stop_waited_for_its_proposer() {
         "{GROUP}votes = [{{ day = 0, propose.authorize = 'm' }}, {{ day = 3, by = 'clinic-2', propose.revoke = 'm' }}]
         outages = [{{ members = ['clinic-2'], from_day = 2, until_day = 9, crash = true }}]"
     ));
-    let line = "(planned for day 3, but proposed only on day 9) reached everyone";
-    assert!(report.to_string().contains(line), "{report}");
+    assert_says(
+        &report,
+        &[
+            "Revoke m day 9 passed",
+            "was last)",
+            "was planned for day 3, but proposed only on day 9",
+        ],
+    );
 }
 
 #[test]
@@ -306,8 +310,17 @@ fn errors_name_the_line_and_field() {
 
 #[test]
 fn a_freeze_that_ended_while_a_member_was_away_never_reached_it() {
-    for (mode, away, crash) in [("host", 1, false), ("rules", 3, true)] {
-        let text = format!(
+    check_missed_freeze("rules", 3, true);
+}
+
+#[test]
+#[ignore = "slow; .ci/simulate runs it"]
+fn a_pending_freeze_that_ended_while_the_host_was_away_never_reached_it() {
+    check_missed_freeze("host", 1, false);
+}
+
+fn check_missed_freeze(mode: &str, away: u32, crash: bool) {
+    let text = format!(
             "name = 'x'
             mode = '{mode}'
             members = [{{ name = 'clinic', count = 3 }}]
@@ -319,22 +332,22 @@ fn a_freeze_that_ended_while_a_member_was_away_never_reached_it() {
             ]"
         );
 
-        let report = Simulation::default()
-            .run_file(&text.parse().unwrap(), 0)
-            .unwrap();
-        let missed = report.stops[0]
-            .members
-            .iter()
-            .filter(|member| member.seconds.is_none());
-        assert_eq!(
-            Vec::from_iter(missed.map(|member| member.member.to_string())),
-            [format!("clinic-{away}")],
-            "{report}"
-        );
-    }
+    let report = Simulation::default()
+        .run_file(&text.parse().unwrap(), 0)
+        .unwrap();
+    let missed = report.stops[0]
+        .members
+        .iter()
+        .filter(|member| member.seconds.is_none());
+    assert_eq!(
+        Vec::from_iter(missed.map(|member| member.member.to_string())),
+        [format!("clinic-{away}")],
+        "{report}"
+    );
 }
 
 #[test]
+#[ignore = "slow; .ci/simulate runs it"]
 fn a_member_that_loses_a_pending_freeze_in_a_restore_is_not_counted_as_stopped() {
     let text = "name = 'x'
         members = [{ name = 'clinic', count = 4 }]
@@ -358,6 +371,7 @@ fn a_member_that_loses_a_pending_freeze_in_a_restore_is_not_counted_as_stopped()
 }
 
 #[test]
+#[ignore = "slow; .ci/simulate runs it"]
 fn a_failover_after_a_missed_deadline_is_legal() {
     let text = "name = 'x'
         members = [{ name = 'clinic-1', behaviour = 'opponent' }, { name = 'clinic-2' }, { name = 'clinic-3' }]

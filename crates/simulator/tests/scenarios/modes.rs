@@ -13,10 +13,6 @@ pub const SCENARIOS: usize = 12;
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
 
-fn text(name: &str) -> String {
-    std::fs::read_to_string(gallery().join(name).with_extension("toml")).unwrap()
-}
-
 fn play(text: &str, seed: u64) -> Report {
     let file = text.parse().unwrap();
     Simulation::default().run_file(&file, seed).unwrap()
@@ -53,9 +49,9 @@ fn a_cluster_outlasts_less_than_a_third_of_faulty_weight() {
         ("cluster-crash", true, false),
         ("cluster-bad-network", true, false),
     ] {
-        let report = play(&text(name), 0);
+        let report = example(name);
         assert!(
-            allowed(&report).iter().all(|seconds| *seconds < DAY),
+            allowed(report).iter().all(|seconds| *seconds < DAY),
             "{report}"
         );
         let found = (
@@ -68,7 +64,7 @@ fn a_cluster_outlasts_less_than_a_third_of_faulty_weight() {
 
 #[test]
 fn a_silent_proposer_costs_one_round_of_nil_votes() {
-    let report = play(&text("cluster-silent-proposer"), 0);
+    let report = example("cluster-silent-proposer");
     let silent = report
         .rounds
         .iter()
@@ -96,9 +92,9 @@ fn a_silent_proposer_costs_one_round_of_nil_votes() {
 
 #[test]
 fn a_cluster_without_a_quorum_stops_nothing_until_it_heals() {
-    let report = play(&text("cluster-partition"), 0);
+    let report = example("cluster-partition");
     assert!(
-        allowed(&report)
+        allowed(report)
             .iter()
             .all(|seconds| (2 * DAY..4 * DAY).contains(seconds)),
         "{report}"
@@ -111,7 +107,7 @@ fn a_third_of_the_weight_forks_or_halts_a_cluster() {
         ("cluster-fork", Promise::SameState, "the cluster forked"),
         ("cluster-halt", Promise::Progress, "the cluster halted"),
     ] {
-        let report = play(&text(name), 0);
+        let report = example(name);
         assert_eq!(report.breach.as_ref().unwrap().promise, promise);
         assert!(
             report.to_string().lines().nth(2).unwrap().contains(found),
@@ -172,9 +168,9 @@ fn a_custom_member_chooses_what_each_peer_sees() {
 
 #[test]
 fn nothing_is_recorded_while_the_only_host_is_down() {
-    let report = play(&format!("mode = 'rules'\n{}", text("host-down")), 0);
+    let report = example_in_rules_mode("host-down");
     assert!(
-        allowed(&report)[1..]
+        allowed(report)[1..]
             .iter()
             .all(|seconds| *seconds > 16 * DAY),
         "{report}"
@@ -202,50 +198,74 @@ fn a_stop_that_a_host_censors_for_good_violates_liveness() {
 }
 
 #[test]
-fn peers_stop_a_model_without_the_host_or_against_it() {
-    for name in ["host-down", "hidden-revocation"] {
-        let report = play(&text(name), 0);
-        assert_eq!(report.mode, Mode::Host);
-        assert!(
-            allowed(&report).iter().all(|seconds| *seconds < 12 * HOUR),
-            "{report}"
-        );
-    }
+fn peers_stop_a_model_without_the_host() {
+    check_peers_stop("host-down");
 }
 
 #[test]
-fn a_restored_host_gets_its_revocation_back() {
-    let report = play(&text("host-restore"), 0);
+#[ignore = "slow; .ci/simulate runs it"]
+fn peers_stop_a_model_against_the_host() {
+    check_peers_stop("hidden-revocation");
+}
+
+fn check_peers_stop(name: &str) {
+    let report = example(name);
+    assert_eq!(report.mode, Mode::Host);
     assert!(
-        allowed(&report).iter().all(|seconds| *seconds < 12 * HOUR),
+        allowed(report).iter().all(|seconds| *seconds < 12 * HOUR),
+        "{report}"
+    );
+}
+
+#[test]
+#[ignore = "slow; .ci/simulate runs it"]
+fn a_restored_host_gets_its_revocation_back() {
+    let report = example("host-restore");
+    assert!(
+        allowed(report).iter().all(|seconds| *seconds < 12 * HOUR),
         "{report}"
     );
     // The host's signing journal shows that entries are missing, so it allows nothing until they are back.
     assert_eq!(report.stops[0].members[0].periods.len(), 1);
-    assert!(report.page().contains("restored</text>"));
+    assert!(report.page().contains("restored ▲</text>"));
+    assert_says(
+        report,
+        &["day 6 ! host is restored from its backup of day 2."],
+    );
 }
 
 #[test]
-fn a_failover_records_a_stop_and_repeats_byte_for_byte() {
-    let [report, again] = [0, 0].map(|seed| play(&text("host-failover"), seed));
+fn a_failover_records_a_stop() {
+    let report = example("host-failover");
     assert!(
-        allowed(&report)[0] > 3 * DAY && report.decision_times[1].seconds < 2 * DAY,
+        allowed(report)[0] > 3 * DAY && report.decision_times[1].seconds < 2 * DAY,
         "{report}"
     );
     assert!(
-        String::from_utf8(export(&report))
+        String::from_utf8(export(report))
             .unwrap()
             .contains("host_changed")
     );
-    assert_eq!(report, again);
+    assert_says(report, &["day 4 Failover: clinic-2 becomes the host."]);
 }
 
 #[test]
+#[ignore = "slow; .ci/simulate runs it"]
+fn a_failover_repeats_byte_for_byte() {
+    assert_eq!(*example("host-failover"), play(&text("host-failover"), 0));
+}
+
+#[test]
+#[ignore = "slow; .ci/simulate runs it"]
 fn every_kind_of_statement_and_evidence_is_exported() {
     for name in ["lost-keys", "one-liar", "two-faced-host"] {
-        export(&run(&text(name).parse().unwrap(), 0).unwrap());
+        export(example_in_rules_mode(name));
     }
-    let other_rules = run(&text("quorum").parse().unwrap(), 0).unwrap();
+}
+
+#[test]
+fn a_run_under_other_rules_is_not_exported() {
+    let other_rules = example_in_rules_mode("quorum");
     let dir = tempfile::tempdir().unwrap();
     assert!(
         other_rules
@@ -310,16 +330,16 @@ fn the_text_report_says_why_each_statement_was_refused() {
     let text = "name = 'Refusals'\nmembers = [{ name = 'clinic', count = 3 }, { name = 'bank', behaviour = 'forger' }]\n\
                 votes = [{ day = 0, propose.authorize = 'triage' }, { day = 0, propose.lift = 'triage' }]";
     let report = althing_simulator::run(&text.parse().unwrap(), 0).unwrap();
-    let (shown, planned) = (report.to_string(), report.votes[1].reason.as_str());
+    let planned = report.votes[1].reason.as_str();
+    let lines = report.outcome();
     assert!(!report.refusals.is_empty() && report.votes[1].status.is_none());
 
     for code in report.refusals.keys().copied().chain([planned]) {
-        let line = shown
-            .lines()
-            .find(|line| line.ends_with(&format!(" [{code}]")));
-        assert!(
-            line.is_some_and(|line| line.to_lowercase().contains("refused")),
-            "{code} in {shown}"
-        );
+        let line = lines
+            .iter()
+            .find(|line| line.ends_with(&format!(" [{code}]")))
+            .unwrap();
+        assert!(line.to_lowercase().contains("refused"), "{line}");
+        assert_says(&report, &[line]);
     }
 }

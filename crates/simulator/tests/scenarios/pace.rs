@@ -20,17 +20,25 @@ fn play(text: &str, seed: u64) -> Report {
 }
 
 #[test]
-fn a_stop_takes_the_members_delay_and_a_cut_off_member_stops_when_it_is_stale() {
+fn a_stop_takes_the_members_delay() {
+    check_times_to_stop("", [40, 40, 900]);
+}
+
+#[test]
+#[ignore = "slow; .ci/simulate runs it"]
+fn a_cut_off_member_stops_when_it_is_stale() {
+    check_times_to_stop("fresh_within = 120", [40, 40, 120]);
+}
+
+fn check_times_to_stop(limit: &str, expected: [u64; 3]) {
     let outage = "delays = [{ seconds = 40 }]
         timed_outages = [{ members = ['clinic-3'], day = 1, from_second = 0, until_second = 900 }]";
-    for (limit, expected) in [("", [40, 40, 900]), ("fresh_within = 120", [40, 40, 120])] {
-        let report = play(&format!("{STOP}\n{outage}\n{limit}"), 1);
-        for (reach, expected) in report.stops[0].members.iter().zip(expected) {
-            assert!(
-                reach.seconds.unwrap().abs_diff(expected) <= 5,
-                "{limit}: {reach:?}"
-            );
-        }
+    let report = play(&format!("{STOP}\n{outage}\n{limit}"), 1);
+    for (reach, expected) in report.stops[0].members.iter().zip(expected) {
+        assert!(
+            reach.seconds.unwrap().abs_diff(expected) <= 5,
+            "{limit}: {reach:?}"
+        );
     }
 }
 

@@ -16,7 +16,8 @@ use super::{
 pub const STYLE: &str = concat!(
     include_str!("assets/page.css"),
     include_str!("assets/forms.css"),
-    include_str!("assets/audit.css")
+    include_str!("assets/audit.css"),
+    include_str!("assets/simulation.css")
 );
 
 /// The script for all pages. They also work without it.
@@ -59,8 +60,58 @@ pub fn csp() -> String {
 /// Renders all pages as one self-contained HTML file.
 #[must_use]
 pub fn file(document: &LedgerDocument) -> String {
-    let links = LinkStyle::Anchors;
+    let places = links::places(None, LinkStyle::Anchors);
+    frame(document, &places, &ledger(document)).into_string()
+}
+
+/// A part of a simulation's report.
+#[derive(Debug)]
+pub struct RunSection {
+    /// Its anchor.
+    pub id: &'static str,
+    /// Its heading, which is also its name in the navigation.
+    pub title: &'static str,
+    /// What follows the heading.
+    pub body: Markup,
+}
+
+/// Renders a simulation's report as one file: its sections, and then the pages of its ledger, folded away.
+#[must_use]
+pub fn simulation_file(document: &LedgerDocument, sections: &[RunSection]) -> String {
+    let places = html! {
+        @for section in sections { li { a href={ "#" (section.id) } { (section.title) } } }
+        li { a href="#ledger" { "Ledger" } }
+    };
     let body = html! {
+        @for section in sections {
+            section.simulated id=(section.id) aria-label=(section.title) {
+                h2 { (section.title) }
+                (section.body)
+            }
+        }
+        section #ledger aria-label="Ledger" {
+            h2 { "Ledger" }
+            details {
+                summary { "Every decision, member, entry and piece of evidence" }
+                (ledger(document))
+            }
+        }
+    };
+    frame(document, &places, &body).into_string()
+}
+
+fn ledger(document: &LedgerDocument) -> Markup {
+    let links = LinkStyle::Anchors;
+    html! {
+        div.notice {
+            p {
+                strong { @if document.simulation.is_some() { "Simulation" } @else { "Governance history" } } ": "
+                (document.state.entries) " entries, as of " (parts::utc(document.state.at))
+            }
+            @if let Some(outcome) = &document.simulation {
+                ul.plain { @for line in outcome { li { (parts::said(line)) } } }
+            }
+        }
         @for place in NavItem::ALL {
             section id=(place.name()) aria-labelledby={ (place.name()) "-title" } {
                 div.title { h2 id={ (place.name()) "-title" } { (place.title()) } }
@@ -68,8 +119,7 @@ pub fn file(document: &LedgerDocument) -> String {
                 (page(place, document, links))
             }
         }
-    };
-    frame(document, &body, links).into_string()
+    }
 }
 
 fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
@@ -106,7 +156,11 @@ fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
     }
 }
 
-fn frame(document: &LedgerDocument, body: &Markup, links: LinkStyle) -> Markup {
+fn frame(document: &LedgerDocument, places: &Markup, body: &Markup) -> Markup {
+    let (kind, source) = match document.simulation {
+        Some(_) => ("simulation", "a simulated run"),
+        None => ("governance history", "the group's signed history"),
+    };
     let name = &document.state.name;
     html! {
         (DOCTYPE)
@@ -118,7 +172,7 @@ fn frame(document: &LedgerDocument, body: &Markup, links: LinkStyle) -> Markup {
                 meta name="color-scheme" content="light dark";
                 meta name="referrer" content="no-referrer";
                 meta name="generator" content={ "althing " (env!("CARGO_PKG_VERSION")) };
-                title { (crate::text::escaped(name)) " – governance history" }
+                title { (crate::text::escaped(name)) " – " (kind) }
                 style { (PreEscaped(STYLE)) }
             }
 
@@ -126,23 +180,12 @@ fn frame(document: &LedgerDocument, body: &Markup, links: LinkStyle) -> Markup {
                 a.skip href="#main" { "Skip to the content" }
                 header.top {
                     h1 { (icons::logo()) (parts::said(name)) }
-                    nav aria-label="Sections" { ol { (links::places(None, links)) } }
+                    nav aria-label="Sections" { ol { (places) } }
                 }
 
-                main #main {
-                    div.notice {
-                        p {
-                            strong { @if document.simulation.is_some() { "Simulation" } @else { "Governance history" } } ": "
-                            (document.state.entries) " entries, as of " (parts::utc(document.state.at))
-                        }
-                        @if let Some(outcome) = &document.simulation {
-                            ul.plain { @for line in outcome { li { (parts::said(line)) } } }
-                        }
-                    }
-                    (body)
-                }
+                main #main { (body) }
 
-                footer { p { "Made by althing " (env!("CARGO_PKG_VERSION")) " from the group's signed history. Times are UTC." } }
+                footer { p { "Made by althing " (env!("CARGO_PKG_VERSION")) " from " (source) ". Times are UTC." } }
                 script { (PreEscaped(SCRIPT)) }
             }
         }

@@ -62,6 +62,8 @@ mod votes;
 
 pub use document::LedgerDocument;
 pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, file};
+#[doc(hidden)]
+pub use frame::{RunSection, simulation_file};
 pub use links::{LinkStyle, NavItem};
 pub use login::login;
 #[doc(hidden)]

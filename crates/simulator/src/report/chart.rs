@@ -60,7 +60,7 @@ impl Axis {
     }
 }
 
-pub(crate) fn timeline(report: &Report) -> Markup {
+pub(super) fn timeline(report: &Report) -> Option<Markup> {
     let decided = report.decision_times.iter().map(|time| time.decided_at);
     let allowed = report
         .exposures
@@ -68,15 +68,13 @@ pub(crate) fn timeline(report: &Report) -> Markup {
         .flat_map(|exposure| &exposure.periods);
     let reaches = report.stops.iter().flat_map(|stop| &stop.members);
     let allowed = allowed.chain(reaches.flat_map(|reach| &reach.periods));
-    let Some(end) = decided.chain(allowed.map(|period| period.end)).max() else {
-        return html! {};
-    };
+    let end = decided.chain(allowed.map(|period| period.end)).max()?;
 
     let axis = Axis {
         days: seconds(&(START..end)) / DAY + 1,
     };
-    html! {
-        table aria-label="Timeline of the run" {
+    Some(html! {
+        table.durations aria-label="Timeline of the run" {
             thead { tr { th { "Time to decision" } th { "Duration" } th width="50%" { "Day" br; (axis.labels()) } } }
             tbody {
                 @for time in &report.decision_times {
@@ -109,5 +107,5 @@ pub(crate) fn timeline(report: &Report) -> Markup {
             "Simulated members " @if report.mode == Mode::Rules { "act and replicate" } @else { "propose and vote" }
             " every three to six hours."
         }
-    }
+    })
 }

@@ -1,0 +1,51 @@
+//! What `simulate` prints can be copied and run.
+
+use crate::harness::Place;
+
+const GROUP: &str = "name = 'Ours'
+    mode = 'rules'
+    members = [{ name = 'clinic', count = 3 }, { name = 'bank', behaviour = 'silent' }]
+    votes = [{ day = 0, propose.authorize = 'triage' }, { day = 1, propose.revoke = 'triage' }]";
+
+/// The last command in a text, and the lines after it.
+fn last_command(text: &str) -> (&str, &str) {
+    let (_, rest) = text.rsplit_once("althing ").unwrap();
+    rest.split_once('\n').unwrap()
+}
+
+#[test]
+fn a_run_leads_to_a_search_and_a_search_to_its_worst_run() {
+    let place = Place::empty();
+    place.file("our group.toml", GROUP);
+    let run = place.ok("simulate run 'our group.toml'").stdout;
+    let search = format!("{} --runs 3", last_command(&run).0);
+
+    let shown = place.ok(&search).stdout;
+    let worst = place.json(last_command(&shown).0);
+    assert_eq!(
+        worst["seed"],
+        place.json(&search)["times"][1]["to_stop"]["worst_seed"]
+    );
+}
+
+#[test]
+fn the_printed_counterexample_repeats_the_violation() {
+    let place = Place::empty();
+    place.file(
+        "group.toml",
+        format!("{GROUP}\nhost = [{{ attack = 'censor', statements = 'revocations' }}]"),
+    );
+    let search = "simulate search group.toml --from 5";
+    let shown = place.run(search).exits(20).stdout;
+    let found = place.run(&format!("{search} --json")).exits(20).json();
+
+    let (command, scenario) = last_command(&shown);
+    place.file("found.toml", scenario);
+    let again = place.run(&format!("{command} --json")).exits(20).json();
+    for field in ["breach", "seed", "state"] {
+        assert_eq!(
+            again[field], found["counterexample"]["report"][field],
+            "{shown}"
+        );
+    }
+}

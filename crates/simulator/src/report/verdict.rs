@@ -1,0 +1,119 @@
+//! The first thing that a report says: whether the group stayed safe, and who lied.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use althing::Event;
+use althing::rules::evidence::Evidence;
+use althing::values::slug::Slug;
+
+use super::{Report, clause, heights, listed};
+use crate::promise::Promise;
+use crate::rule_set::RuleSet;
+use crate::setup::Mode;
+
+const TWO_HISTORIES: &str = "two histories";
+
+pub(super) struct Verdict {
+    pub(super) headline: String,
+    /// For a violation, the rest of the headline's sentence.
+    pub(super) found: Option<String>,
+    /// The invariant that was violated.
+    pub(super) expected: Option<String>,
+    pub(super) liars: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Verdict {
+    pub(super) fn of(report: &Report) -> Self {
+        let notes = report.notes.iter().map(|note| format!("{note}."));
+        let mut verdict = Self {
+            headline: "All invariants held.".to_owned(),
+            found: None,
+            expected: None,
+            liars: caught(report).into_iter().chain(uncaught(report)).collect(),
+            warnings: report.warning.iter().cloned().chain(notes).collect(),
+        };
+
+        if let Some(breach) = &report.breach {
+            verdict.found = Some(format!("{}.", breach.found));
+            if breach.promise == Promise::Custom {
+                verdict.headline = format!("Custom invariant violated by day {}:", breach.day);
+            } else {
+                verdict.headline = format!("Invariant violated by day {}:", breach.day);
+                verdict.expected = Some(format!("Expected: {}", breach.promise));
+            }
+        }
+        verdict
+    }
+}
+
+/// What was run: "cluster of 4, seed 0".
+pub(super) fn setting(report: &Report) -> String {
+    let scenario = &report.played.scenario;
+    let members = scenario.each_member();
+    let size = members.iter().filter(|member| member.is_founder()).count();
+    let group = match (report.mode, scenario.rules) {
+        (Mode::Cluster, _) => format!("cluster of {size}"),
+        (Mode::Host, _) => format!("group of {size} with a host"),
+        (Mode::Rules, RuleSet::Althing) => format!("group of {size}, rules only"),
+        (Mode::Rules, rules) => format!("group of {size} whose votes need {}", rules.label()),
+    };
+    format!("{group}, seed {}", report.seed)
+}
+
+/// What the evidence shows that a member signed.
+pub(super) fn signed(evidence: &Evidence) -> &'static str {
+    match evidence {
+        Evidence::Ballots(_) => "two conflicting ballots",
+        Evidence::Consensus(found)
+            if found.first.value.is_some() && found.second.value.is_some() =>
+        {
+            "two values in one round"
+        }
+        Evidence::Consensus(_) => "two votes in one round",
+        Evidence::Heads(_) => TWO_HISTORIES,
+    }
+}
+
+/// Names each accused member once, with the first evidence against it.
+fn caught(report: &Report) -> Vec<String> {
+    let ledger = &report.ledger;
+    let mut by_lie: BTreeMap<&str, Vec<&Slug>> = BTreeMap::new();
+    for name in &report.accused {
+        let is_against =
+            |found: &Evidence| ledger.state.members.name_of(found.node()) == name.as_str();
+        let lie = ledger.entries.iter().find_map(|entry| match &entry.event {
+            Event::ByzantineDetected(found) if is_against(found) => Some(signed(found)),
+            _ => None,
+        });
+        // Only a host can keep the proof against itself out of the ledger.
+        by_lie
+            .entry(lie.unwrap_or(TWO_HISTORIES))
+            .or_default()
+            .push(name);
+    }
+
+    let sentences = by_lie
+        .iter()
+        .map(|(lie, names)| format!("{} caught signing {lie}.", clause(names, "was", "were")));
+    sentences.collect()
+}
+
+/// The simulator also sees the lies that no member has proved.
+fn uncaught(report: &Report) -> Option<String> {
+    let mut liars = BTreeSet::new();
+    for round in &report.rounds {
+        liars.extend(heights::double_voters(round));
+        if round.values.len() > 1 {
+            liars.insert(&round.proposer);
+        }
+    }
+    liars.retain(|name| !report.accused.contains(name));
+    if liars.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{} signed conflicting messages, but the run ended without evidence of that.",
+        listed(liars)
+    ))
+}

@@ -1,0 +1,205 @@
+//! The table of votes: how each planned vote ended, and how long its decision and its stop took.
+
+use std::ops::Range;
+
+use althing::{ProposalStatus, Timestamp};
+use althing_views::model::outcome::Outcome;
+
+use super::{Report, VoteReport, listed};
+use crate::plan::Planned;
+use crate::scenario::VotePlan;
+use crate::setup::Mode;
+use crate::timing::{StopReport, in_words, seconds};
+use crate::world::day_of;
+
+/// A row of the table. A cell that does not apply is empty.
+#[derive(Default)]
+pub(super) struct VoteRow {
+    pub(super) title: String,
+    pub(super) proposed: String,
+    pub(super) result: String,
+    pub(super) has_passed: bool,
+    pub(super) decided_after: String,
+    pub(super) stopped_after: String,
+    /// Sentences for below the table, such as why the vote failed.
+    pub(super) notes: Vec<String>,
+}
+
+pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
+    let plans = report
+        .played
+        .scenario
+        .votes
+        .iter()
+        .zip(&report.played.planned);
+    let mut rows = Vec::new();
+    for (index, (vote, (plan, planned))) in report.votes.iter().zip(plans).enumerate() {
+        let mut row = VoteRow {
+            title: vote.title.clone(),
+            ..VoteRow::default()
+        };
+        row.add_proposal(plan, planned);
+        row.add_result(report, vote, planned);
+
+        let decision = report.decision_times.iter().find(|time| time.vote == index);
+        if planned.proposed_at().is_some() {
+            row.decided_after = decision.map_or("never".to_owned(), |time| in_words(time.seconds));
+        }
+        if let Some(stop) = report.stops.iter().find(|stop| stop.vote == index) {
+            row.add_stop(stop);
+        } else if let Some(decision) = decision {
+            row.add_exposure(report, plan, decision.decided_at);
+        }
+        rows.push(row);
+    }
+    rows
+}
+
+pub(super) fn caveat(report: &Report) -> Option<&'static str> {
+    (report.mode == Mode::Cluster && !report.stops.is_empty())
+        .then_some("Only stops in the ledger count here. A real cluster also obeys pending stops, without a quorum.")
+}
+
+/// The first time after a stop's proposal at which no member allowed the model.
+fn stopped_everywhere_at(stop: &StopReport) -> Timestamp {
+    let periods = || stop.members.iter().flat_map(|reach| &reach.periods);
+    let mut at = stop.proposed_at;
+    while let Some(period) = periods().find(|period| period.contains(&at)) {
+        at = period.end;
+    }
+    at
+}
+
+impl VoteRow {
+    pub(super) fn sentence(&self) -> String {
+        let mut sentence = format!("{}: {}", self.title, self.result);
+        for (label, time) in [
+            ("decided", &self.decided_after),
+            ("stopped everywhere", &self.stopped_after),
+        ] {
+            if !time.is_empty() {
+                sentence += &format!("; time until {label}: {time}");
+            }
+        }
+        sentence
+    }
+
+    fn note(&mut self, predicate: &str) {
+        self.notes.push(format!("\"{}\" {predicate}", self.title));
+    }
+
+    fn add_proposal(&mut self, plan: &VotePlan, planned: &Planned) {
+        let Some(day) = planned.proposed_at().map(day_of) else {
+            self.proposed = "never".to_owned();
+            return;
+        };
+        self.proposed = format!("day {day}");
+        if day > u64::from(plan.day) {
+            self.note(&format!(
+                "was planned for day {}, but proposed only on day {day}.",
+                plan.day
+            ));
+        }
+    }
+
+    fn add_result(&mut self, report: &Report, vote: &VoteReport, planned: &Planned) {
+        let Some(proposal) = planned.vote(&report.ledger.state) else {
+            self.result = "not opened".to_owned();
+            return self.note(&match &planned.refusal {
+                Some((code, reason)) => format!("was refused: {reason} [{code}]"),
+                None if planned.attempts.is_empty() => {
+                    "had not been proposed when the run ended.".to_owned()
+                }
+                None => format!("did not open: {}.", vote.reason),
+            });
+        };
+
+        self.has_passed = proposal.status == ProposalStatus::Passed;
+        self.result = Outcome::of(proposal).name().to_owned();
+        if let Some(count) = proposal
+            .ended
+            .as_ref()
+            .and_then(|end| end.decision.as_ref())
+        {
+            self.result += &format!(", {} to {}", count.approve, count.reject);
+        }
+
+        match proposal.status {
+            ProposalStatus::Passed if planned.attempts.len() > 1 => {
+                self.note(&format!("was proposed {} times.", planned.attempts.len()));
+            }
+            ProposalStatus::Passed | ProposalStatus::Open | ProposalStatus::Withdrawn => {}
+            _ => self.note(&format!("failed: {}.", vote.reason)),
+        }
+    }
+
+    fn add_stop(&mut self, stop: &StopReport) {
+        let (missed, reached): (Vec<_>, Vec<_>) = stop
+            .members
+            .iter()
+            .partition(|reach| reach.seconds.is_none());
+        if !missed.is_empty() {
+            self.stopped_after = "never".to_owned();
+            return self.note(
+                &match reached.iter().filter_map(|reach| reach.seconds).max() {
+                    None => "stopped nobody.".to_owned(),
+                    Some(longest) => format!(
+                        "never reached {}. The others allowed the model for at most {}.",
+                        listed(missed.iter().map(|reach| &reach.member)),
+                        in_words(longest)
+                    ),
+                },
+            );
+        }
+
+        let stopped_at = stopped_everywhere_at(stop);
+        self.stopped_after = in_words(seconds(&(stop.proposed_at..stopped_at)));
+        let last = reached
+            .iter()
+            .filter(|reach| reach.periods.iter().any(|period| period.end == stopped_at));
+        if let [only] = Vec::from_iter(last)[..] {
+            self.stopped_after += &format!(" ({} was last)", only.member);
+        }
+
+        // A member that was down, is restored or joins can allow the model after everyone else has stopped.
+        let mut late_members = Vec::new();
+        let mut longest = 0;
+        let mut end = stopped_at;
+        for reach in reached {
+            let late: Vec<&Range<Timestamp>> = reach
+                .periods
+                .iter()
+                .filter(|period| period.end > stopped_at)
+                .collect();
+            if let Some(period) = late.last() {
+                late_members.push(&reach.member);
+                end = end.max(period.end);
+                longest = longest.max(late.into_iter().map(seconds).sum());
+            }
+        }
+        if !late_members.is_empty() {
+            self.stopped_after += &format!(
+                ", but {} allowed it later for {}{}, ending on day {}",
+                listed(&late_members),
+                if late_members.len() > 1 { "up to " } else { "" },
+                in_words(longest.max(1)),
+                day_of(end)
+            );
+        }
+    }
+
+    /// A revocation that not all honest members wanted is measured only from its decision.
+    fn add_exposure(&mut self, report: &Report, plan: &VotePlan, decided_at: Timestamp) {
+        let model = plan.propose.stopped();
+        let exposures = report.exposures.iter().filter(|exposure| {
+            exposure.revoked_at == decided_at && Some(&exposure.subject) == model.as_ref()
+        });
+        if let Some(worst) = exposures.max_by_key(|exposure| (exposure.ongoing, exposure.seconds)) {
+            self.note(&format!(
+                "was decided, and {} then allowed the model longest, for {}.",
+                worst.member,
+                worst.length()
+            ));
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! A report tells its reader who lied, in which round, and what it cost. A browser measures the page in `.ci/browser`.
+
+use super::*;
+
+#[test]
+fn a_liar_is_shown_with_its_round_its_victim_and_the_evidence() {
+    assert_says(
+        example("cluster-equivocating-proposer"),
+        &[
+            "All invariants held. bank was caught signing two values",
+            "Authorize triage day 0 passed, 3 to 0",
+            "10 heights took 12 rounds.",
+            "Height 1, round 0: bank proposes both A and B; bank votes twice !",
+            "clinic-1 clinic-2 clinic-3 bank is sent A B A –",
+            "prevote A B A A and B ! precommit A – A A and B ! decides A A (later) A A",
+            "Decided A in round 0",
+            "clinic-2 fell behind",
+            "Height 9: the same rounds as at height 1",
+            "Evidence: bank signed twice at height 1, round 0.",
+            "Passed: triage may run.",
+            "Passed: triage is revoked.",
+            "Only stops in the ledger count here.",
+        ],
+    );
+}
+
+#[test]
+fn a_fork_shows_both_decisions_and_the_liars_that_nobody_caught() {
+    assert_says(
+        example("cluster-fork"),
+        &[
+            "Invariant violated by day 0: the cluster forked",
+            "bank-1 and bank-2 signed conflicting messages",
+            "! A third or more of the weight is faulty (2 of 4)",
+            "Revoke triage never not opened",
+            "decides A B",
+            "Forked: clinic-1 decided A, but clinic-2 decided B.",
+            "The members' ledgers conflict.",
+        ],
+    );
+}
+
+#[test]
+fn a_decision_on_late_precommits_is_shown_in_their_round() {
+    assert_says(
+        example("cluster-bad-network"),
+        &[
+            "Height 3, round 4:",
+            "decides E E E E",
+            "Height 3, round 5:",
+        ],
+    );
+}
+
+#[test]
+fn a_halt_shows_the_missing_weight() {
+    assert_says(
+        example("cluster-halt"),
+        &[
+            "Authorize triage day 0 not opened never",
+            "prevote A A A A – –",
+            "No decision: the prevotes weigh 4 of 6, and a quorum is 5. bank-1 and bank-2 were silent.",
+        ],
+    );
+}
+
+#[test]
+fn a_group_that_is_too_wide_for_columns_is_shown_by_weight() {
+    let text = text("cluster-fork").replace("\"clinic\"", &format!("'{}'", "c".repeat(40)));
+    let report = shared_run(&text.replace("count = 2", "count = 2, weight = 3"));
+    assert_says(
+        report,
+        &["by weight, of 12", "prevote A 3, B 3, A and B 6 !"],
+    );
+}
+
+#[test]
+fn a_dead_host_delays_the_decision_but_not_the_stop() {
+    assert_says(
+        example("host-down"),
+        &[
+            "Revoke triage day 3 passed",
+            "day 2 ! host is down.",
+            "day 3 clinic-1 proposes to revoke triage. It enters the ledger only on day 20.",
+            "approve. triage has stopped at clinic-1, clinic-2, clinic-3 and clinic-4, ahead of the ledger.",
+            "day 20 host is up again.",
+            "triage is revoked.",
+        ],
+    );
+}
+
+#[test]
+fn a_member_that_allows_a_model_again_or_for_ever_does_not_pass_for_stopped() {
+    let hidden = in_rules_mode("hidden-revocation");
+    let crash = "outages = [{ members = ['clinic-6'], from_day = 5, until_day = 7, crash = true }]";
+    assert_says(
+        shared_run(&format!("{hidden}{crash}")),
+        &[
+            "but clinic-6 allowed it later for 3 d",
+            "Until day 10, the host hides revocations from clinic-6.",
+        ],
+    );
+
+    // A crash before the others have stopped, as of clinic-3, is no relapse.
+    assert_says(example("cluster-crash"), &["but bank allowed it later"]);
+
+    let for_ever = shared_run(&hidden.replace(", until_day = 10", ""));
+    assert_says(
+        for_ever,
+        &["never \"Revoke triage\" never reached clinic-6."],
+    );
+}
+
+#[test]
+fn a_failed_vote_has_its_reason() {
+    let report = example_in_rules_mode("quorum");
+    assert_says(
+        report,
+        &["\"Authorize triage\" failed:", &report.votes[0].reason],
+    );
+}
+
+#[test]
+fn the_html_page_has_the_outcome_and_then_the_whole_timeline() {
+    let report = example_in_rules_mode("one-liar");
+    // The page links members' names, so compare its text without the tags.
+    let page = report.page();
+    let (_, main) = page.split_once("<main").unwrap();
+    let parts = main.split('>').filter_map(|it| it.split('<').next());
+    let words = parts.collect::<String>().replace("&quot;", "\"");
+
+    let (outcome, ledger) = words.split_once("Simulation: ").unwrap();
+    for passage in [
+        "All invariants held.",
+        "bank was caught",
+        "Remove bank",
+        "passed, 4 to",
+    ] {
+        assert!(outcome.contains(passage), "{passage} in {outcome}");
+    }
+    assert!(report.timeline.len() > 20);
+    for row in &report.timeline {
+        assert!(ledger.contains(&row.what), "{row} in {ledger}");
+    }
+}
+
+#[test]
+fn the_text_of_a_scenario_cannot_pass_for_a_verdict_or_for_markup() {
+    let mut report = example("cluster-fork").clone();
+    report.scenario = "<img>\u{202e}\nAll invariants held.".to_owned();
+    report.lesson.clone_from(&report.scenario);
+
+    let text = report.to_string();
+    assert!(
+        !text.contains("\nAll invariants") && !text.contains('\u{202e}'),
+        "{text}"
+    );
+    let page = report.page();
+    assert!(!page.contains("<img>") && !page.contains('\u{202e}'));
+}
