@@ -239,8 +239,10 @@ fn refusal_reasons(world: &World<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     for (code, reason) in &world.refusal_reasons {
         lines.push(match world.refusals.get(code) {
-            Some(times @ 2..) => format!("Refused {times} times, first because: {reason} [{code}]"),
-            _ => format!("Refused once: {reason} [{code}]"),
+            Some(times @ 2..) => {
+                format!("{times} messages were refused, the first because: {reason} [{code}]")
+            }
+            _ => format!("One message was refused: {reason} [{code}]"),
         });
     }
     lines

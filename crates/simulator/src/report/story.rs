@@ -426,6 +426,13 @@ fn result(state: &State, vote: &ProposalState, at: Timestamp) -> String {
         (Outcome::Passed, Action::RevokeModel(terms)) if !allows(state, &terms.subject, at) => {
             format!("Passed{when}: {} is revoked.", bare_name(&terms.subject))
         }
+        (Outcome::Passed, Action::EmergencyFreeze { target, .. }) => {
+            format!("Passed{when}: {} is frozen.", bare_name(target))
+        }
+        (Outcome::Passed, Action::RemoveNode { node }) => {
+            let name = state.members.name_of(*node);
+            format!("Passed{when}: {name} is no longer a member.")
+        }
         (Outcome::Passed, _) => format!("Passed{when}."),
         (Outcome::Lapsed, _) => format!("Lapsed{when}, with too few approvals."),
         (outcome, _) => format!("The proposal is {}{when}.", outcome.name()),

@@ -159,6 +159,8 @@ impl VoteRow {
             .filter(|reach| reach.periods.iter().any(|period| period.end == stopped_at));
         if let [only] = Vec::from_iter(last)[..] {
             self.stopped_after += &format!(" ({} was last)", only.member);
+        } else if stopped_at == stop.proposed_at {
+            self.stopped_after += " (nobody allowed it then)";
         }
 
         // A member that was down, is restored or joins can allow the model after everyone else has stopped.
