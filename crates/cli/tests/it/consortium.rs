@@ -12,7 +12,7 @@ mod stopping;
 
 use std::cell::{Cell, RefCell};
 use std::fs;
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;

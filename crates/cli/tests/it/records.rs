@@ -16,7 +16,7 @@ mod saved;
 mod traces;
 
 use std::fs;
-use std::io::{BufRead as _, Write as _};
+use std::io::Write as _;
 use std::process::Stdio;
 use std::time::Duration;
 

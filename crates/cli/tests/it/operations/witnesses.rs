@@ -1,7 +1,6 @@
 //! Requests to a C2SP witness, and every kind of response.
 
 use std::fs;
-use std::io::BufRead as _;
 use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
