@@ -24,7 +24,6 @@ use tempfile::TempDir;
 
 use crate::harness::{Ran, copy_dir, new_key, ran, words};
 use crate::support::http::{Answer, Request, connect, forward, mock, response};
-use crate::support::is_full_sweep;
 use crate::support::waiting::{eventually, wait_until};
 
 /// A library that sets the clock of a process forward by the seconds in a file.
@@ -302,6 +301,7 @@ fn drop_ballots(host: u16) -> String {
 const EVERYBODY: [&str; 5] = ["aurora", "borealis", "clinic", "delta", "eir"];
 
 #[test]
+#[ignore = "slow; .ci/sweeps runs it"]
 fn a_year_of_a_consortium() {
     let year = found();
     decides(&year);
@@ -314,7 +314,7 @@ fn a_year_of_a_consortium() {
         "{} decisions, {votes} votes, {commands} commands by voters, no mail",
         year.decisions.get()
     );
-    assert!(year.decisions.get() >= if is_full_sweep() { 40 } else { 21 });
+    assert!(year.decisions.get() >= 40);
     assert_eq!(commands, 2 * votes);
 }
 
@@ -352,9 +352,7 @@ fn found() -> Year {
 }
 
 fn decides(year: &Year) {
-    // Later steps need only the model m7.
-    let models = if is_full_sweep() { 0..20 } else { 7..8 };
-    for number in models {
+    for number in 0..20 {
         let mut by = EVERYBODY;
         by.rotate_left(number % 5);
         let model = format!("authorize-model did:example:m{number} --scope environment=prod");

@@ -54,6 +54,15 @@ const DELEGATES: [(&str, &str); 5] = [
 /// A cause that only a member's machine without its host can have.
 const PENDING_STOP: (&str, &str) = ("stopped", "pending");
 
+/// The situations that a plain `cargo test` tries. The first has every cause, at every entrance.
+const SAMPLE: [&str; 5] = [
+    "unreachable",
+    "past --max-staleness",
+    "a cluster's replica",
+    "fork",
+    "restored host",
+];
+
 /// The model and the agent that are named after a cause.
 fn subjects(cause: &str) -> [(GrantKind, String); 2] {
     [
@@ -458,14 +467,14 @@ fn every_entrance_gives_the_same_answer_for_every_cause_in_every_situation() {
             .overridden()
             .with_clients(),
     ];
+    for situation in SAMPLE {
+        assert!(rows.iter().any(|row| row.situation == situation));
+    }
     std::thread::scope(|scope| {
-        for mut row in rows {
-            // The sample has every situation, but tries all causes in only one, and the clients in two.
-            if !is_full_sweep() && row.situation != "unreachable" {
-                row.denials.clear();
-                row.has_clients = row.situation == "fork";
+        for row in rows {
+            if is_full_sweep() || SAMPLE.contains(&row.situation) {
+                scope.spawn(move || row.verify());
             }
-            scope.spawn(move || row.verify());
         }
     });
 }
