@@ -5,7 +5,7 @@ import os
 import socket
 import ssl
 import time
-from contextlib import closing, suppress
+from contextlib import ExitStack, suppress
 from datetime import datetime, timezone
 from hashlib import sha256
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
-from . import _inheritance
+from . import _idle, _inheritance
 from ._private import NotStarted, PrivateServer
 from ._resolver import connect
+from ._tls import tls_context
 
 TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
@@ -163,19 +164,12 @@ def _is_valid(url: SplitResult) -> bool:
         return False
 
 
-def _connection(scheme: str, server: str) -> HTTPConnection:
-    """Reads the certificate authorities each time, so that the process outlives their replacement."""
-    if scheme != "https":
-        return HTTPConnection(server, timeout=TIMEOUT)
+def _authorities() -> ssl.SSLContext:
     ca_file = os.environ.get("ALTHING_CA_FILE")
-    if not ca_file:
-        return HTTPSConnection(server, timeout=TIMEOUT)
-    context = ssl.create_default_context()
     try:
-        context.load_verify_locations(ca_file)
+        return tls_context(ca_file)
     except OSError as error:
         raise Rejected(f"ALTHING_CA_FILE: expected PEM certificates in {ca_file}: {error}") from error
-    return HTTPSConnection(server, timeout=TIMEOUT, context=context)
 
 
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
@@ -188,16 +182,38 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
         if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
             raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
-    # A connection for each request costs 0.1 ms here, and none is ever stale or shared after a fork.
-    with closing(_connection(url.scheme, url.netloc)) as connection:
-        # The standard library has no public way to give a connection its addresses and still verify the name.
-        connection._create_connection = connect  # type: ignore[attr-defined]
-        connection.request(method, url.path + target, line, headers)
-        response = connection.getresponse()
-        answer = None
-        with suppress(OSError, HTTPException, ValueError):  # A 401 counts even if its body is broken.
-            answer = json.loads(response.read())
-        return response.status, answer if isinstance(answer, dict) else {"detail": response.reason}
+    context = _authorities() if url.scheme == "https" else None
+    destination = url.netloc, context  # A connection does not outlive the authorities that it was verified against.
+
+    def send(connection: HTTPConnection) -> tuple[int, dict[str, Any]]:
+        with ExitStack() as cleanup:
+            cleanup.callback(connection.close)
+            # The standard library has no public way to give a connection its addresses and still verify the name.
+            connection._create_connection = connect  # type: ignore[attr-defined]
+            connection.request(method, url.path + target, line, headers)
+            response = connection.getresponse()
+            answer = None
+            with suppress(OSError, HTTPException, ValueError):  # A 401 counts even if its body is broken.
+                answer = json.loads(response.read())
+            if context and response.status == 200 and answer is not None:
+                cleanup.pop_all()
+                _idle.keep(destination, connection)
+            return response.status, answer if isinstance(answer, dict) else {"detail": response.reason}
+
+    if not context:  # A plain connection costs only 0.1 ms.
+        return send(HTTPConnection(url.netloc, timeout=TIMEOUT))
+
+    # A kept connection may have died while the server is up, so only a new one can show that a check has no answer.
+    if kept := _idle.take(destination):
+        try:
+            status, answer = send(kept)
+            if status != 408:  # Some proxies send this as they close an idle connection.
+                return status, answer
+        except (OSError, HTTPException) as error:
+            _idle.close_all()
+            if method != "GET" and isinstance(error, TimeoutError):  # The server may still be storing it.
+                raise
+    return send(HTTPSConnection(url.netloc, timeout=TIMEOUT, context=context))
 
 
 def _exchange_again(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
