@@ -15,7 +15,7 @@ from typing import Any
 
 from ._arrays import as_numpy, is_numeric, mask_signature, signature
 from ._content import describe_content, is_instance
-from ._inputs import Partial, has_complete_repr
+from ._inputs import Input, Partial, has_complete_repr
 
 MAX_DEPTH = 32
 
@@ -25,7 +25,8 @@ def summarize_array(values: Any, threshold: float = 0.5) -> Any:
 
     `sha256` covers the bytes in C order, and `positive_fraction` is the share of values above `threshold`.
     Plain numbers and text stay as they are. Bytes, files, images and sparse matrices are hashed.
-    What can't be summarized is replaced by `{"not_summarized": ITS_TYPE}`.
+    Anything else, such as an array of labels, becomes `{"not_summarized": ITS_TYPE, "sha256": HASH_OF_ITS_JSON}`.
+    The mean and the fraction are meaningful only for scores and binary masks.
     """
     return _Summarizer(threshold).summarize(values)
 
@@ -39,7 +40,9 @@ class _Summarizer:
         """Returns the value itself if it has nothing to replace."""
         if value is None or isinstance(value, (str, int, float, Enum)):
             return value
-        if id(value) in self._parents or len(self._parents) >= MAX_DEPTH:
+        if id(value) in self._parents:  # The enclosing summary covers its content.
+            return Partial(not_summarized=_type_name(value))
+        if len(self._parents) >= MAX_DEPTH:
             return _placeholder(value)
 
         self._parents.append(id(value))
@@ -94,6 +97,7 @@ class _Summarizer:
         return {
             **identity,
             **mask,
+            **_labels_signature(value),
             "mean_confidence": float(shown.mean()) if shown.size else None,
             "positive_fraction": int((shown > self._threshold).sum()) / shown.size if shown.size else None,
             "threshold": self._threshold,
@@ -130,8 +134,39 @@ def _public_attributes(value: object) -> dict[str, Any]:
     return {name: getattr(value, name) for name in names if not name.startswith("_") and hasattr(value, name)}
 
 
-def _placeholder(value: Any) -> Partial:
-    described = Partial(not_summarized=f"{type(value).__module__}.{type(value).__qualname__}")
+def _labels_signature(value: Any) -> dict[str, str]:
+    """Describes the labels of a frame or series, which say what each number is for, unless they only count from 0."""
+    axes = value.axes if hasattr(type(value), "iloc") else [getattr(value, "columns", ())]
+    labels = [list(axis) for axis in axes]
+    if all(isinstance(label, int) and label == position for axis in labels for position, label in enumerate(axis)):
+        return {}
+    return {"labels_sha256": _Snapshot(labels).sha256}
+
+
+def _placeholder(value: Any) -> dict[str, Any]:
+    described: dict[str, Any] = {"not_summarized": _type_name(value)}
     with suppress(Exception):
         described["shape"] = [int(length) for length in value.shape]
-    return described
+
+    snapshot = _Snapshot(value)
+    if not snapshot.is_complete:
+        with suppress(Exception):  # Some tensors show their content only to NumPy.
+            snapshot = _Snapshot(value.__array__())
+    if snapshot.is_complete:
+        return described | {"sha256": snapshot.sha256}
+    return Partial(described, repr_sha256=snapshot.sha256)
+
+
+def _type_name(value: object) -> str:
+    return f"{type(value).__module__}.{type(value).__qualname__}"
+
+
+class _Snapshot(Input):
+    """Hashes a value as if it were an argument, but without the warning about input hashes."""
+
+    def __init__(self, value: object) -> None:
+        super().__init__("", value)
+        self.sha256 = sha256(self.json.encode()).hexdigest()
+
+    def _note_gap(self, what: str) -> None:
+        self.is_complete = False

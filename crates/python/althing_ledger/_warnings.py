@@ -38,7 +38,7 @@ def warn_if_slow(subject: str, conversion_seconds: float, call_seconds: float) -
     _slow_subjects.add(subject)
     log.warning(
         "Recording a call of %s took %.0f ms, and the call itself %.0f ms. For arrays, pass "
-        "input_as=althing.hash_arrays and record_as=althing.summarize_array to `audited`. For a data frame or a file, "
+        "input_as=althing.hash_arrays and record_as=althing.hash_arrays to `audited`. For a data frame or a file, "
         "pass an input_as function that returns its array or a checksum. Either changes the input hashes.",
         subject,
         conversion_seconds * 1000,

@@ -272,7 +272,7 @@ def test_a_failing_input_as_marks_the_record(record_of):
 
 
 def test_an_argument_that_a_summary_leaves_out_marks_the_record(record_of):
-    assert record_of(np.array(["a"]), input_as=althing.summarize_array)["marks"] == MARKED
+    assert record_of(np.array([Unknown()]), input_as=althing.summarize_array)["marks"] == MARKED
 
 
 def test_a_person_in_the_context_warns_once(record_of, caplog):

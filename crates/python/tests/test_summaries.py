@@ -32,6 +32,10 @@ def recorded(value):
     return json.loads(to_json(summarize_array(value)))
 
 
+def hashed(content):
+    return {"sha256": sha256(json.dumps(content).encode()).hexdigest()}
+
+
 def small_float_summary(dtype):
     return STATISTICS | {"dtype": dtype, "sha256": sha256(bytes.fromhex(SMALL_FLOATS[dtype])).hexdigest()}
 
@@ -107,17 +111,18 @@ def test_the_small_floats_of_pytorch_are_summarized(dtype):
     assert recorded([tensor[1, 1]]) == [1]
     assert recorded(tensor[1, 1])["mean_confidence"] == 1
     assert recorded(tensor[0, ::2])["shape"] == [1]
-    assert recorded([torch.eye(2).to_sparse()]) == [{"not_summarized": "torch.Tensor", "shape": [2, 2]}]
+    assert recorded(torch.eye(2).to_sparse()).keys() == {"not_summarized", "shape", "repr_sha256"}
 
 
 @pytest.mark.parametrize(
     ("value", "expected"),
     [
-        (Opaque(), {"not_summarized": "test_summaries.Opaque"}),
-        (Unconvertible(), {"not_summarized": "test_summaries.Unconvertible", "shape": [2, 2]}),
-        (MASK.astype(complex), {"not_summarized": "numpy.ndarray", "shape": [2, 2]}),
-        (MASK.astype(object), {"not_summarized": "numpy.ndarray", "shape": [2, 2]}),
-        (memoryview(MASK), {"not_summarized": "builtins.memoryview", "shape": [2, 2]}),
+        (Opaque(), {"not_summarized": "test_summaries.Opaque"} | hashed(VALUES)),
+        (Unconvertible(), {"not_summarized": "test_summaries.Unconvertible", "shape": [2, 2]} | hashed(VALUES)),
+        (np.array([1j]), {"not_summarized": "numpy.ndarray", "shape": [1]} | hashed(["1j"])),
+        (np.array(["grant"]), {"not_summarized": "numpy.ndarray", "shape": [1]} | hashed(["grant"])),
+        (MASK.astype(object), {"not_summarized": "numpy.ndarray", "shape": [2, 2]} | hashed(VALUES)),
+        (memoryview(MASK), {"not_summarized": "builtins.memoryview", "shape": [2, 2]} | hashed(VALUES)),
         (b"png", {"bytes": 3, "sha256": sha256(b"png").hexdigest()}),
         (io.BytesIO(b"png"), {"file_sha256": sha256(b"png").hexdigest(), "position": 0}),
     ],
@@ -125,6 +130,42 @@ def test_the_small_floats_of_pytorch_are_summarized(dtype):
 def test_what_has_no_summary_is_not_passed_through(value, expected):
     assert recorded(value) == expected
     assert recorded([value, MASK]) == [expected, SUMMARY]
+
+
+class Tensor:
+    def __init__(self, values):
+        self._values = values
+
+    def __array__(self):
+        return np.array(self._values)
+
+
+@pytest.mark.parametrize(
+    "create",
+    [
+        np.array,
+        pd.Series,
+        pd.Categorical,
+        Tensor,
+        lambda labels: np.array(labels, dtype=object),
+        lambda labels: np.array(labels, dtype="S"),
+        lambda labels: np.rec.fromarrays([labels]),
+        lambda labels: pd.DataFrame({"label": labels, "score": 0.9}),
+        lambda labels: pd.DataFrame(0.9, index=[0], columns=labels),
+        lambda labels: pd.Series(0.9, index=labels),
+    ],
+)
+def test_a_summary_commits_to_every_label(create):
+    padding = ["pending"] * 600  # A `repr` leaves out the middle.
+    first, same, other = (recorded(create([*padding, label, *padding])) for label in ("grant", "grant", "refuse"))
+    assert first == same != other
+    assert "sha256" in first and "pending" not in json.dumps(first)
+
+
+def test_an_unreadable_value_claims_no_hash_of_its_content():
+    labels = iter(["grant"])
+    assert recorded(labels).keys() == {"not_summarized", "repr_sha256"}
+    assert list(labels) == ["grant"]
 
 
 def test_images_and_sparse_matrices_are_hashed():
