@@ -10,4 +10,5 @@ pub(crate) mod parameters;
 pub(crate) mod public_url;
 pub(crate) mod routes;
 pub(crate) mod shares;
+pub(crate) mod slow_bodies;
 pub(crate) mod tls;

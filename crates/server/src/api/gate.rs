@@ -157,7 +157,7 @@ fn permission(health: &Health) -> Response {
     let warning = health
         .problem()
         .map(|_| [("x-althing-warning", health.state())]);
-    ([(header::CACHE_CONTROL, "no-store")], warning, Json(body)).into_response()
+    (warning, Json(body)).into_response()
 }
 
 fn refusal(error: HttpError) -> Response {
@@ -174,10 +174,7 @@ fn refusal(error: HttpError) -> Response {
         },
     };
     // nginx discards the body of an `auth_request`, but can read its headers.
-    let headers = [
-        ("x-althing-reason", error.code),
-        ("cache-control", "no-store"),
-    ];
+    let headers = [("x-althing-reason", error.code)];
     let mut response = (error.status, headers, Json(body)).into_response();
     response.extensions_mut().insert(error);
     response

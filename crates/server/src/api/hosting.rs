@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::api::shown::Shown;
+use crate::auth::access::MachineSession;
 use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
@@ -70,6 +71,7 @@ pub(crate) async fn entries(
             }
         };
         let _ = timeout(Duration::from_secs(wait), more).await;
+        asker.client.check_again(&asker.service)?;
     }
 
     let node = Arc::clone(&asker.service.node);
@@ -276,12 +278,15 @@ pub(crate) async fn log_in(
     body: String,
 ) -> Result<Shown<Session>, HttpError> {
     let login = login_for(&service, &headers, &body).await?;
+    let key = login.content().key.fingerprint();
     let member = service
         .on_node(move |node| Replication::of(node).log_in(&login))
         .await?;
 
     let end = system_time().saturating_add(SESSION);
-    let token = service.cookies.sign(&member.to_string(), end);
+    let token = service
+        .cookies
+        .sign(&MachineSession { member, key }.id(), end);
     Ok(Shown::of(&Session {
         token,
         expires_at: end,

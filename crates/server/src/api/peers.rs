@@ -43,7 +43,7 @@ async fn exchange(
     State(service): State<Arc<Service>>,
     request: Request,
 ) -> Result<Json<SyncMessage>, HttpError> {
-    let body = whole_body(request.into_body(), MAX_BODY, service.patience).await?;
+    let body = whole_body(request.into_body(), MAX_BODY).await?;
 
     let _turn = EXCHANGES.acquire().await;
     let request: PeerRequest = serde_json::from_slice(&body)

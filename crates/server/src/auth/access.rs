@@ -26,9 +26,9 @@ use crate::error::HttpError;
 use crate::pages::LoginCookies;
 use crate::service::Service;
 use althing::ledger::clock::system_time;
-use althing::{Digest, NodeId, Timestamp};
+use althing::{Digest, Timestamp};
 
-pub(crate) use people::{KeySession, Person};
+pub(crate) use people::{KeySession, MachineSession, Person};
 pub use proxy::{ProxyLogin, ProxyRule};
 
 /// A permission that a token grants.
@@ -221,16 +221,16 @@ pub(crate) fn client(
     let (headers, tokens) = (request.headers(), &service.tokens);
     let is_reading = [Method::GET, Method::HEAD].contains(request.method());
 
-    if let Some(node) = member_of(service, headers)
+    if let Some(session) = machine_session(service, headers)
         && [TokenScope::Check, TokenScope::Read, TokenScope::Submit].contains(&scope)
     {
         return Ok(Client {
-            id: node.to_string().into(),
+            id: session.member.to_string().into(),
             token: None,
             has_login: false,
             may_sign: false,
             is_own: false,
-            person: Person::default(),
+            person: Person::machine(session),
         });
     }
 
@@ -298,12 +298,17 @@ pub(crate) fn client(
     })
 }
 
-/// The member whose machine has logged in, if it is still a member.
-fn member_of(service: &Service, headers: &HeaderMap) -> Option<NodeId> {
+/// The session of a member's machine, if its key is still current.
+fn machine_session(service: &Service, headers: &HeaderMap) -> Option<MachineSession> {
     let secret = secret(headers.get(header::AUTHORIZATION)?, false).ok()?;
-    let (node, _) = service.cookies.open(&secret, system_time())?;
-    let (node, view) = (node.parse().ok()?, service.ledger.last_view()?);
-    view.state.members.present(node).map(|_| node)
+    let (id, _) = service.cookies.open(&secret, system_time())?;
+    let session = MachineSession::parse(&id)?;
+    if !service.ledger.is_current() {
+        // Another process may just have replaced the key. If the ledger can't be read, the last view decides, so that
+        // replicas still learn of pending stops.
+        let _ = tokio::task::block_in_place(|| service.ledger.view());
+    }
+    (!Person::machine(session).has_lost_key(service)).then_some(session)
 }
 
 /// Extracts the token from an `Authorization` header. Feed readers and calendars send it as a Basic password. That is

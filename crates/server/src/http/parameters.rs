@@ -3,7 +3,6 @@
 use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
@@ -11,11 +10,11 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use http_body_util::LengthLimitError;
 use serde::de::DeserializeOwned;
-use tokio::time::timeout;
 
 use crate::codes;
 use crate::error::HttpError;
 use crate::http::shares::ShareGuard;
+use crate::http::slow_bodies::BodyTimeout;
 use crate::service::{Asker, Service};
 use althing::ProposalStatus;
 
@@ -194,7 +193,7 @@ impl RawBody {
         };
         let room = asker.room(length).await?;
 
-        let bytes = whole_body(body, max_bytes, service.patience).await?;
+        let bytes = whole_body(body, max_bytes).await?;
         Ok(Self {
             bytes: bytes.into(),
             room,
@@ -202,25 +201,25 @@ impl RawBody {
     }
 }
 
-/// Reads a body of at most `max_bytes`, which has to arrive within `time_limit`.
-pub(crate) async fn whole_body(
-    body: Body,
-    max_bytes: usize,
-    time_limit: Duration,
-) -> Result<Bytes, HttpError> {
-    let received = timeout(time_limit, to_bytes(body, max_bytes)).await;
-    let received = received.map_err(|_| {
-        let message = format!("expected the whole body within {} s", time_limit.as_secs());
-        HttpError::new(StatusCode::REQUEST_TIMEOUT, codes::BODY_SLOW, message)
-    })?;
-
-    received.map_err(|error| {
-        if error.into_inner().is::<LengthLimitError>() {
-            too_long(max_bytes)
-        } else {
-            HttpError::bad_request(codes::BODY_INCOMPLETE, "the body was cut off")
+/// Reads a body of at most `max_bytes`.
+pub(crate) async fn whole_body(body: Body, max_bytes: usize) -> Result<Bytes, HttpError> {
+    to_bytes(body, max_bytes).await.map_err(|error| {
+        let error = error.into_inner();
+        if error.is::<LengthLimitError>() {
+            return too_long(max_bytes);
+        }
+        match error
+            .source()
+            .and_then(|cause| cause.downcast_ref::<BodyTimeout>())
+        {
+            Some(timeout) => too_slow(*timeout),
+            None => HttpError::bad_request(codes::BODY_INCOMPLETE, "the body was cut off"),
         }
     })
+}
+
+pub(super) fn too_slow(timeout: BodyTimeout) -> HttpError {
+    HttpError::new(StatusCode::REQUEST_TIMEOUT, codes::BODY_SLOW, timeout)
 }
 
 fn too_long(max_bytes: usize) -> HttpError {

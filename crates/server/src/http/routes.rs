@@ -26,6 +26,7 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::observe::observe;
 use crate::http::shares::ShareGuard;
+use crate::http::slow_bodies;
 use crate::pages;
 use crate::service::{Asker, Service};
 use crate::tasks::resources::Resources;
@@ -147,11 +148,16 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
         let news = Arc::clone(&news);
         service_fn(move |request| observe(Arc::clone(&news), request, &mut next))
     });
+    let time_limit = service.patience;
+    let body_timeout = layer_fn(move |mut next: Route| {
+        service_fn(move |request| slow_bodies::limit(time_limit, request, &mut next))
+    });
 
     router
         .merge(first_release::router(service))
         .merge(pages::router(service))
         .method_not_allowed_fallback(other_method)
+        .layer(body_timeout)
         .layer(observer)
         .with_state(Arc::clone(service))
 }
@@ -219,7 +225,7 @@ pub(crate) async fn other_method() -> HttpError {
 }
 
 /// Turns every rejection into a problem document, and adds the headers that stop browsers from sniffing the content
-/// type or embedding the response in another origin's page.
+/// type or embedding the response in another origin's page. Caching is forbidden unless the route allows it.
 pub(crate) fn guarded(mut response: Response, asks_for_password: bool) -> Response {
     const RESOURCES: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
     let is_told = response.extensions().get::<HttpError>().is_some();
@@ -234,6 +240,10 @@ pub(crate) fn guarded(mut response: Response, asks_for_password: bool) -> Respon
         headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
     }
 
+    // A proxy may cache an unmarked response, and then serve it without a login or after a revocation.
+    headers
+        .entry(header::CACHE_CONTROL)
+        .or_insert(HeaderValue::from_static("no-store"));
     headers.insert(
         header::X_CONTENT_TYPE_OPTIONS,
         HeaderValue::from_static("nosniff"),

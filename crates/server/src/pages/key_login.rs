@@ -199,9 +199,11 @@ pub(super) async fn enter(
             .iter()
             .any(|invitation| invitation.brought(node, state))
     });
+    let own_member = block_in_place(|| service.node.own_member(state));
+    let runs_server = member.is_some() && [own_member, service.signs_for(state)].contains(&member);
     let session = KeySession {
         key,
-        is_local: invited.is_some() || was_invited || member == service.signs_for(state),
+        is_local: invited.is_some() || was_invited || runs_server,
     };
     let cookie = [(header::SET_COOKIE, service.cookies.log_in(&session.id()))];
     Ok((

@@ -490,7 +490,6 @@ fn secured(mut response: Response) -> Response {
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, policy),
         (header::REFERRER_POLICY, "same-origin"),
-        (header::CACHE_CONTROL, "no-store"),
         (header::VARY, "accept"),
         (coop, "same-origin"),
     ] {

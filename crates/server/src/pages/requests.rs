@@ -174,7 +174,7 @@ pub(super) async fn submit(
     Path(secret): Path<String>,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let bytes = whole_body(body, MAX_BODY, service.patience).await;
+    let bytes = whole_body(body, MAX_BODY).await;
     let bytes = bytes.map_err(|error| match error.code {
         codes::BODY_TOO_LONG => {
             HttpError::new(error.status, error.code, "a request can be up to 64 KiB")

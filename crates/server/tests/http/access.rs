@@ -1,11 +1,13 @@
 //! Who may do what, and what nobody should send.
 
-use std::io::Read as _;
+use std::io::{BufRead as _, BufReader, Read as _};
 
-use althing::Timestamp;
+use althing::ledger::signing::claim;
 use althing::testing::actions;
-use althing_server::TokenScope::{Check, Read, Sign, Submit};
+use althing::{Action, Timestamp};
+use althing_server::TokenScope::{Check, Read, Record, Sign, Submit};
 
+use super::board::{log_in, new_key};
 use super::harness::{Group, Server};
 use crate::support::http::Request;
 
@@ -110,6 +112,84 @@ fn a_stream_goes_on_where_it_was_left_and_ends_with_its_token() {
         .unwrap();
     group.open(actions::authorize("other"));
     assert!(!read_to("id: 3\n"));
+}
+
+#[test]
+fn a_machines_session_and_its_stream_end_with_its_key_or_membership() {
+    for is_removed in [false, true] {
+        let mut group = Group::new();
+        let server = Server::start(&group, "machine tokens");
+        let [kept, lost] = [1, 2].map(|member| {
+            let session = server.ask("POST", "/v1/session", &[], &group.login(member));
+            session.is(200).json()["token"].as_str().unwrap().to_owned()
+        });
+        let stream = Request::unchunked("GET /v1/events").bearer(&lost);
+        let mut events = BufReader::new(stream.open(&server.address)).lines();
+        assert!(events.next().unwrap().unwrap().contains("200"));
+
+        let node = group.keys[2].key.node_id();
+        if is_removed {
+            group.pass(Action::RemoveNode { node });
+        } else {
+            let ledger = group.ledger.view().unwrap().state.ledger;
+            let keys = Box::new(claim(&new_key(), None, node, ledger).unwrap());
+            group.pass(Action::ReplaceKey { keys });
+        }
+
+        let read = |token: &str| {
+            Request::new("GET /v1/proposals")
+                .bearer(token)
+                .send(&server.address)
+        };
+        read(&lost).is(401);
+        read(&kept).is(200);
+        group.open(actions::authorize("later"));
+        assert!(!events.any(|line| line.unwrap().contains("urn:model:later")));
+    }
+}
+
+#[test]
+fn a_long_poll_gets_no_entry_from_after_its_token_was_revoked() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "machine tokens");
+    let [revoked, other] = [(); 2].map(|()| group.token(&[Read]));
+    let mut poll = Request::new("GET /v1/entries?after=1&wait=30")
+        .header("authorization", &revoked)
+        .open(&server.address);
+    // A round trip lets the poll begin first.
+    server
+        .ask("GET", "/v1/status", &[("authorization", &other)], "")
+        .is(200);
+
+    group
+        .tokens()
+        .revoke(revoked.split('_').nth(1).unwrap())
+        .unwrap();
+    group.open(actions::authorize("later"));
+    let mut answer = String::new();
+    poll.read_to_string(&mut answer).unwrap();
+    assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
+}
+
+#[test]
+fn only_the_servers_own_member_sees_its_records_without_sign_as() {
+    let group = Group::new();
+    let server = Server::start(&group, "machine tokens");
+    let recorder = group.token(&[Record]);
+    server
+        .post(
+            "/v1/records/prediction?subject=urn:model:shadow",
+            &recorder,
+            r#"{"output": 1}"#,
+        )
+        .is(200);
+
+    for (member, is_own) in [(0, true), (1, false)] {
+        let cookie = log_in(&server, &group.keys[member].key);
+        let get = |path| server.ask("GET", path, &[("cookie", &cookie)], "");
+        get("/uses.csv").is(if is_own { 200 } else { 403 });
+        assert_eq!(get("/").is(200).text().contains("shadow"), is_own);
+    }
 }
 
 #[test]

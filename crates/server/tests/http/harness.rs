@@ -183,6 +183,7 @@ fn serve_in_this_process() {
         match option.split_once('=').unwrap_or((option, "0")) {
             ("tokens", _) => config.access = AccessMode::Tokens,
             ("read-only", _) => althing::storage::forbid_writes(&dir.join("ledger")),
+            ("machine", _) => config.machine = Some(machine_key(&dir)),
             ("signs", _) => {
                 config.signer = Some(key_of(0, &dir));
                 config.machine = Some(machine_key(&dir));

@@ -16,6 +16,7 @@ mod described;
 mod documents;
 mod due;
 mod error_pages;
+mod every_route;
 mod first_release;
 mod gate;
 mod harness;

@@ -1,4 +1,5 @@
-//! People who are logged in without a token: with their voting key, through a company proxy, or both.
+//! People who are logged in without a token: with their voting key, through a company proxy, or both. Members'
+//! machines log in with a key too.
 
 use axum::http::{HeaderMap, StatusCode};
 
@@ -19,6 +20,8 @@ pub(crate) struct Person {
     pub(crate) member: Option<NodeId>,
     /// The id of the secretary whose key logged in.
     pub(crate) secretary: Option<NodeId>,
+    /// The member whose machine logged in, with the key that signs heads.
+    machine: Option<NodeId>,
     key: Option<Digest>,
     pub(crate) is_from_proxy: bool,
     is_proxy_operator: bool,
@@ -31,18 +34,23 @@ impl Person {
             return self.key.and_then(|key| secretary(service, key)).is_none();
         }
         let current = |node| {
-            Some(
-                service
-                    .ledger
-                    .last_view()?
-                    .state
-                    .members
-                    .present(node)?
-                    .voting_key()?
-                    .fingerprint(),
-            )
+            let view = service.ledger.last_view()?;
+            let member = view.state.members.present(node)?;
+            let key = match self.machine {
+                Some(_) => member.head_key(),
+                None => member.voting_key(),
+            };
+            Some(key?.fingerprint())
         };
-        self.member.and_then(current) != self.key
+        self.member.or(self.machine).and_then(current) != self.key
+    }
+
+    pub(super) fn machine(session: MachineSession) -> Self {
+        Self {
+            machine: Some(session.member),
+            key: Some(session.key),
+            ..Self::default()
+        }
     }
 
     pub(super) fn named(name: &str) -> Self {
@@ -91,6 +99,27 @@ impl KeySession {
         Some(Self {
             key: key.parse().ok()?,
             is_local: kind == "local",
+        })
+    }
+}
+
+/// A login of a member's machine. It ends when the key no longer signs that member's heads.
+#[derive(Clone, Copy)]
+pub(crate) struct MachineSession {
+    pub(crate) member: NodeId,
+    pub(crate) key: Digest,
+}
+
+impl MachineSession {
+    pub(crate) fn id(&self) -> String {
+        format!("{}-{}", self.member, self.key)
+    }
+
+    pub(super) fn parse(id: &str) -> Option<Self> {
+        let (member, key) = id.rsplit_once('-')?;
+        Some(Self {
+            member: member.parse().ok()?,
+            key: key.parse().ok()?,
         })
     }
 }
