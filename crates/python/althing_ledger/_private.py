@@ -10,6 +10,7 @@ Locks in the state directory coordinate them, so a crash leaves nothing stale:
 import fcntl
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import sysconfig
@@ -17,11 +18,15 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from ._anchors import warn_if_unanchored
 
 SHUTDOWN_TIMEOUT = 15.0
 """The most seconds that the last process waits for the server to stop."""
+
+CONNECT_TIMEOUT = 2.0
+"""The most seconds spent on finding out whether a server is on this process's network."""
 
 
 class NotStarted(Exception):
@@ -35,18 +40,30 @@ class PrivateServer:
         self.ledger, self._directory = ledger, directory
         self._options = options
         self._users: list[int] = []  # Several threads may join at once.
-        self._has_served = False
+        self._reached: tuple[str, str] | None = None
 
     def endpoint(self) -> tuple[str, str]:
         """Returns the URL and the token, and starts the server if it does not run."""
         if not self._users:
             self.join()
-        running = self._running()
-        if running is None:
-            with self._start_lock():
-                running = self._running() or self._start()
-        self._has_served = True
-        return running
+
+        deadline = time.monotonic() + CONNECT_TIMEOUT
+        while True:
+            running = self._running()
+            if running is None:
+                with self._start_lock():
+                    running = self._running() or self._start()
+            # The lock shows that a server runs, but not on whose loopback. Another container's would look like an
+            # outage that never ends.
+            if running == self._reached or _is_listening(running[0]):
+                self._reached = running
+                return running
+            if time.monotonic() >= deadline:
+                raise NotStarted(
+                    f"its server runs, but {running[0]} can't be reached from here, so it is probably in another "
+                    "container. To share a ledger between containers, run `althing serve` and set ALTHING_URL"
+                )
+            time.sleep(0.1)  # A server that is ending closes its port before it releases the lock.
 
     def leave(self) -> None:
         """Stops using the server. The last process waits for it, since a container's end would cut its anchor short."""
@@ -61,7 +78,7 @@ class PrivateServer:
             while self._is_stopping() and time.monotonic() < deadline:
                 time.sleep(0.01)
             has_other_users = not self._is_stopping() and not self._can_lock_users(fcntl.LOCK_EX)
-            if self._has_served and not has_other_users:
+            if self._reached and not has_other_users:
                 warn_if_unanchored(find_program(), self.ledger, self._directory / "log")
 
     def join(self) -> None:
@@ -120,6 +137,13 @@ class PrivateServer:
         if running := self._running():
             return running
         raise NotStarted(started.stdout.strip())
+
+
+def _is_listening(url: str) -> bool:
+    address = urlsplit(url)
+    with socket.socket() as probe:
+        probe.settimeout(CONNECT_TIMEOUT)
+        return probe.connect_ex((address.hostname, address.port)) == 0
 
 
 def find_program() -> str:
