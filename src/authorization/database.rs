@@ -41,8 +41,8 @@ impl DatabaseProblem {
             ),
             Some(upstream) if upstream.is_refusal() => (
                 Fault::LoginRefused,
-                "the database refuses this machine, so it can't hear of a stop",
-                "check the role, its password and its privileges",
+                "this machine can't log in to the database, so it can't hear of a stop",
+                "check the role's password and privileges, and the database's certificate",
             ),
             Some(UpstreamError::Failed { .. }) => return Self::outage(&error.to_string()),
             _ => (

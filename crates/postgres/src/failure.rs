@@ -6,9 +6,35 @@ use std::time::Duration;
 
 use althing::storage::UpstreamError;
 use rustls::CertificateError;
-use tokio_postgres::error::SqlState;
+use tokio_postgres::error::{DbError, SqlState};
 
 use super::address::with_sources;
+
+/// Parts of the messages with which PgBouncer refuses a login. It reports refusals and outages alike as protocol
+/// violations, so only the text tells them apart.
+const POOLER_REFUSALS: &[&str] = &[
+    "authentication failed",
+    "empty password",
+    "login rejected",
+    "no authentication method",
+    "no such database",
+    "no such user",
+    "not allowed",
+    "server login failed:",
+    "SSL required",
+    "unsupported startup parameter",
+    // It passes these on from PostgreSQL, but not always with their code.
+    "does not exist",
+    "not permitted to log in",
+    "permission denied",
+    "pg_hba.conf",
+];
+
+fn is_pooler_refusal(error: &DbError) -> bool {
+    let message = error.message();
+    *error.code() == SqlState::PROTOCOL_VIOLATION
+        && POOLER_REFUSALS.iter().any(|part| message.contains(part))
+}
 
 /// A failed attempt to connect, or a failed request.
 #[derive(Debug, thiserror::Error)]
@@ -26,6 +52,8 @@ pub(super) enum Cause {
     /// The connection failed or stayed silent, so a request may or may not have been carried out.
     NoAnswer,
     Other,
+    /// The server's certificate is invalid, for example because it has expired or is for another name.
+    InvalidCertificate,
     /// No trusted certificate authority has signed the server's certificate.
     UnknownAuthority,
     /// The server rejected the login, or has no ledger that the role may use.
@@ -42,6 +70,10 @@ impl Cause {
         let Some(code) = error.code() else {
             return Self::without_code(error);
         };
+        if error.as_db_error().is_some_and(is_pooler_refusal) {
+            return Self::Refused;
+        }
+
         let refusals = [
             SqlState::INSUFFICIENT_PRIVILEGE,
             SqlState::INVALID_CATALOG_NAME,
@@ -74,6 +106,7 @@ impl Cause {
             Some(rustls::Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::BadSignature,
             )) => Self::UnknownAuthority,
+            Some(rustls::Error::InvalidCertificate(_)) => Self::InvalidCertificate,
             // `tokio-postgres` has no error type for a missing password, so match on the message.
             _ if source.to_string() == "password missing" => Self::Refused,
             _ => Self::NoAnswer,
@@ -97,7 +130,9 @@ impl ServerError {
     /// The source of an [`UpstreamError::Failed`], whose kind tells a refusal from an outage.
     pub(super) fn into_source(self) -> io::Error {
         match self.cause {
-            Cause::Refused => io::Error::new(io::ErrorKind::PermissionDenied, self),
+            Cause::Refused | Cause::UnknownAuthority | Cause::InvalidCertificate => {
+                io::Error::new(io::ErrorKind::PermissionDenied, self)
+            }
             _ => io::Error::other(self),
         }
     }
@@ -129,7 +164,7 @@ pub fn hint(error: &UpstreamError) -> Option<&'static str> {
         Cause::Refused => Some(
             "check the role and the database in the URL, the password in PGPASSWORD, and the role's privileges",
         ),
-        Cause::Unavailable | Cause::NoAnswer | Cause::Other => None,
+        Cause::Unavailable | Cause::NoAnswer | Cause::Other | Cause::InvalidCertificate => None,
     }
 }
 

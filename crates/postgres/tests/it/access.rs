@@ -1,6 +1,7 @@
 //! The one who may do what, and who can read along.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
 
@@ -8,6 +9,7 @@ use althing::storage::{EntryStore as _, Upstream as _};
 use althing::testing::stores::{batch, fill};
 use postgres::error::SqlState;
 
+use crate::pooler::failure;
 use crate::server;
 use crate::store::{copy, table};
 
@@ -83,15 +85,12 @@ fn a_server_is_believed_by_its_certificate_and_name() {
     certify(&ours);
     certify(&other);
     cluster.enable_tls(&ours.join("server.pem"), &ours.join("server.key"));
-    let table_at = |host: &str, dir: &Path, mode: &str| {
+    let url_at = |host: &str, dir: &Path, mode: &str| {
         let url = cluster.url().replace("127.0.0.1", host);
         let ca = dir.join("ca.pem");
-        table(&format!(
-            "{url}&sslmode={mode}&sslrootcert={}",
-            ca.display()
-        ))
+        format!("{url}&sslmode={mode}&sslrootcert={}", ca.display())
     };
-    let good = table_at("localhost", &ours, "verify-full");
+    let good = table(&url_at("localhost", &ours, "verify-full"));
     good.set_up().unwrap();
     let is_encrypted = "SELECT bool_and(ssl) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)
                         WHERE application_name = 'althing'";
@@ -103,8 +102,12 @@ fn a_server_is_believed_by_its_certificate_and_name() {
         ("localhost", &other, "require"),
         ("localhost", &other, "verify-ca"),
     ] {
-        let error = table_at(host, dir, mode).check().unwrap_err().to_string();
-        assert!(error.contains("certificate"), "{host} {mode}: {error}");
+        let error = failure(&url_at(host, dir, mode));
+        assert_eq!(error.kind(), ErrorKind::PermissionDenied, "{error}");
+        assert!(
+            error.to_string().contains("certificate"),
+            "{host} {mode}: {error}"
+        );
     }
 }
 

@@ -1,7 +1,7 @@
 //! One ledger in a real PostgreSQL server, which each test starts for itself.
 //!
 //! Needs `initdb` and `postgres` of PostgreSQL 15 or newer, as Debian's package `postgresql` has them. Root runs them as
-//! the user `postgres`.
+//! the user `postgres`. The pooler's tests need `pgbouncer` on the PATH.
 
 #![allow(
     clippy::disallowed_methods,
@@ -18,6 +18,7 @@ mod address;
 mod hostile;
 mod machines;
 mod node;
+mod pooler;
 mod processes;
 mod program;
 mod rows;

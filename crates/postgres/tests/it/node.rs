@@ -3,8 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use althing::authorization::Health;
 use althing::storage::{LockTimeout, Upstream};

@@ -42,11 +42,16 @@ impl Programs {
         assert!(output.status.success(), "{program} {arguments}: {error}");
     }
 
-    fn try_run(&self, program: &str, arguments: &str) -> Output {
-        let mut command = Command::new(self.dir.join(program));
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
         if let Some((user, group)) = self.user {
             command.uid(user).gid(group);
         }
+        command
+    }
+
+    fn try_run(&self, program: &str, arguments: &str) -> Output {
+        let mut command = self.command(&self.dir.join(program));
         command
             .args(arguments.split_whitespace())
             .stdin(Stdio::null());
@@ -161,6 +166,24 @@ impl PostgresCluster {
     /// A new directory, which lasts as long as the servers.
     pub fn new_dir(&self) -> PathBuf {
         tempfile::tempdir_in(self.dir.path()).unwrap().keep()
+    }
+
+    /// A command that runs as the servers' user.
+    pub fn unprivileged(&self, program: &str) -> Command {
+        self.programs.command(Path::new(program))
+    }
+
+    /// The primary's port.
+    pub fn port(&self) -> u16 {
+        self.ports[self.primary]
+    }
+
+    /// The number of Althing's sessions on the primary that meet an SQL condition.
+    pub fn sessions(&self, condition: &str) -> i64 {
+        let count = format!(
+            "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'althing' AND {condition}"
+        );
+        self.client().query_one(&count, &[]).unwrap().get(0)
     }
 
     /// The URL of all servers, whichever is the primary.
