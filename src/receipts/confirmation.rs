@@ -159,6 +159,8 @@ named_enum! {
         NoMachineKey = "no-machine-key",
         /// The stop was decided before its installations began to confirm.
         PredatesConfirmations = "predates-confirmations",
+        /// It has machines on a database, none of which knows what the others run.
+        Database = "database",
     }
 }
 
@@ -492,6 +494,9 @@ impl GroupOutcome {
                 it.obstacle == Some(Obstacle::NoMachineKey)
             }),
             self.clause("began to confirm only after this stop:", is_old),
+            self.clause("a member on PostgreSQL never confirms:", |it| {
+                it.obstacle == Some(Obstacle::Database)
+            }),
         ];
         clauses.into_iter().flatten().collect()
     }

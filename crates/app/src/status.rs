@@ -208,7 +208,9 @@ impl<'a> OwnFacts<'a> {
         let points = EnforcementPoints::of(node);
         let mut leases = points.leases().unwrap_or_default();
         leases.retain(|lease| lease.needs_operator());
-        let has_silent_machine = stops.iter().any(|stop| stop.members.needs_attention())
+        let is_open =
+            |stop: &ConfirmedStop| stop.members.needs_attention() || !stop.on_databases.is_empty();
+        let has_silent_machine = stops.iter().any(is_open)
             && (points.other_machines())
                 .is_ok_and(|machines| machines.iter().any(OtherMachine::is_overdue));
 

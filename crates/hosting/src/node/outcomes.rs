@@ -15,7 +15,7 @@ use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{
-    Confirmation, Confirmer, DecidedStop, GroupOutcome, Outcome,
+    Confirmation, Confirmer, DecidedStop, GroupOutcome, Obstacle, Outcome,
 };
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -44,25 +44,16 @@ pub struct ConfirmedStop {
     pub members: GroupOutcome,
     /// The subject's grants that this installation allows now: later ones, or those that the stop did not cover.
     pub remaining_grants: Vec<GrantId>,
-    /// The names of the unconfirmed members who will stay so, because they have machines on a database.
+    /// The names of the members who will never confirm, because they have machines on a database.
     #[serde(skip)]
     pub on_databases: Vec<String>,
-}
-
-fn clauses(members: &GroupOutcome, on_databases: &[String]) -> Vec<String> {
-    let mut clauses = members.clauses();
-    if !on_databases.is_empty() {
-        let names = on_databases.join(", ");
-        clauses.push(format!("a member on PostgreSQL never confirms: {names}"));
-    }
-    clauses
 }
 
 impl ConfirmedStop {
     /// The parts of its [`sentence`](Self::sentence).
     #[must_use]
     pub fn clauses(&self) -> Vec<String> {
-        clauses(&self.members, &self.on_databases)
+        self.members.clauses()
     }
 
     /// Returns whether a member has reported a point that has not stopped.
@@ -233,7 +224,7 @@ impl Node {
                 entry: stop.entry,
             };
             let statements: Vec<_> = statements.iter().chain(&enrolments).collect();
-            let members = GroupOutcome::of(decided, members, &statements, host_start)
+            let mut members = GroupOutcome::of(decided, members, &statements, host_start)
                 .timed_from(stop.signed_at(state));
 
             let mut on_databases =
@@ -243,6 +234,13 @@ impl Node {
                     .with(Outcome::Unconfirmed)
                     .any(|it| it.member == *name)
             });
+            for member in &mut members.0 {
+                // A process that is known to have outlasted the stop still needs attention.
+                if on_databases.contains(&member.member) && member.outlasted == 0 {
+                    member.outcome = Outcome::CannotConfirm;
+                    member.obstacle = Some(Obstacle::Database);
+                }
+            }
 
             ConfirmedStop {
                 remaining_grants: match &stop.target {
@@ -254,7 +252,7 @@ impl Node {
                 cause: stop.reason,
                 decided_at: stop.at,
                 recorded: stop.entry.is_some(),
-                sentence: clauses(&members, &on_databases).join("; "),
+                sentence: members.to_string(),
                 members,
                 on_databases,
             }

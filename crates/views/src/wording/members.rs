@@ -168,6 +168,8 @@ fn without_processes(outcome: &GroupOutcome) -> Vec<String> {
             Some(Obstacle::PredatesConfirmations),
         )
         .map(|who| format!("{who} began to confirm only after this stop")),
+        who(Outcome::CannotConfirm, Some(Obstacle::Database))
+            .map(|who| format!("{who} can't confirm with a ledger in PostgreSQL")),
     ];
     clauses.into_iter().flatten().collect()
 }
@@ -198,7 +200,9 @@ pub fn unenforced_clauses(names: &Names<'_>, outcome: &GroupOutcome) -> Vec<Stri
         return Vec::new();
     }
 
-    let silent = outcome.with(Outcome::Unconfirmed);
+    let silent = outcome.0.iter().filter(|member| {
+        member.outcome == Outcome::Unconfirmed || member.obstacle == Some(Obstacle::Database)
+    });
     let silent = Vec::from_iter(silent.map(|confirmed| names.person_named(&confirmed.member)));
     if silent.is_empty() {
         return Vec::new();
