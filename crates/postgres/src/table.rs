@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io;
 use std::pin::pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -36,12 +36,16 @@ const PAUSE: Duration = Duration::from_millis(100);
 const LOCK_SLICE: Duration = Duration::from_millis(250);
 const BETWEEN_SLICES: Duration = Duration::from_millis(5);
 
+/// How long a read waits for the connection before it opens a spare one. It is longer than [`LOCK_SLICE`].
+const BUSY_TIMEOUT: Duration = Duration::from_millis(300);
+const BUSY_POLL: Duration = Duration::from_millis(1);
+
 /// The rows in a read's first request: the one with the reader's head, and one more. Most readers only want to know
 /// whether there is another.
 const FIRST_PAGE: i64 = 2;
 const PAGE: i64 = 512;
 
-/// The ledger of one schema, through one connection.
+/// The ledger of one schema, through one connection. While a slow request occupies it, reads use a second one.
 ///
 /// The table's constraints implement compare-and-append: a row, which is one batch, must extend the last one. If the
 /// response to an append is lost, it is retried unchanged on whichever server accepts writes by then, and its hash
@@ -56,10 +60,15 @@ pub struct PostgresTable {
     is_urgent: bool,
     tell: Option<Tell>,
     slot: Mutex<Slot>,
+    /// Connected only while `slot` is busy. A thread that locks both locks this one first.
+    spare: Mutex<Slot>,
 }
 
 /// A callback that is told when the table starts waiting for a server.
 type Tell = Box<dyn Fn(&str) + Send + Sync>;
+
+/// Chooses and locks the connection for a request.
+type LockSlot = fn(&PostgresTable) -> MutexGuard<'_, Slot>;
 
 /// The current connection, if any, and the state for reconnecting.
 #[derive(Default)]
@@ -95,6 +104,7 @@ impl PostgresTable {
             is_urgent: false,
             tell: None,
             slot: Mutex::default(),
+            spare: Mutex::default(),
         }
     }
 
@@ -150,16 +160,49 @@ impl PostgresTable {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Locks the usual connection, or the spare one if that stays busy. A commit can wait a minute for a standby, and
+    /// a server that has not read for two seconds stops answering checks.
+    fn lock_for_reading(&self) -> MutexGuard<'_, Slot> {
+        let mut spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
+        let began = Instant::now();
+        let slot = loop {
+            match self.slot.try_lock() {
+                Ok(slot) => break slot,
+                Err(TryLockError::Poisoned(poisoned)) => break poisoned.into_inner(),
+                Err(TryLockError::WouldBlock) => {}
+            }
+            if spare.connection.is_some() || began.elapsed() >= BUSY_TIMEOUT {
+                return spare;
+            }
+            thread::sleep(BUSY_POLL);
+        };
+
+        // An idle spare would miss a failover. The next one starts with the server that is in use.
+        *spare = Slot::default();
+        if let Some(connection) = &slot.connection {
+            spare.next_server = connection.server;
+        }
+        slot
+    }
+
     /// Makes a request that is safe to repeat.
     fn ask<T>(
         &self,
+        ask: impl FnMut(&mut Connection) -> Result<T, ServerError>,
+    ) -> Result<T, UpstreamError> {
+        self.ask_on(Self::lock, ask)
+    }
+
+    fn ask_on<T>(
+        &self,
+        lock: LockSlot,
         ask: impl FnMut(&mut Connection) -> Result<T, ServerError>,
     ) -> Result<T, UpstreamError> {
         let patience = match self.is_interactive {
             true => self.first,
             false => self.patience,
         };
-        let answer = self.ask_until_answered(patience, ask);
+        let answer = self.ask_until_answered(lock, patience, ask);
         answer.map_err(|unanswered| self.failed(unanswered.error.into_source()))
     }
 
@@ -177,12 +220,13 @@ impl PostgresTable {
     /// Runs the request, reconnecting and retrying for up to `patience` until a server answers.
     fn ask_until_answered<T>(
         &self,
+        lock: LockSlot,
         patience: Duration,
         mut ask: impl FnMut(&mut Connection) -> Result<T, ServerError>,
     ) -> Result<T, Unanswered> {
         // Start the clock before taking the mutex, so that the timeouts of queued callers don't add up.
         let began = Instant::now();
-        let mut slot = self.lock();
+        let mut slot = lock(self);
         let mut was_sent = false;
         if let Some((at, cause, message)) = &slot.given_up
             && at.elapsed() < URGENT_PATIENCE
@@ -391,7 +435,7 @@ impl Upstream for PostgresTable {
 
     fn append(&self, batch: &EncodedBatch) -> Result<(), AppendError> {
         let append = |connection: &mut Connection| self.try_append(connection, batch);
-        match self.ask_until_answered(self.patience, append) {
+        match self.ask_until_answered(Self::lock, self.patience, append) {
             Ok(outcome) => outcome,
             Err(Unanswered { error, was_sent }) if was_sent => {
                 Err(AppendError::DurabilityUnknown(io::Error::other(error)))
@@ -416,7 +460,8 @@ impl Upstream for PostgresTable {
         let mut resume_at: Option<i64> = None;
         let mut limit = FIRST_PAGE;
         loop {
-            let count = self.ask(|Connection { client, driver, .. }| {
+            let count = self.ask_on(Self::lock_for_reading, |connection| {
+                let Connection { client, driver, .. } = connection;
                 let parameters = [Some(head.seq.cast_signed()), resume_at, Some(limit)];
                 let parameters = parameters.map(|value| (value, Type::INT8));
                 let mut rows = pin!(driver.run(client.query_typed_raw(&select, parameters))?);

@@ -58,7 +58,8 @@ impl Node {
         // If the statements can't be recorded here at once, the stops among them count as pending stops meanwhile.
         let mut admission = self.admission(commands)?;
         let is_refused = matches!(admission, Admission::Refuse(reason) if !reason.is_temporary());
-        let may_wait = admission != Admission::Record || self.is_database_client();
+        // A database can hold up a write for a minute, during which checks are still answered.
+        let may_wait = admission != Admission::Record || self.is_cache;
         let has_pooled = may_wait && !is_refused && self.pool(commands, &[]);
 
         let mut deliver = || {

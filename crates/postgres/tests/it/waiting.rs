@@ -9,6 +9,7 @@ use althing_postgres::PostgresTable;
 
 use crate::server;
 use crate::store::{copy, stored, table};
+use crate::support::waiting::eventually;
 
 const LONG: LockTimeout = LockTimeout::For(Duration::from_secs(3_600));
 
@@ -145,4 +146,31 @@ fn a_server_that_freezes_between_two_rows_ends_the_read() {
         Ok(())
     });
     assert_eq!(read.unwrap_err().code(), "upstream.failed");
+}
+
+#[test]
+fn reads_use_a_second_connection_only_while_a_commit_waits_for_a_standby() {
+    let cluster = server::start_with(1);
+    let first = batch(copy(&cluster).head(), 1);
+    let table = table(&cluster.url());
+    let rows = || {
+        let mut count = 0;
+        let read = table.rows_from(&althing::Head::GENESIS, &mut |_| {
+            count += 1;
+            Ok(())
+        });
+        read.unwrap();
+        count
+    };
+
+    cluster.stop(1);
+    thread::scope(|scope| {
+        let append = scope.spawn(|| table.append(&first));
+        eventually(|| cluster.sessions("wait_event = 'SyncRep'") == 1);
+        assert_eq!(rows(), 0);
+        cluster.restart(1);
+        append.join().unwrap().unwrap();
+    });
+    assert_eq!(rows(), 1);
+    eventually(|| cluster.sessions("true") == 1);
 }

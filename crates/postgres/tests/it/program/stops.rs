@@ -1,10 +1,10 @@
 //! Stops on machines that keep their ledger in a database.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::Duration;
 
 use althing::testing::free_ports;
 use serde_json::Value;
@@ -498,7 +498,19 @@ fn a_member_on_a_database_is_not_awaited_and_a_keyless_machine_shows_no_confirma
         wait_until("the cause is known", || {
             (sentence(machine).as_str()).is_some_and(|it| it.ends_with("never confirms: ada"))
         });
+        let members = machine.json("status")["confirmations"][0]["members"].take();
+        let mut members = members.as_array().unwrap().iter();
+        let ada = members.find(|it| it["member"] == "ada").unwrap();
+        assert_eq!(ada["outcome"], "cannot-confirm");
+        assert_eq!(ada["obstacle"], "database");
     }
+    let address = group.url.trim_start_matches("http://");
+    let metrics = Request::new("GET /metrics").send(address).text();
+    assert!(
+        metrics.contains(r#"outcome="cannot-confirm"} 1"#),
+        "{metrics}"
+    );
+
     let said = (group.bea).says("receipt create --stop triage --out receipt.json", 0);
     assert!(said.contains("ada is on PostgreSQL"), "{said}");
 
@@ -542,4 +554,47 @@ fn a_replica_returns_the_entries_that_a_restored_database_has_lost() {
     assert!(!ada.needs_attention_for("dropped_decision"));
     ada.json("verify");
     ada.json("propose authorize-model other --title T --approve");
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn while_its_commit_waits_for_a_standby_a_server_denies_only_the_model_that_is_being_stopped() {
+    let cluster = server::start_with(1);
+    let port = free_ports(1);
+    let address = format!("127.0.0.1:{port}");
+    let ada = solo(&cluster, "");
+    ada.json("propose authorize-model other --title T --approve");
+    let _server = ada.serve(port, "");
+    let is_allowed = |model: &str| {
+        let request = Request::new(&format!("GET /v1/check?subject=urn:model:{model}"));
+        request.send(&address).json()["allowed"].as_bool()
+    };
+    // Unlike a replica, a browser or a script tells the server of a stop only by submitting the ballot.
+    ada.json("propose revoke-model triage --title T");
+    ada.says("vote triage approve --out ballot.json", 0);
+    let ballot = fs::read_to_string(ada.home.join("ballot.json")).unwrap();
+    let submission = Request::new("POST /v1/statements").json(&ballot);
+    assert_eq!(is_allowed("triage"), Some(true));
+    let is_waiting = || cluster.sessions("wait_event = 'SyncRep'") == 1;
+
+    cluster.stop(1);
+    let _connection = submission.open(&address);
+    wait_until("the commit waits", is_waiting);
+    // This outlasts the two seconds for which the server relies on its last read.
+    thread::sleep(Duration::from_secs(3));
+    wait_until("the other model is allowed", || {
+        is_allowed("other") == Some(true)
+    });
+    wait_until("the stop applies", || is_allowed("triage") == Some(false));
+    let keyless = Machine::on_database(&cluster);
+    assert_eq!(
+        keyless.exit_code("check triage"),
+        0,
+        "the server answered only after the commit"
+    );
+
+    cluster.restart(1);
+    wait_until("the stop is recorded", || {
+        keyless.exit_code("check triage") == 3
+    });
 }
