@@ -84,6 +84,11 @@ impl CliSession {
                 let _ = writeln!(io::stderr(), "note: {}", escaped(text));
             }
         })?;
+        if upstream.is_some() && !is_quiet {
+            for text in upstream::tls_warnings(&named) {
+                crate::enforcement::warnings::write(&warning(&text));
+            }
+        }
 
         let ledger = match &upstream {
             Some(upstream) => {

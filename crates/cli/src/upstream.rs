@@ -69,6 +69,20 @@ fn table(
     .hint("`cargo install --path crates/cli --features postgres` builds one with it"))
 }
 
+/// The warnings about TLS settings that have no effect on the database at `url`.
+#[cfg(feature = "postgres")]
+pub fn tls_warnings(url: &Path) -> Vec<String> {
+    let address = url
+        .to_string_lossy()
+        .parse::<althing_postgres::DatabaseAddress>();
+    address.map(|it| it.tls_warnings()).unwrap_or_default()
+}
+
+#[cfg(not(feature = "postgres"))]
+pub const fn tls_warnings(_: &Path) -> Vec<String> {
+    Vec::new()
+}
+
 /// What to do about a failure that is particular to the database.
 #[cfg(feature = "postgres")]
 pub use althing_postgres::hint;

@@ -1,5 +1,6 @@
 //! The URL of a ledger's database.
 
+use std::env;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,7 +9,7 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
-use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{ChannelBinding, Host, SslMode, TargetSessionAttrs};
 
 /// The default schema.
 const SCHEMA: &str = "althing";
@@ -31,6 +32,54 @@ pub struct DatabaseAddress {
     pub(super) config: Config,
     pub(super) schema: String,
     pub(super) root_certificates: Option<PathBuf>,
+}
+
+impl DatabaseAddress {
+    /// A warning for each setting that asks for more protection than the connection has. Not part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tls_warnings(&self) -> Vec<String> {
+        let variable = |name: &str| env::var(name).unwrap_or_default();
+        let mut warnings = Vec::new();
+        let mut ignore =
+            |name: &str, advice: &str| warnings.push(format!("{name} is ignored; {advice}"));
+
+        let mode = self.config.get_ssl_mode();
+        let use_tls = "to require TLS, put `sslmode=verify-full` in the database's URL";
+        if mode != SslMode::Require {
+            if ["require", "verify-ca", "verify-full"].contains(&variable("PGSSLMODE").as_str()) {
+                ignore("PGSSLMODE", use_tls);
+            }
+            if variable("PGREQUIRESSL") == "1" {
+                ignore("PGREQUIRESSL", use_tls);
+            }
+        }
+        if mode == SslMode::Disable && self.root_certificates.is_some() {
+            ignore("sslrootcert", use_tls);
+        }
+
+        let lacks_roots = match variable("PGSSLROOTCERT").as_str() {
+            "" => false,
+            "system" => mode != SslMode::Require,
+            _ => self.root_certificates.is_none(),
+        };
+        if lacks_roots {
+            ignore("PGSSLROOTCERT", "put `sslrootcert` in the database's URL");
+        }
+
+        let is_bound = self.config.get_channel_binding() == ChannelBinding::Require;
+        if variable("PGCHANNELBINDING") == "require" && !is_bound {
+            let advice = "put `channel_binding=require` in the database's URL";
+            ignore("PGCHANNELBINDING", advice);
+        }
+        for name in ["PGSSLCERT", "PGSSLCRL", "PGSSLCRLDIR"] {
+            if !variable(name).is_empty() {
+                let advice = "client certificates and revocation lists are not supported";
+                ignore(name, advice);
+            }
+        }
+        warnings
+    }
 }
 
 /// Why a text is not a valid database URL.

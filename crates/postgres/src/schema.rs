@@ -76,8 +76,13 @@ pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Erro
     let transaction = client.transaction().await?;
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended('althing schema ' || $1, 0))";
     transaction.execute(lock, &[&schema]).await?;
-    let create = format!("CREATE SCHEMA IF NOT EXISTS {schema}");
-    transaction.batch_execute(&create).await?;
+
+    // Even with `IF NOT EXISTS`, creating a schema takes a privilege on the whole database.
+    let find = "SELECT 1 FROM pg_namespace WHERE nspname = $1";
+    if transaction.query_opt(find, &[&schema]).await?.is_none() {
+        let create = format!("CREATE SCHEMA IF NOT EXISTS {schema}");
+        transaction.batch_execute(&create).await?;
+    }
 
     if !has_tables(transaction.client(), schema).await? {
         let tables = TABLES.replace("{schema}", schema);

@@ -16,18 +16,22 @@ use crate::server;
 use crate::store::table;
 
 fn run(home: &Path, ledger: &str, line: &str) -> Output {
+    command(home, ledger, line).output().unwrap()
+}
+
+fn command(home: &Path, ledger: &str, line: &str) -> Command {
     let input = home.join("input");
     fs::write(&input, r#"{"request":"r-17","user":"patient-1"}"#).unwrap();
-    Command::new(std::env::var_os("ALTHING_PROGRAM").unwrap())
+    let mut command = Command::new(std::env::var_os("ALTHING_PROGRAM").unwrap());
+    command
         .args(line.split(' '))
         .args(["--ledger", ledger, "--state", "state"])
         .env_clear()
         .env("HOME", home)
         .env("SSL_CERT_FILE", home.join("ca.pem"))
         .current_dir(home)
-        .stdin(fs::File::open(input).unwrap())
-        .output()
-        .unwrap()
+        .stdin(fs::File::open(input).unwrap());
+    command
 }
 
 /// Returns both output streams of a command that must succeed.
@@ -221,4 +225,52 @@ fn a_first_release_database_is_read_and_migrated_but_not_written() {
     }
     ok(&home, "new", &format!("migrate {url} --out new"));
     assert!(fs::read(home.join("new/first-release").join(segment)).unwrap() == ledger);
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_role_founds_a_group_in_a_schema_that_was_made_for_it() {
+    let cluster = server::start();
+    cluster.sql(
+        "CREATE ROLE app LOGIN; CREATE SCHEMA owned AUTHORIZATION app;
+         CREATE SCHEMA granted; GRANT USAGE, CREATE ON SCHEMA granted TO app",
+    );
+    for schema in ["owned", "granted"] {
+        let home = cluster.new_dir();
+        let url = cluster.url_of(schema).replace("//althing@", "//app@");
+        found(&home, &url);
+        ok(&home, &url, "verify");
+    }
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_setting_that_asks_for_tls_in_vain_gets_one_warning() {
+    let cluster = server::start();
+    let home = cluster.new_dir();
+    certify(&home);
+    cluster.enable_tls(&home.join("server.pem"), &home.join("server.key"));
+    let url = cluster.url().replace("127.0.0.1", "localhost");
+    found(&home, &url);
+
+    let tls = "&sslmode=verify-full&sslrootcert=ca.pem";
+    for (options, name, value, warnings) in [
+        ("", "PGSSLMODE", "verify-full", 1),
+        ("", "PGSSLMODE", "disable", 0),
+        ("", "PGREQUIRESSL", "1", 1),
+        ("", "PGSSLROOTCERT", "ca.pem", 1),
+        ("&sslrootcert=ca.pem", "PGSSLMODE", "", 1),
+        ("&sslmode=prefer", "PGSSLMODE", "require", 1),
+        (tls, "PGSSLMODE", "require", 0),
+        (tls, "PGSSLROOTCERT", "ca.pem", 0),
+        (tls, "PGCHANNELBINDING", "require", 1),
+        (tls, "PGSSLCRL", "revoked.pem", 1),
+    ] {
+        let mut verify = command(&home, &format!("{url}{options}"), "verify");
+        let output = verify.env(name, value).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let said = String::from_utf8_lossy(&output.stderr);
+        let count = said.matches("is ignored").count();
+        assert_eq!(count, warnings, "{options} {name}={value}: {said}");
+    }
 }
