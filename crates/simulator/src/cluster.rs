@@ -23,7 +23,7 @@ use arc_malachitebft_core_types::{PolkaCertificate, Timeout};
 use crate::founding::{START, SimulatedVerifier};
 use crate::network::MemberSet;
 use crate::promise::Promise;
-use crate::trace::{ArrowKind, DecisionSource, RoundReport};
+use crate::trace::{ArrowKind, ClusterFailure, DecisionSource, RoundReport};
 use crate::world::World;
 use context::EngineContext;
 
@@ -291,10 +291,17 @@ impl World<'_> {
         });
     }
 
-    /// Says how much of the weight is faulty, which explains a fork or a halt.
-    fn faulty_weight(&self) -> String {
+    /// Notes a violation, with the faulty weight that explains it.
+    fn fail_cluster(&mut self, promise: Promise, failure: ClusterFailure) {
+        if self.checker.breach.is_some() {
+            return;
+        }
         let (faulty, total) = self.faulty_share(&self.ledger().state);
-        format!("members with weight {faulty} of {total} are silent or dishonest in rounds")
+        let found = format!(
+            "{failure}; members with weight {faulty} of {total} are silent or dishonest in rounds"
+        );
+        self.checker.fail(promise, found);
+        self.trace.failure = Some(failure);
     }
 
     /// Reports a halt, and equivocation that left no evidence.
@@ -306,9 +313,8 @@ impl World<'_> {
         let waiting = nodes.filter(|node| !node.mempool.is_empty());
         let stuck = waiting.filter_map(|node| Some((node.height(), node.driver.as_ref()?.round())));
         if let Some((height, round)) = stuck.max() {
-            let faulty = self.faulty_weight();
-            let found = format!("the cluster halted at height {height}, round {round}; {faulty}");
-            self.checker.fail(Promise::Progress, found);
+            let round = round.as_i64();
+            self.fail_cluster(Promise::Progress, ClusterFailure::Halt { height, round });
         }
 
         // Nodes relay a conflicting message only once, so a lost one can hide a lie.

@@ -8,6 +8,7 @@ mod faults;
 mod heights;
 mod lanes;
 mod page;
+mod quorum;
 mod story;
 mod terminal;
 mod verdict;
@@ -33,6 +34,8 @@ use crate::setup::{Mode, Setup};
 use crate::timing::{DecisionTime, Exposure, StopReport};
 use crate::trace::{RoundReport, Trace};
 use crate::world::{World, day_of};
+
+pub(crate) use votes::LateProposal;
 
 /// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use althing_views::layout::{Column, Table, Text};
+use althing_views::layout::{Column, Table, Text, plural};
 use serde::Serialize;
 
-use crate::report::Report;
-use crate::report::ReportLine;
+use crate::report::{LateProposal, Report, ReportLine};
 use crate::timing::{StopReport, in_words};
 
 /// Collects the times of runs.
@@ -20,6 +19,7 @@ pub struct SearchTimes {
 struct Samples {
     to_decide: Vec<Sample>,
     to_stop: Vec<Sample>,
+    late: Vec<LateProposal>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -36,6 +36,8 @@ pub struct VoteTimes {
     title: String,
     to_decide: Option<Spread>,
     to_stop: Option<Spread>,
+    #[serde(skip)]
+    late: Vec<LateProposal>,
 }
 
 #[derive(Debug, Serialize)]
@@ -59,6 +61,7 @@ impl SearchTimes {
             }
             let key = is_one_scenario.then(|| (place, vote.title.clone()));
             let samples = self.votes.entry(key).or_default();
+            samples.late.extend(LateProposal::of(report, place));
 
             let decision = report.decision_times.iter().find(|time| time.vote == place);
             samples.to_decide.push(Sample {
@@ -84,6 +87,7 @@ impl SearchTimes {
                 title: title.unwrap_or_else(|| "All votes".to_owned()),
                 to_decide: Spread::of(samples.to_decide),
                 to_stop: Spread::of(samples.to_stop),
+                late: samples.late,
             }
         });
         rows.collect()
@@ -115,6 +119,28 @@ impl Spread {
 }
 
 impl VoteTimes {
+    /// Warns of a scenario's stop that missed a member, and of a wait that the times leave out.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.vote.is_none() {
+            return warnings;
+        }
+
+        let title = &self.title;
+        if let Some(stop) = self.to_stop.as_ref().filter(|stop| stop.never > 0) {
+            let runs = plural(stop.never, "run");
+            warnings.push(format!("In {runs}, \"{title}\" never reached some member."));
+        }
+        if let Some(worst) = self.late.iter().max_by_key(|late| late.day) {
+            let runs = plural(self.late.len(), "run");
+            warnings.push(format!(
+                "The times below leave out a wait in {runs}. At worst, \"{title}\" {worst}"
+            ));
+        }
+        warnings
+    }
+
     /// A row for each time that was measured.
     #[must_use]
     pub fn table(votes: &[Self]) -> Table {

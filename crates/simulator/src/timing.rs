@@ -14,7 +14,6 @@ use serde::Serialize;
 use crate::member::Participant;
 use crate::plan::{FREEZE, Opinion, PlannedAction};
 use crate::report::PlayedLedger;
-use crate::trace::Fault;
 use crate::world::World;
 
 /// The time from signing a planned proposal to the end of its vote.
@@ -233,7 +232,7 @@ impl World<'_> {
                     .for_each(|period| period.end = period.end.min(over));
 
                 let end = periods.last().map_or(proposed_at, |last| last.end);
-                let mut crashes = self.crashes(member);
+                let mut crashes = self.trace.crashes(member.number);
                 let is_missed =
                     end >= over || crashes.any(|crash| crash.contains(&end) && crash.end >= over);
                 (joined_at <= decided_at || !periods.is_empty()).then(|| StopReach {
@@ -260,12 +259,6 @@ impl World<'_> {
         let deadline = signed.end.saturating_add(Seconds::DAY);
         let start = denials.fold(deadline, |first, (at, _)| first.min(*at));
         start.saturating_add(FREEZE)
-    }
-
-    fn crashes(&self, member: &Participant) -> impl Iterator<Item = &Range<Timestamp>> {
-        let (faults, wanted) = (self.trace.faults.iter(), (member.number, Fault::Crash));
-        let crashes = faults.filter(move |(number, _, fault)| (*number, *fault) == wanted);
-        crashes.map(|(_, period, _)| period)
     }
 
     pub(crate) fn exposures(&self, ledger: &PlayedLedger) -> Vec<Exposure> {
@@ -309,7 +302,7 @@ impl World<'_> {
         since: Timestamp,
         earliest_end: Option<Timestamp>,
     ) -> Vec<Range<Timestamp>> {
-        let crashes: Vec<_> = self.crashes(member).collect();
+        let crashes: Vec<_> = self.trace.crashes(member.number).collect();
         // The answer is constant between these instants.
         let mut changes = BTreeSet::from([since, self.observed_until()]);
         changes.extend(member.denials.iter().map(|(at, _)| *at));

@@ -166,6 +166,27 @@ pub(crate) struct HeightTrace {
     pub(crate) byzantine_messages: Vec<ByzantineMessage>,
 }
 
+impl HeightTrace {
+    pub(crate) fn total_weight(&self) -> u64 {
+        self.weights.values().sum()
+    }
+
+    pub(crate) fn quorum(&self) -> u64 {
+        2 * self.total_weight() / 3 + 1
+    }
+}
+
+/// A violation that a third of the weight can cause in a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ClusterFailure {
+    #[error("the cluster forked: {one} and {other} decided different values at height {height}")]
+    Fork { one: Slug, other: Slug, height: u64 },
+    #[error("{member} refuses the value decided at height {height}")]
+    RefusedValue { member: Slug, height: u64 },
+    #[error("the cluster halted at height {height}, round {round}")]
+    Halt { height: u64, round: i64 },
+}
+
 /// The data for the report's diagrams. Arrows and marks are keyed by height, and height 0 is the overview.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Trace {
@@ -179,12 +200,21 @@ pub(crate) struct Trace {
     pub(crate) heights: BTreeMap<u64, HeightTrace>,
     /// The values that Byzantine nodes have made invalid on purpose.
     pub(crate) invalid: BTreeSet<Digest>,
+    /// Set if this was the run's first violation.
+    pub(crate) failure: Option<ClusterFailure>,
     arrow_count: usize,
 }
 
 impl Trace {
     pub(crate) fn name(&self, member: usize) -> &Slug {
         &self.lanes[member].0
+    }
+
+    pub(crate) fn crashes(&self, member: usize) -> impl Iterator<Item = &Range<Timestamp>> {
+        let faults = self.faults.iter();
+        let crashes =
+            faults.filter(move |(number, _, fault)| (*number, *fault) == (member, Fault::Crash));
+        crashes.map(|(_, period, _)| period)
     }
 
     pub(crate) fn height(&mut self, height: u64) -> &mut HeightTrace {

@@ -206,6 +206,8 @@ struct SearchReport {
     /// Set if a third or more of the given scenario's weight is faulty.
     warning: Option<String>,
     #[serde(skip)]
+    runs_with_accused: usize,
+    #[serde(skip)]
     title: String,
     /// The given scenario, as an argument.
     #[serde(skip)]
@@ -258,6 +260,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         found.votes += report.votes.len();
         found.passed += report.votes.iter().filter(|it| passed(&it.status)).count();
         found.accused += report.accused.len();
+        found.runs_with_accused += usize::from(!report.accused.is_empty());
         if given.is_some() && found.warning.is_none() {
             found.warning.clone_from(&report.warning);
         }
@@ -303,16 +306,17 @@ impl SearchReport {
     fn totals(&self) -> Text {
         let mut verdict = green("All invariants held.");
         verdict += &format!(" {} of {} passed.", self.passed, plural(self.votes, "vote"));
-        if self.accused > 0 {
+        if self.runs_with_accused > 0 {
             verdict += &format!(
-                " A member was caught equivocating {}.",
-                plural(self.accused, "time")
+                " Someone was caught equivocating in {}.",
+                plural(self.runs_with_accused, "run")
             );
         }
 
         let mut text = Text::of(verdict);
-        if let Some(warning) = &self.warning {
-            text.warning(escaped(warning));
+        let warnings = self.times.iter().flat_map(VoteTimes::warnings);
+        for warning in warnings.chain(self.warning.clone()) {
+            text.warning(escaped(&warning));
         }
         text.gap().table(VoteTimes::table(&self.times)).gap();
         if let (Some(file), Some(seed)) = (&self.file, VoteTimes::worst_seed(&self.times)) {

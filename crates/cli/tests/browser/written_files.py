@@ -86,7 +86,9 @@ def simulation_shows_its_verdict_and_diagrams(browser, althing, scenario, file):
     def inspect(page, what):
         verdict = page.locator("#result .finding")
         expected = report["breach"]["found"] if report["breach"] else "All invariants held"
-        for words in [expected, *report["accused"]]:
+        # The page names a cluster's faulty members, where JSON only weighs them.
+        finding, _, _ = expected.partition("; members with weight")
+        for words in [finding, *report["accused"]]:
             check(words in verdict.inner_text(), f"{what}: the verdict says {words}")
         box = verdict.bounding_box()
         check(box["y"] + box["height"] < page.viewport_size["height"], f"{what}: the verdict is on the first screen")

@@ -18,7 +18,8 @@ fn a_run_leads_to_a_search_and_a_search_to_its_worst_run() {
     let place = Place::empty();
     place.file("our group.toml", GROUP);
     let run = place.ok("simulate run 'our group.toml'").stdout;
-    let search = format!("{} --runs 3", last_command(&run).0);
+    let (search, _) = last_command(&run).0.split_once(" --runs ").unwrap();
+    let search = format!("{search} --runs 3");
 
     let shown = place.ok(&search).stdout;
     let worst = place.json(last_command(&shown).0);
@@ -47,5 +48,31 @@ fn the_printed_counterexample_repeats_the_violation() {
             again[field], found["counterexample"]["report"][field],
             "{shown}"
         );
+    }
+}
+
+#[test]
+fn a_search_warns_of_a_late_proposal_and_a_missed_stop() {
+    let place = Place::empty();
+    place.file(
+        "group.toml",
+        "name = 'Ours'
+        mode = 'rules'
+        members = [{ name = 'clinic', count = 6 }, { name = 'bank', count = 2, behaviour = 'liar' }]
+        votes = [{ day = 0, propose.authorize = 'm' }, { day = 3, by = 'clinic-2', propose.freeze = 'm' }]
+        outages = [
+            { members = ['clinic-2'], from_day = 2, until_day = 5, crash = true },
+            { members = ['clinic-3'], from_day = 4, until_day = 11 },
+        ]",
+    );
+    let shown = place.ok("simulate search group.toml --runs 2").stdout;
+    let words = Vec::from_iter(shown.split_whitespace()).join(" ");
+    for passage in [
+        "caught equivocating in 2 runs.",
+        "! In 2 runs, \"Freeze m\" never reached some member.",
+        "leave out a wait in 2 runs.",
+        "\"Freeze m\" was planned for day 3, but proposed only on day 5: clinic-2 was down.",
+    ] {
+        assert!(words.contains(passage), "{passage} in {shown}");
     }
 }

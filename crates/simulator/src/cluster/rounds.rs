@@ -15,7 +15,7 @@ use super::context::{EngineContext, Id, Validators, ValueProposal, Vote};
 use super::{ClusterEvent, Decided, Message, Value};
 use crate::promise::Promise;
 use crate::replica::read_entries;
-use crate::trace::{DecisionSource, Mark, NodeDecision, RoundReport};
+use crate::trace::{ClusterFailure, DecisionSource, Mark, NodeDecision, RoundReport};
 use crate::world::{HOUR, Happening, World};
 
 /// From this round on every timeout is an hour. A height that can't be decided would otherwise take a round every
@@ -289,12 +289,11 @@ impl World<'_> {
         let stored = node.writer.store().bytes().len();
         let follows = node.judge(&value).cloned();
         if follows.is_none_or(|follows| node.writer.record(follows).is_err()) {
-            let (name, faulty) = (&self.members[member].name, self.faulty_weight());
-            let found = format!(
-                "{name} refuses the value decided at height {}; {faulty}",
-                value.height
-            );
-            return self.checker.fail(Promise::SameState, found);
+            let failure = ClusterFailure::RefusedValue {
+                member: self.members[member].name.clone(),
+                height: value.height,
+            };
+            return self.fail_cluster(Promise::SameState, failure);
         }
 
         node.decided.push(decided);
@@ -347,12 +346,12 @@ impl World<'_> {
             None => self.cluster.chain.push((value.id, member)),
             Some((id, _)) if *id == value.id => {}
             Some((_, first)) => {
-                let [one, other] = [*first, member].map(|member| &self.members[member].name);
-                let (height, faulty) = (value.height, self.faulty_weight());
-                let found = format!(
-                    "the cluster forked: {one} and {other} decided different values at height {height}; {faulty}"
+                let [one, other] = [*first, member].map(|member| self.members[member].name.clone());
+                let height = value.height;
+                self.fail_cluster(
+                    Promise::SameState,
+                    ClusterFailure::Fork { one, other, height },
                 );
-                self.checker.fail(Promise::SameState, found);
             }
         }
     }

@@ -8,13 +8,14 @@ use althing::values::slug::Slug;
 use althing::{Digest, Timestamp};
 use althing_views::text::plural;
 
+use super::quorum::QuorumLoss;
 use super::{Report, clause, listed};
 use crate::scenario::Behaviour;
 use crate::timing::in_words;
 use crate::trace::{
     ByzantineMessage, DecisionSource, HeightTrace, NodeDecision, RoundReport, RoundVote,
 };
-use crate::world::SECOND;
+use crate::world::{SECOND, day_of};
 
 /// The most rounds to show of one height.
 const ROUNDS_SHOWN: usize = 3;
@@ -26,6 +27,7 @@ pub(super) enum Trouble {
     AbsentMember,
     ExtraRounds,
     Lie,
+    QuorumLost { micros: u64 },
     NoDecision,
     Fork,
 }
@@ -141,6 +143,26 @@ pub(super) fn others(heights: &[Height<'_>], shown: &[&Height<'_>]) -> Option<St
     (!numbers.is_empty()).then(|| format!("{count}: {}.", listed(numbers)))
 }
 
+/// Tells the longest time for which a height waited for a quorum.
+pub(super) fn quorum_warning(heights: &[Height<'_>]) -> Option<String> {
+    let waits = Vec::from_iter(
+        heights
+            .iter()
+            .filter_map(|height| Some((height.quorum_loss()?.micros, height))),
+    );
+    let (micros, height) = waits.iter().max_by_key(|(micros, _)| *micros)?;
+    let (wait, number) = (short_time(*micros), height.number);
+    let day = day_of(height.started_at());
+    Some(match waits.len() {
+        1 => format!(
+            "The cluster lost its quorum: from day {day}, height {number} waited {wait} for it."
+        ),
+        count => format!(
+            "The cluster had no quorum at {count} heights. Height {number} waited longest: {wait}, from day {day}."
+        ),
+    })
+}
+
 pub(super) fn double_voters(round: &RoundReport) -> BTreeSet<&Slug> {
     let votes = round.prevotes.iter().chain(&round.precommits);
     let conflicting = votes.filter(|(_, vote)| **vote == RoundVote::Conflicting);
@@ -226,10 +248,17 @@ impl<'r> Height<'r> {
         sides
     }
 
+    /// The wait for a quorum, if one came back and decided.
+    fn quorum_loss(&self) -> Option<QuorumLoss> {
+        let period = self.started_at()..self.first_decision()?.at;
+        QuorumLoss::during(self.report, self.trace, period)
+    }
+
     pub(super) fn trouble(&self) -> Trouble {
-        match self.sides().len() {
-            0 => Trouble::NoDecision,
-            2.. => Trouble::Fork,
+        match (self.sides().len(), self.quorum_loss()) {
+            (0, _) => Trouble::NoDecision,
+            (2.., _) => Trouble::Fork,
+            (_, Some(QuorumLoss { micros, .. })) => Trouble::QuorumLost { micros },
             _ if self.rounds.iter().any(|round| self.has_lie(round)) => Trouble::Lie,
             _ if self.rounds.len() > 1 => Trouble::ExtraRounds,
             _ if !self.absences().is_empty() => Trouble::AbsentMember,
@@ -267,7 +296,7 @@ impl<'r> Height<'r> {
     }
 
     /// Says who was silent, down or cut off at some time before the decision.
-    fn absences(&self) -> Vec<String> {
+    pub(super) fn absences(&self) -> Vec<String> {
         let Report { played, trace, .. } = self.report;
         let end = self
             .first_decision()
@@ -314,8 +343,17 @@ impl<'r> Height<'r> {
             }
         };
 
-        let mut sentences = vec![result];
-        sentences.extend(self.absences());
+        let mut sentences = self.absences();
+        if let Some(loss) = self.quorum_loss() {
+            sentences.push(format!(
+                "For {}, the connected members weighed only {} of {}, and a quorum is {}.",
+                short_time(loss.micros),
+                loss.weight,
+                self.trace.total_weight(),
+                self.trace.quorum()
+            ));
+        }
+        sentences.push(result);
         sentences.extend(self.catching_up());
         sentences.join(" ")
     }
@@ -339,8 +377,7 @@ impl<'r> Height<'r> {
 
     fn lack_of_decision(&self) -> String {
         let weights = &self.trace.weights;
-        let total: u64 = weights.values().sum();
-        let quorum = 2 * total / 3 + 1;
+        let (total, quorum) = (self.trace.total_weight(), self.trace.quorum());
 
         let last = &self.rounds[self.rounds.len() - 1];
         for (step, votes) in [
@@ -409,7 +446,7 @@ impl<'r> Height<'r> {
         };
 
         if round.values.len() > 1 {
-            add_step("is sent", &|member| self.proposal_to(round, member));
+            add_step("receives", &|member| self.proposal_to(round, member));
         }
         add_step("prevote", &|member| {
             self.vote(round, ConsensusStep::Prevote, member)
@@ -427,6 +464,9 @@ impl<'r> Height<'r> {
             .first_decision()
             .is_some_and(|first| first.round < round.round);
         let gist = match self.has_quorum(round) {
+            true if cells.len() == 1 && self.quorum_loss().is_some() => {
+                Some("Everyone votes for it, once the quorum is back.")
+            }
             true if cells.len() == 1 => Some("Everyone votes for it."),
             false if is_late && !has_lie => {
                 Some("This round comes to nothing, because others decide in an earlier one.")
@@ -464,7 +504,7 @@ impl<'r> Height<'r> {
         let unsent = BTreeSet::from_iter(voted.filter(|id| !round.values.contains(id)));
         if !unsent.is_empty() {
             let letters = listed(unsent.into_iter().map(|id| self.letter(id)));
-            clauses.push(format!("nobody is sent {letters}"));
+            clauses.push(format!("nobody receives {letters}"));
         }
         let liars = Vec::from_iter(double_voters(round));
         if !liars.is_empty() {

@@ -81,7 +81,7 @@ fn result(report: &Report) -> Markup {
         @for warning in &verdict.warnings { p.notice.open { (said(warning)) } }
         (votes(report))
         @if !report.lesson.is_empty() { p.words { "The scenario says: “" (prose(&report.lesson)) "”" } }
-        @if has_held { p.quiet { "One seed proves nothing. To try more: " code { "althing simulate search FILE" } } }
+        @if has_held { p.quiet { "One seed proves nothing. To try more: " code { (verdict::search_command(report, "FILE")) } } }
     }
 }
 
@@ -176,7 +176,7 @@ fn card(report: &Report, height: &Height<'_>) -> Markup {
 fn heading(height: &Height<'_>) -> Markup {
     html! {
         h3 { "Height " (height.number) " " small { "day " (day_of(height.started_at())) } }
-        p.fault[height.trouble() >= Trouble::NoDecision] { (height.result()) }
+        p.fault[height.trouble() > Trouble::Lie] { (height.result()) }
     }
 }
 

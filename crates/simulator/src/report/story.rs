@@ -18,7 +18,7 @@ use crate::founding::START;
 use crate::setup::Mode;
 use crate::stops::allows;
 use crate::timing::{StopReport, in_words, seconds};
-use crate::trace::Mark;
+use crate::trace::{ClusterFailure, Mark};
 use crate::world::day_of;
 
 pub(super) struct Story<'r> {
@@ -70,8 +70,11 @@ impl<'r> Story<'r> {
         story.add_evidence();
         story.add_early_stops();
         if report.breach.is_some() {
-            let text = "The run ends with a violated invariant.".to_owned();
-            story.add(report.played.ended_at, Topic::Fault, text);
+            let text = match report.trace.failure {
+                Some(ClusterFailure::Halt { .. }) => "The run ends with the cluster still halted.",
+                _ => "The run ends with a violated invariant.",
+            };
+            story.add(report.played.ended_at, Topic::Fault, text.to_owned());
         }
         story.lines.sort_by_key(|line| line.at);
         story.name_proposals();
@@ -265,7 +268,7 @@ impl<'r> Story<'r> {
         ballots
     }
 
-    /// Tells the first evidence against each member, and counts the rest.
+    /// Tells the first and the last evidence against each member.
     fn add_evidence(&mut self) {
         let mut by_member: BTreeMap<String, Vec<(Timestamp, &Evidence)>> = BTreeMap::new();
         for entry in &self.report.ledger.entries {
@@ -280,7 +283,7 @@ impl<'r> Story<'r> {
 
         for (name, all) in by_member {
             let (at, first) = all[0];
-            let mut text = match first {
+            let text = match first {
                 // Elsewhere there are no rounds, and a liar makes the numbers up.
                 Evidence::Consensus(found) if !self.report.rounds.is_empty() => {
                     format!(
@@ -288,16 +291,16 @@ impl<'r> Story<'r> {
                         found.height, found.round
                     )
                 }
-                _ => format!("Evidence: {name} signed {}.", verdict::signed(first)),
+                _ => format!(
+                    "Evidence: {name} signed {}.",
+                    verdict::signed(first, self.report.mode)
+                ),
             };
-            if let [_, .., (last, _)] = all[..] {
-                text += &format!(
-                    " It is caught {} by day {}.",
-                    plural(all.len() - 1, "more time"),
-                    day_of(last)
-                );
-            }
             self.add(at, Topic::Fault, text);
+            if let [_, .., (last, _)] = all[..] {
+                let text = format!("{name} is caught again, {} times in all.", all.len());
+                self.add(last, Topic::Fault, text);
+            }
         }
     }
 

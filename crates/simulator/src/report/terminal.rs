@@ -15,6 +15,9 @@ use super::{Report, ReportLine, votes};
 /// The most unusual heights to show.
 const HEIGHTS: usize = 3;
 
+/// The most members to give a row each.
+const MOST_ROWS: usize = 12;
+
 impl Report {
     /// The report for a terminal of this width. `file` names the scenario in a command to copy.
     #[doc(hidden)]
@@ -38,7 +41,8 @@ impl Report {
         }
         if self.breach.is_none() {
             text.line(format!(
-                "One seed proves nothing. To try more: althing simulate search {file}"
+                "One seed proves nothing. To try more: {}",
+                verdict::search_command(self, file)
             ));
         }
         text
@@ -151,7 +155,7 @@ fn height(height: &Height<'_>, width: usize) -> Text {
         ));
         text.indented(match table.gist {
             Some(gist) => Text::of(gist),
-            None => columns(&table, width).unwrap_or_else(|| weights(&table)),
+            None => by_member(&table, width).unwrap_or_else(|| weights(&table)),
         });
     }
     for line in [height.result()].into_iter().chain(height.omitted_rounds()) {
@@ -168,39 +172,36 @@ fn flagged(words: String, is_lie: bool) -> String {
     }
 }
 
-/// A column for each member, if they all fit.
-fn columns(round: &RoundTable, width: usize) -> Option<Text> {
-    let members = &round.members;
-    // The names are a row, because a heading would be in capitals.
-    let mut table = Table::new(vec![Column::fixed(""); members.len() + 1]);
-    let mut add_row = |label: &str, cells: Vec<String>| {
-        table.row([label.to_owned()].into_iter().chain(cells));
-    };
+/// A column for each member or, if that is too wide, a row for each.
+fn by_member(round: &RoundTable, width: usize) -> Option<Text> {
+    let shows_weight = round.members.iter().any(|member| member.weight != 1);
+    let mut labels = vec![String::new()];
+    labels.extend(shows_weight.then(|| "weight".to_owned()));
+    labels.extend(round.steps.iter().map(ToString::to_string));
 
-    add_row(
-        "",
-        members
-            .iter()
-            .map(|member| member.name.to_string())
-            .collect(),
-    );
-    if members.iter().any(|member| member.weight != 1) {
-        add_row(
-            "weight",
-            members
-                .iter()
-                .map(|member| member.weight.to_string())
-                .collect(),
-        );
+    let mut rows = vec![labels];
+    for member in &round.members {
+        let mut row = vec![member.name.to_string()];
+        row.extend(shows_weight.then(|| member.weight.to_string()));
+        for cell in &member.cells {
+            row.push(flagged(cell.words(), matches!(cell, Cell::Conflicting(_))));
+        }
+        rows.push(row);
     }
-    for (index, step) in round.steps.iter().enumerate() {
-        let cells = members.iter().map(|member| &member.cells[index]);
-        add_row(
-            step,
-            cells
-                .map(|cell| flagged(cell.words(), matches!(cell, Cell::Conflicting(_))))
-                .collect(),
-        );
+
+    let column = |index: usize| Vec::from_iter(rows.iter().map(|row| row[index].clone()));
+    let transposed = Vec::from_iter((0..rows[0].len()).map(column));
+    match grid(&transposed, width) {
+        None if round.members.len() <= MOST_ROWS => grid(&rows, width),
+        columns => columns,
+    }
+}
+
+/// The rows as a table, if it fits. The labels are a row, because a heading would be in capitals.
+fn grid(rows: &[Vec<String>], width: usize) -> Option<Text> {
+    let mut table = Table::new(vec![Column::fixed(""); rows.first()?.len()]);
+    for row in rows {
+        table.row(row);
     }
 
     let mut text = Text::new();

@@ -6,10 +6,13 @@ use althing::Event;
 use althing::rules::evidence::Evidence;
 use althing::values::slug::Slug;
 
-use super::{Report, clause, heights, listed};
-use crate::promise::Promise;
+use super::heights::{self, Height};
+use super::{Report, clause, listed, votes};
+use crate::promise::{Breach, Promise};
 use crate::rule_set::RuleSet;
 use crate::setup::Mode;
+use crate::trace::ClusterFailure;
+use crate::world::day_of;
 
 const TWO_HISTORIES: &str = "two histories";
 
@@ -25,13 +28,19 @@ pub(super) struct Verdict {
 
 impl Verdict {
     pub(super) fn of(report: &Report) -> Self {
-        let notes = report.notes.iter().map(|note| format!("{note}."));
+        let heights = heights::all(report);
+        let rows = votes::rows(report).into_iter();
+        let mut warnings = Vec::from_iter(rows.filter_map(|row| row.missed_stop));
+        warnings.extend(heights::quorum_warning(&heights));
+        warnings.extend(report.warning.clone());
+        warnings.extend(report.notes.iter().map(|note| format!("{note}.")));
+
         let mut verdict = Self {
             headline: "All invariants held.".to_owned(),
             found: None,
             expected: None,
             liars: caught(report).into_iter().chain(uncaught(report)).collect(),
-            warnings: report.warning.iter().cloned().chain(notes).collect(),
+            warnings,
         };
 
         if let Some(breach) = &report.breach {
@@ -42,9 +51,44 @@ impl Verdict {
                 verdict.headline = format!("Invariant violated by day {}:", breach.day);
                 verdict.expected = Some(format!("Expected: {}", breach.promise));
             }
+            if let Some(failure) = &report.trace.failure {
+                verdict.explain(failure, breach, &heights);
+            }
         }
         verdict
     }
+
+    /// Words a cluster's failure more exactly than its breach does.
+    fn explain(&mut self, failure: &ClusterFailure, breach: &Breach, heights: &[Height<'_>]) {
+        let mut day = breach.day;
+        let mut sentences = vec![format!("{failure}.")];
+        match failure {
+            ClusterFailure::Halt { height, .. } => {
+                // A halt is found only at the end of the run.
+                if let Some(halted) = heights.iter().find(|it| it.number == *height) {
+                    day = day_of(halted.started_at());
+                    sentences.extend(halted.absences());
+                }
+            }
+            ClusterFailure::Fork { .. } | ClusterFailure::RefusedValue { .. } => {
+                self.expected = Some(
+                    "Expected: All honest members decide the same valid value at each height."
+                        .to_owned(),
+                );
+            }
+        }
+        self.headline = format!("Invariant violated on day {day}:");
+        self.found = Some(sentences.join(" "));
+    }
+}
+
+/// The command that tries more seeds. Real installations are far slower to run than the other modes.
+pub(super) fn search_command(report: &Report, file: &str) -> String {
+    let runs = match report.mode {
+        Mode::Host => 20,
+        Mode::Cluster | Mode::Rules => 200,
+    };
+    format!("althing simulate search {file} --runs {runs}")
 }
 
 /// What was run: "cluster of 4, seed 0".
@@ -62,9 +106,10 @@ pub(super) fn setting(report: &Report) -> String {
 }
 
 /// What the evidence shows that a member signed.
-pub(super) fn signed(evidence: &Evidence) -> &'static str {
+pub(super) fn signed(evidence: &Evidence, mode: Mode) -> &'static str {
     match evidence {
         Evidence::Ballots(_) => "two conflicting ballots",
+        Evidence::Consensus(_) if mode != Mode::Cluster => "two conflicting messages",
         Evidence::Consensus(found)
             if found.first.value.is_some() && found.second.value.is_some() =>
         {
@@ -83,7 +128,9 @@ fn caught(report: &Report) -> Vec<String> {
         let is_against =
             |found: &Evidence| ledger.state.members.name_of(found.node()) == name.as_str();
         let lie = ledger.entries.iter().find_map(|entry| match &entry.event {
-            Event::ByzantineDetected(found) if is_against(found) => Some(signed(found)),
+            Event::ByzantineDetected(found) if is_against(found) => {
+                Some(signed(found, report.mode))
+            }
             _ => None,
         });
         // Only a host can keep the proof against itself out of the ledger.

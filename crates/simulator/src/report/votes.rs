@@ -1,7 +1,9 @@
 //! The table of votes: how each planned vote ended, and how long its decision and its stop took.
 
+use std::fmt;
 use std::ops::Range;
 
+use althing::values::slug::Slug;
 use althing::{ProposalStatus, Timestamp};
 use althing_views::model::outcome::Outcome;
 
@@ -23,6 +25,67 @@ pub(super) struct VoteRow {
     pub(super) stopped_after: String,
     /// Sentences for below the table, such as why the vote failed.
     pub(super) notes: Vec<String>,
+    /// A warning for the verdict, if a member never stopped allowing the model.
+    pub(super) missed_stop: Option<String>,
+}
+
+/// A proposal that was signed after its planned day. The vote's times leave out that wait.
+#[derive(Debug)]
+pub(crate) struct LateProposal {
+    planned_day: u64,
+    pub(crate) day: u64,
+    /// The proposer, if it was down at the end of the planned day.
+    crashed_proposer: Option<Slug>,
+}
+
+impl LateProposal {
+    pub(crate) fn of(report: &Report, vote: usize) -> Option<Self> {
+        let Report {
+            played,
+            ledger,
+            trace,
+            ..
+        } = report;
+        let planned = played.planned.get(vote)?;
+        let planned_day = u64::from(played.scenario.votes.get(vote)?.day);
+        let day = day_of(planned.proposed_at()?);
+        if day <= planned_day {
+            return None;
+        }
+
+        let crashed_proposer = planned.vote(&ledger.state).and_then(|proposal| {
+            let name = &ledger.state.members.get(proposal.content.proposer)?.name;
+            let member = trace.lanes.iter().position(|(lane, _)| lane == name)?;
+            let mut days_down = trace
+                .crashes(member)
+                .map(|crash| day_of(crash.start)..day_of(crash.end));
+            days_down
+                .any(|days| days.contains(&planned_day))
+                .then(|| name.clone())
+        });
+        Some(Self {
+            planned_day,
+            day,
+            crashed_proposer,
+        })
+    }
+}
+
+/// What follows the vote's title in a sentence.
+impl fmt::Display for LateProposal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            planned_day, day, ..
+        } = self;
+        write!(
+            f,
+            "was planned for day {planned_day}, but proposed only on day {day}"
+        )?;
+        match &self.crashed_proposer {
+            Some(name) => write!(f, ": {name} was down."),
+            None => f.write_str("."),
+        }
+    }
 }
 
 pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
@@ -36,9 +99,14 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
     for (index, (vote, (plan, planned))) in report.votes.iter().zip(plans).enumerate() {
         let mut row = VoteRow {
             title: vote.title.clone(),
+            proposed: planned
+                .proposed_at()
+                .map_or("never".to_owned(), |at| format!("day {}", day_of(at))),
             ..VoteRow::default()
         };
-        row.add_proposal(plan, planned);
+        if let Some(late) = LateProposal::of(report, index) {
+            row.note(&late.to_string());
+        }
         row.add_result(report, vote, planned);
 
         let decision = report.decision_times.iter().find(|time| time.vote == index);
@@ -57,7 +125,7 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
 
 pub(super) fn caveat(report: &Report) -> Option<&'static str> {
     (report.mode == Mode::Cluster && !report.stops.is_empty())
-        .then_some("Only stops in the ledger count here. A real cluster also obeys pending stops, without a quorum.")
+        .then_some("Only stops in the ledger count here. In a real cluster, a stop that has enough approvals takes effect even while consensus is halted.")
 }
 
 /// The first time after a stop's proposal at which no member allowed the model.
@@ -68,6 +136,40 @@ fn stopped_everywhere_at(stop: &StopReport) -> Timestamp {
         at = period.end;
     }
     at
+}
+
+/// A member that was down, is restored or joins can allow the model after everyone else has stopped.
+fn relapse(stop: &StopReport, stopped_at: Timestamp) -> Option<String> {
+    let mut members = Vec::new();
+    let mut periods: Vec<&Range<Timestamp>> = Vec::new();
+    let mut longest: u64 = 1;
+    for reach in &stop.members {
+        let late = Vec::from_iter(
+            reach
+                .periods
+                .iter()
+                .filter(|period| period.end > stopped_at),
+        );
+        if !late.is_empty() {
+            members.push(&reach.member);
+            longest = longest.max(late.iter().copied().map(seconds).sum());
+            periods.extend(late);
+        }
+    }
+
+    let first = periods.iter().map(|period| day_of(period.start)).min()?;
+    let last = periods.iter().map(|period| day_of(period.end)).max()?;
+    let when = if first == last {
+        format!("on day {last}")
+    } else {
+        format!("between days {first} and {last}")
+    };
+    let up_to = if members.len() > 1 { "up to " } else { "" };
+    Some(format!(
+        "{} still allowed the model for {up_to}{} {when}",
+        listed(members),
+        in_words(longest)
+    ))
 }
 
 impl VoteRow {
@@ -88,18 +190,8 @@ impl VoteRow {
         self.notes.push(format!("\"{}\" {predicate}", self.title));
     }
 
-    fn add_proposal(&mut self, plan: &VotePlan, planned: &Planned) {
-        let Some(day) = planned.proposed_at().map(day_of) else {
-            self.proposed = "never".to_owned();
-            return;
-        };
-        self.proposed = format!("day {day}");
-        if day > u64::from(plan.day) {
-            self.note(&format!(
-                "was planned for day {}, but proposed only on day {day}.",
-                plan.day
-            ));
-        }
+    fn warn(&mut self, predicate: &str) {
+        self.missed_stop = Some(format!("\"{}\" {predicate}", self.title));
     }
 
     fn add_result(&mut self, report: &Report, vote: &VoteReport, planned: &Planned) {
@@ -140,7 +232,7 @@ impl VoteRow {
             .partition(|reach| reach.seconds.is_none());
         if !missed.is_empty() {
             self.stopped_after = "never".to_owned();
-            return self.note(
+            return self.warn(
                 &match reached.iter().filter_map(|reach| reach.seconds).max() {
                     None => "stopped nobody.".to_owned(),
                     Some(longest) => format!(
@@ -157,36 +249,14 @@ impl VoteRow {
         let last = reached
             .iter()
             .filter(|reach| reach.periods.iter().any(|period| period.end == stopped_at));
-        if let [only] = Vec::from_iter(last)[..] {
+        if let Some(relapse) = relapse(stop, stopped_at) {
+            self.stopped_after += " (see below)";
+            self.notes
+                .push(format!("After \"{}\" took effect, {relapse}.", self.title));
+        } else if let [only] = Vec::from_iter(last)[..] {
             self.stopped_after += &format!(" ({} was last)", only.member);
         } else if stopped_at == stop.proposed_at {
             self.stopped_after += " (nobody allowed it then)";
-        }
-
-        // A member that was down, is restored or joins can allow the model after everyone else has stopped.
-        let mut late_members = Vec::new();
-        let mut longest = 0;
-        let mut end = stopped_at;
-        for reach in reached {
-            let late: Vec<&Range<Timestamp>> = reach
-                .periods
-                .iter()
-                .filter(|period| period.end > stopped_at)
-                .collect();
-            if let Some(period) = late.last() {
-                late_members.push(&reach.member);
-                end = end.max(period.end);
-                longest = longest.max(late.into_iter().map(seconds).sum());
-            }
-        }
-        if !late_members.is_empty() {
-            self.stopped_after += &format!(
-                ", but {} allowed it later for {}{}, ending on day {}",
-                listed(&late_members),
-                if late_members.len() > 1 { "up to " } else { "" },
-                in_words(longest.max(1)),
-                day_of(end)
-            );
         }
     }
 
@@ -196,7 +266,11 @@ impl VoteRow {
         let exposures = report.exposures.iter().filter(|exposure| {
             exposure.revoked_at == decided_at && Some(&exposure.subject) == model.as_ref()
         });
-        if let Some(worst) = exposures.max_by_key(|exposure| (exposure.ongoing, exposure.seconds)) {
+        let missed = exposures.clone().filter(|exposure| exposure.ongoing);
+        let missed = Vec::from_iter(missed.map(|exposure| &exposure.member));
+        if !missed.is_empty() {
+            self.warn(&format!("never reached {}.", listed(missed)));
+        } else if let Some(worst) = exposures.max_by_key(|exposure| exposure.seconds) {
             self.note(&format!(
                 "was decided, and {} then allowed the model longest, for {}.",
                 worst.member,

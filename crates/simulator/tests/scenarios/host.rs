@@ -69,7 +69,7 @@ fn the_result_says_how_long_a_stop_waited_for_its_proposer() {
         &[
             "Revoke m day 9 passed",
             "was last)",
-            "was planned for day 3, but proposed only on day 9",
+            "was planned for day 3, but proposed only on day 9: clinic-2 was down.",
         ],
     );
 }

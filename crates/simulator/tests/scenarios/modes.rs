@@ -218,7 +218,6 @@ fn check_peers_stop(name: &str) {
 }
 
 #[test]
-#[ignore = "slow; .ci/simulate runs it"]
 fn a_restored_host_gets_its_revocation_back() {
     let report = example("host-restore");
     assert!(

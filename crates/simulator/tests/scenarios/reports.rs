@@ -11,7 +11,7 @@ fn a_liar_is_shown_with_its_round_its_victim_and_the_evidence() {
             "Authorize triage day 0 passed, 3 to 0",
             "10 heights took 12 rounds.",
             "Height 1, round 0: bank proposes both A and B; bank votes twice !",
-            "clinic-1 clinic-2 clinic-3 bank is sent A B A –",
+            "clinic-1 clinic-2 clinic-3 bank receives A B A –",
             "prevote A B A A and B ! precommit A – A A and B ! decides A A (later) A A",
             "Decided A in round 0",
             "clinic-2 fell behind",
@@ -19,7 +19,9 @@ fn a_liar_is_shown_with_its_round_its_victim_and_the_evidence() {
             "Evidence: bank signed twice at height 1, round 0.",
             "Passed: triage may run.",
             "Passed: triage is revoked.",
+            "bank is caught again, 2 times in all.",
             "Only stops in the ledger count here.",
+            "search FILE --runs 200",
         ],
     );
 }
@@ -29,7 +31,8 @@ fn a_fork_shows_both_decisions_and_the_liars_that_nobody_caught() {
     assert_says(
         example("cluster-fork"),
         &[
-            "Invariant violated by day 0: the cluster forked",
+            "Invariant violated on day 0: the cluster forked",
+            "at height 1. Expected: All honest members decide the same valid value",
             "bank-1 and bank-2 signed conflicting messages",
             "! A third or more of the weight is faulty (2 of 4)",
             "Revoke triage never not opened",
@@ -57,21 +60,83 @@ fn a_halt_shows_the_missing_weight() {
     assert_says(
         example("cluster-halt"),
         &[
+            "violated on day 0: the cluster halted at height 1, round 0. bank-1 and bank-2 were silent.",
             "Authorize triage day 0 not opened never",
             "prevote A A A A – –",
-            "No decision: the prevotes weigh 4 of 6, and a quorum is 5. bank-1 and bank-2 were silent.",
+            "bank-1 and bank-2 were silent. No decision: the prevotes weigh 4 of 6, and a quorum is 5.",
+            "day 23 ! The run ends with the cluster still halted.",
         ],
     );
 }
 
 #[test]
-fn a_group_that_is_too_wide_for_columns_is_shown_by_weight() {
+fn a_lost_quorum_is_in_the_verdict_and_outranks_harmless_lies() {
+    let report = shared_run(
+        "name = 'x'
+        mode = 'cluster'
+        members = [{ name = 'large', weight = 2 }, { name = 'small', count = 3 }, { name = 'bank' }]
+        rounds = [{ fault = 'double-vote', members = ['bank'] }]
+        votes = [
+            { day = 0, propose.authorize = 'm' },
+            { day = 1, propose.authorize = 'n' },
+            { day = 3, by = 'small-1', propose.revoke = 'm' },
+        ]
+        outages = [{ members = ['large'], from_day = 2, until_day = 5, crash = true }]",
+    );
+    assert_says(
+        report,
+        &[
+            "! The cluster lost its quorum: from day 3",
+            "VOTE",
+            "large was down. For 1 d",
+            "weighed only 4 of 6, and a quorum is 5. Decided",
+            "more unusual height",
+        ],
+    );
+}
+
+#[test]
+fn a_partition_loses_the_quorum_only_if_no_side_has_one() {
+    assert_says(
+        example("cluster-partition"),
+        &["lost its quorum", "weighed only 2 of 4"],
+    );
+
+    let three = text("cluster-partition").replace("[\"clinic-3\"", "['clinic-1', 'clinic-3'");
+    let shown = shared_run(&three).to_string();
+    assert!(
+        shown.contains("were cut off") && !shown.contains("quorum"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn a_host_gets_a_short_search_and_no_talk_of_rounds() {
+    assert!(example("host-down").to_string().ends_with("--runs 20\n"));
+    let shown = example_in_rules_mode("one-liar").to_string();
+    assert!(
+        shown.contains("was caught") && !shown.contains("round"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn a_group_that_is_too_wide_for_columns_is_shown_in_rows_or_else_by_weight() {
     let text = text("cluster-fork").replace("\"clinic\"", &format!("'{}'", "c".repeat(40)));
     let report = shared_run(&text.replace("count = 2", "count = 2, weight = 3"));
     assert_says(
         report,
-        &["by weight, of 12", "prevote A 3, B 3, A and B 6 !"],
+        &[
+            "weight receives prevote precommit decides",
+            "c-1 3 A A A A",
+            "c-2 3 B B B B",
+        ],
     );
+
+    let narrow = report.to_text("FILE", 60).plain();
+    for passage in ["by weight, of 12", "A 3, B 3, A and B 6 !"] {
+        assert!(narrow.contains(passage), "{narrow}");
+    }
 }
 
 #[test]
@@ -80,6 +145,8 @@ fn a_dead_host_delays_the_decision_but_not_the_stop() {
         example("host-down"),
         &[
             "Revoke triage day 3 passed",
+            "3 h 13 min (see below)",
+            "host still allowed the model for 1 s on day 20.",
             "day 2 ! host is down.",
             "day 3 clinic-1 proposes to revoke triage. It enters the ledger only on day 20.",
             "approve. triage has stopped at clinic-1, clinic-2, clinic-3 and clinic-4, ahead of the ledger.",
@@ -96,18 +163,25 @@ fn a_member_that_allows_a_model_again_or_for_ever_does_not_pass_for_stopped() {
     assert_says(
         shared_run(&format!("{hidden}{crash}")),
         &[
-            "but clinic-6 allowed it later for 3 d",
+            "took effect, clinic-6 still allowed the model for 3 d",
             "Until day 10, the host hides revocations from clinic-6.",
         ],
     );
 
     // A crash before the others have stopped, as of clinic-3, is no relapse.
-    assert_says(example("cluster-crash"), &["but bank allowed it later"]);
+    assert_says(
+        example("cluster-crash"),
+        &["took effect, bank still allowed"],
+    );
 
     let for_ever = shared_run(&hidden.replace(", until_day = 10", ""));
     assert_says(
         for_ever,
-        &["never \"Revoke triage\" never reached clinic-6."],
+        &[
+            "! \"Revoke triage\" never reached clinic-6.",
+            "VOTE",
+            "never",
+        ],
     );
 }
 
