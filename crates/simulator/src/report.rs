@@ -13,6 +13,7 @@ mod story;
 mod terminal;
 mod verdict;
 mod votes;
+pub(crate) mod warnings;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,8 +35,6 @@ use crate::setup::{Mode, Setup};
 use crate::timing::{DecisionTime, Exposure, StopReport};
 use crate::trace::{RoundReport, Trace};
 use crate::world::{World, day_of};
-
-pub(crate) use votes::LateProposal;
 
 /// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

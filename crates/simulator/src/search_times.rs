@@ -5,21 +5,30 @@ use std::collections::BTreeMap;
 use althing_views::layout::{Column, Table, Text, plural};
 use serde::Serialize;
 
-use crate::report::{LateProposal, Report, ReportLine};
-use crate::timing::{StopReport, in_words};
+use crate::report::warnings::{self, Concern};
+use crate::report::{Report, ReportLine};
+use crate::timing::in_words;
 
-/// Collects the times of runs.
+/// Collects the times and the warnings of runs.
 #[derive(Debug, Default)]
 pub struct SearchTimes {
     /// Keyed by the vote's index and title. The votes of different scenarios are pooled under `None`.
     votes: BTreeMap<Option<(usize, String)>, Samples>,
+    warnings: BTreeMap<Concern, RepeatedWarning>,
+}
+
+/// The first run's warning about a concern, and the number of runs that had one.
+#[derive(Debug)]
+struct RepeatedWarning {
+    seed: u64,
+    text: String,
+    runs: usize,
 }
 
 #[derive(Debug, Default)]
 struct Samples {
     to_decide: Vec<Sample>,
     to_stop: Vec<Sample>,
-    late: Vec<LateProposal>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -36,8 +45,6 @@ pub struct VoteTimes {
     title: String,
     to_decide: Option<Spread>,
     to_stop: Option<Spread>,
-    #[serde(skip)]
-    late: Vec<LateProposal>,
 }
 
 #[derive(Debug, Serialize)]
@@ -54,6 +61,17 @@ impl SearchTimes {
     /// Adds a run. Only the runs of one scenario can be compared vote by vote.
     pub fn add(&mut self, report: &Report, is_one_scenario: bool) {
         let seed = report.seed;
+        if is_one_scenario {
+            for (concern, text) in warnings::of(report) {
+                let first = RepeatedWarning {
+                    seed,
+                    text,
+                    runs: 0,
+                };
+                self.warnings.entry(concern).or_insert(first).runs += 1;
+            }
+        }
+
         for (place, vote) in report.votes.iter().enumerate() {
             // A random scenario also plans votes that the rules refuse to open.
             if !is_one_scenario && vote.status.is_none() {
@@ -61,7 +79,6 @@ impl SearchTimes {
             }
             let key = is_one_scenario.then(|| (place, vote.title.clone()));
             let samples = self.votes.entry(key).or_default();
-            samples.late.extend(LateProposal::of(report, place));
 
             let decision = report.decision_times.iter().find(|time| time.vote == place);
             samples.to_decide.push(Sample {
@@ -70,11 +87,23 @@ impl SearchTimes {
             });
             if let Some(stop) = report.stops.iter().find(|stop| stop.vote == place) {
                 samples.to_stop.push(Sample {
-                    seconds: longest(stop),
+                    seconds: stop.longest(),
                     seed,
                 });
             }
         }
+    }
+
+    /// Each kind of warning that the runs of one scenario had.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let sentence = |RepeatedWarning { seed, text, runs }: &RepeatedWarning| {
+            format!(
+                "In {}, first with seed {seed}: {text}",
+                plural(*runs, "run")
+            )
+        };
+        self.warnings.values().map(sentence).collect()
     }
 
     /// The median and the worst times.
@@ -87,18 +116,10 @@ impl SearchTimes {
                 title: title.unwrap_or_else(|| "All votes".to_owned()),
                 to_decide: Spread::of(samples.to_decide),
                 to_stop: Spread::of(samples.to_stop),
-                late: samples.late,
             }
         });
         rows.collect()
     }
-}
-
-/// How long the slowest member went on allowing the model; `None` if one never stopped.
-fn longest(stop: &StopReport) -> Option<u64> {
-    stop.members
-        .iter()
-        .try_fold(0, |longest, member| Some(member.seconds?.max(longest)))
 }
 
 impl Spread {
@@ -119,34 +140,12 @@ impl Spread {
 }
 
 impl VoteTimes {
-    /// Warns of a scenario's stop that missed a member, and of a wait that the times leave out.
-    #[must_use]
-    pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        if self.vote.is_none() {
-            return warnings;
-        }
-
-        let title = &self.title;
-        if let Some(stop) = self.to_stop.as_ref().filter(|stop| stop.never > 0) {
-            let runs = plural(stop.never, "run");
-            warnings.push(format!("In {runs}, \"{title}\" never reached some member."));
-        }
-        if let Some(worst) = self.late.iter().max_by_key(|late| late.day) {
-            let runs = plural(self.late.len(), "run");
-            warnings.push(format!(
-                "The times below leave out a wait in {runs}. At worst, \"{title}\" {worst}"
-            ));
-        }
-        warnings
-    }
-
     /// A row for each time that was measured.
     #[must_use]
     pub fn table(votes: &[Self]) -> Table {
         let mut table = Table::new([
             Column::wrapped("vote"),
-            Column::fixed("time until"),
+            Column::fixed("time"),
             Column::fixed("median"),
             Column::fixed("worst"),
             Column::number("worst seed"),
@@ -156,8 +155,8 @@ impl VoteTimes {
 
         for vote in votes {
             let rows = [
-                (vote.title.as_str(), "decided", &vote.to_decide),
-                ("", "stopped everywhere", &vote.to_stop),
+                (vote.title.as_str(), "decided after", &vote.to_decide),
+                ("", "still allowed for", &vote.to_stop),
             ];
             for (title, until, spread) in rows {
                 let Some(spread) = spread else { continue };

@@ -62,6 +62,15 @@ pub struct StopReport {
     pub members: Vec<StopReach>,
 }
 
+impl StopReport {
+    /// How long the slowest member went on allowing the model, in total; `None` if one never stopped.
+    pub(crate) fn longest(&self) -> Option<u64> {
+        self.members
+            .iter()
+            .try_fold(0, |longest, member| Some(member.seconds?.max(longest)))
+    }
+}
+
 /// How long one member kept allowing a model after its stop was proposed. A pending stop ends this too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]

@@ -206,6 +206,8 @@ struct SearchReport {
     /// Set if a third or more of the given scenario's weight is faulty.
     warning: Option<String>,
     #[serde(skip)]
+    warnings: Vec<String>,
+    #[serde(skip)]
     runs_with_accused: usize,
     #[serde(skip)]
     title: String,
@@ -277,6 +279,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         }
     }
 
+    found.warnings = times.warnings();
     found.times = times.finish();
     Ok(found)
 }
@@ -314,9 +317,8 @@ impl SearchReport {
         }
 
         let mut text = Text::of(verdict);
-        let warnings = self.times.iter().flat_map(VoteTimes::warnings);
-        for warning in warnings.chain(self.warning.clone()) {
-            text.warning(escaped(&warning));
+        for warning in &self.warnings {
+            text.warning(escaped(warning));
         }
         text.gap().table(VoteTimes::table(&self.times)).gap();
         if let (Some(file), Some(seed)) = (&self.file, VoteTimes::worst_seed(&self.times)) {

@@ -69,9 +69,8 @@ fn a_search_warns_of_a_late_proposal_and_a_missed_stop() {
     let words = Vec::from_iter(shown.split_whitespace()).join(" ");
     for passage in [
         "caught equivocating in 2 runs.",
-        "! In 2 runs, \"Freeze m\" never reached some member.",
-        "leave out a wait in 2 runs.",
-        "\"Freeze m\" was planned for day 3, but proposed only on day 5: clinic-2 was down.",
+        "! In 2 runs, first with seed 0: \"Freeze m\" never reached clinic-3.",
+        "! In 2 runs, first with seed 0: \"Freeze m\" was planned for day 3, but proposed only on day 5: clinic-2 was down.",
     ] {
         assert!(words.contains(passage), "{passage} in {shown}");
     }

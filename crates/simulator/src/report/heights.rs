@@ -148,11 +148,12 @@ pub(super) fn quorum_warning(heights: &[Height<'_>]) -> Option<String> {
     let waits = Vec::from_iter(
         heights
             .iter()
-            .filter_map(|height| Some((height.quorum_loss()?.micros, height))),
+            .filter_map(|height| Some((height.quorum_loss()?, height))),
     );
-    let (micros, height) = waits.iter().max_by_key(|(micros, _)| *micros)?;
-    let (wait, number) = (short_time(*micros), height.number);
-    let day = day_of(height.started_at());
+    let (loss, height) = waits.iter().max_by_key(|(loss, _)| loss.micros)?;
+    let wait = short_time(loss.micros);
+    let number = height.number;
+    let day = day_of(loss.began_at);
     Some(match waits.len() {
         1 => format!(
             "The cluster lost its quorum: from day {day}, height {number} waited {wait} for it."
@@ -370,7 +371,7 @@ impl<'r> Height<'r> {
                 .map(|(member, _)| self.report.trace.name(**member)),
         );
         Some(format!(
-            "{names} fell behind, and caught up after {}.",
+            "{names} fell behind, and caught up within {}.",
             short_time(after)
         ))
     }

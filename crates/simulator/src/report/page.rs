@@ -86,14 +86,9 @@ fn result(report: &Report) -> Markup {
 }
 
 fn votes(report: &Report) -> Markup {
-    const HEADINGS: [&str; 4] = [
-        "Proposed",
-        "Result",
-        "Decided after",
-        "Stopped everywhere after",
-    ];
+    const HEADINGS: [&str; 4] = ["Proposed", "Result", "Decided after", "Still allowed for"];
     let rows = votes::rows(report);
-    let has_stops = rows.iter().any(|row| !row.stopped_after.is_empty());
+    let has_stops = rows.iter().any(|row| !row.allowed_for.is_empty());
     let headings = if has_stops {
         &HEADINGS[..]
     } else {
@@ -107,7 +102,7 @@ fn votes(report: &Report) -> Markup {
                     thead { tr { th { "Vote" } @for heading in headings { th { (heading) } } } }
                     tbody {
                         @for row in &rows {
-                            @let cells = [&row.proposed, &row.result, &row.decided_after, &row.stopped_after];
+                            @let cells = [&row.proposed, &row.result, &row.decided_after, &row.allowed_for];
                             tr {
                                 th scope="row" { (said(&row.title)) }
                                 @for (heading, cell) in headings.iter().zip(cells) { td data-label=(heading) { (cell) } }

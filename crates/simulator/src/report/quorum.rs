@@ -11,6 +11,7 @@ use crate::trace::HeightTrace;
 
 /// The time in which no connected group of members had a quorum.
 pub(super) struct QuorumLoss {
+    pub(super) began_at: Timestamp,
     pub(super) micros: u64,
     /// The weight of the heaviest connected group in that time.
     pub(super) weight: u64,
@@ -41,12 +42,14 @@ impl QuorumLoss {
         changes.extend(edges.filter(|at| period.contains(at)));
 
         let mut loss = Self {
+            began_at: period.end,
             micros: 0,
             weight: 0,
         };
         for (start, end) in changes.iter().zip(changes.iter().skip(1)) {
             let weight = connected_weight(report, height, *start);
             if weight < height.quorum() {
+                loss.began_at = loss.began_at.min(*start);
                 loss.micros += end.as_micros() - start.as_micros();
                 loss.weight = loss.weight.max(weight);
             }

@@ -88,7 +88,7 @@ fn votes(report: &Report) -> Text {
         Column::fixed("proposed"),
         Column::fixed("result"),
         Column::fixed("decided after"),
-        Column::wrapped("stopped everywhere after"),
+        Column::wrapped("still allowed for"),
     ]);
     let mut notes = Text::new();
     for row in votes::rows(report) {
@@ -102,7 +102,7 @@ fn votes(report: &Report) -> Text {
             row.proposed,
             result,
             row.decided_after,
-            row.stopped_after,
+            row.allowed_for,
         ]);
         for note in &row.notes {
             notes.line(escaped(note));

@@ -7,7 +7,7 @@ use althing::rules::evidence::Evidence;
 use althing::values::slug::Slug;
 
 use super::heights::{self, Height};
-use super::{Report, clause, listed, votes};
+use super::{Report, clause, listed, warnings};
 use crate::promise::{Breach, Promise};
 use crate::rule_set::RuleSet;
 use crate::setup::Mode;
@@ -28,19 +28,12 @@ pub(super) struct Verdict {
 
 impl Verdict {
     pub(super) fn of(report: &Report) -> Self {
-        let heights = heights::all(report);
-        let rows = votes::rows(report).into_iter();
-        let mut warnings = Vec::from_iter(rows.filter_map(|row| row.missed_stop));
-        warnings.extend(heights::quorum_warning(&heights));
-        warnings.extend(report.warning.clone());
-        warnings.extend(report.notes.iter().map(|note| format!("{note}.")));
-
         let mut verdict = Self {
             headline: "All invariants held.".to_owned(),
             found: None,
             expected: None,
             liars: caught(report).into_iter().chain(uncaught(report)).collect(),
-            warnings,
+            warnings: warnings::of(report).into_values().collect(),
         };
 
         if let Some(breach) = &report.breach {
@@ -52,7 +45,7 @@ impl Verdict {
                 verdict.expected = Some(format!("Expected: {}", breach.promise));
             }
             if let Some(failure) = &report.trace.failure {
-                verdict.explain(failure, breach, &heights);
+                verdict.explain(failure, breach, &heights::all(report));
             }
         }
         verdict

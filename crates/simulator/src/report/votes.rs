@@ -7,6 +7,7 @@ use althing::values::slug::Slug;
 use althing::{ProposalStatus, Timestamp};
 use althing_views::model::outcome::Outcome;
 
+use super::warnings::Concern;
 use super::{Report, VoteReport, listed};
 use crate::plan::Planned;
 use crate::scenario::VotePlan;
@@ -22,24 +23,23 @@ pub(super) struct VoteRow {
     pub(super) result: String,
     pub(super) has_passed: bool,
     pub(super) decided_after: String,
-    pub(super) stopped_after: String,
+    pub(super) allowed_for: String,
     /// Sentences for below the table, such as why the vote failed.
     pub(super) notes: Vec<String>,
-    /// A warning for the verdict, if a member never stopped allowing the model.
-    pub(super) missed_stop: Option<String>,
+    pub(super) warnings: Vec<(Concern, String)>,
 }
 
 /// A proposal that was signed after its planned day. The vote's times leave out that wait.
 #[derive(Debug)]
-pub(crate) struct LateProposal {
+struct LateProposal {
     planned_day: u64,
-    pub(crate) day: u64,
+    day: u64,
     /// The proposer, if it was down at the end of the planned day.
     crashed_proposer: Option<Slug>,
 }
 
 impl LateProposal {
-    pub(crate) fn of(report: &Report, vote: usize) -> Option<Self> {
+    fn of(report: &Report, vote: usize) -> Option<Self> {
         let Report {
             played,
             ledger,
@@ -105,7 +105,7 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
             ..VoteRow::default()
         };
         if let Some(late) = LateProposal::of(report, index) {
-            row.note(&late.to_string());
+            row.warn(Concern::LateProposal(index), &late.to_string());
         }
         row.add_result(report, vote, planned);
 
@@ -116,7 +116,7 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
         if let Some(stop) = report.stops.iter().find(|stop| stop.vote == index) {
             row.add_stop(stop);
         } else if let Some(decision) = decision {
-            row.add_exposure(report, plan, decision.decided_at);
+            row.add_exposure(report, index, plan, decision.decided_at);
         }
         rows.push(row);
     }
@@ -176,11 +176,11 @@ impl VoteRow {
     pub(super) fn sentence(&self) -> String {
         let mut sentence = format!("{}: {}", self.title, self.result);
         for (label, time) in [
-            ("decided", &self.decided_after),
-            ("stopped everywhere", &self.stopped_after),
+            ("decided after", &self.decided_after),
+            ("still allowed for", &self.allowed_for),
         ] {
             if !time.is_empty() {
-                sentence += &format!("; time until {label}: {time}");
+                sentence += &format!("; {label}: {time}");
             }
         }
         sentence
@@ -190,8 +190,9 @@ impl VoteRow {
         self.notes.push(format!("\"{}\" {predicate}", self.title));
     }
 
-    fn warn(&mut self, predicate: &str) {
-        self.missed_stop = Some(format!("\"{}\" {predicate}", self.title));
+    fn warn(&mut self, concern: Concern, predicate: &str) {
+        self.warnings
+            .push((concern, format!("\"{}\" {predicate}", self.title)));
     }
 
     fn add_result(&mut self, report: &Report, vote: &VoteReport, planned: &Planned) {
@@ -231,8 +232,9 @@ impl VoteRow {
             .iter()
             .partition(|reach| reach.seconds.is_none());
         if !missed.is_empty() {
-            self.stopped_after = "never".to_owned();
+            self.allowed_for = "never stopped".to_owned();
             return self.warn(
+                Concern::MissedStop(stop.vote),
                 &match reached.iter().filter_map(|reach| reach.seconds).max() {
                     None => "stopped nobody.".to_owned(),
                     Some(longest) => format!(
@@ -244,24 +246,31 @@ impl VoteRow {
             );
         }
 
-        let stopped_at = stopped_everywhere_at(stop);
-        self.stopped_after = in_words(seconds(&(stop.proposed_at..stopped_at)));
-        let last = reached
+        let longest = stop.longest().unwrap_or(0);
+        self.allowed_for = in_words(longest);
+        let slowest = reached
             .iter()
-            .filter(|reach| reach.periods.iter().any(|period| period.end == stopped_at));
-        if let Some(relapse) = relapse(stop, stopped_at) {
-            self.stopped_after += " (see below)";
-            self.notes
-                .push(format!("After \"{}\" took effect, {relapse}.", self.title));
-        } else if let [only] = Vec::from_iter(last)[..] {
-            self.stopped_after += &format!(" ({} was last)", only.member);
-        } else if stopped_at == stop.proposed_at {
-            self.stopped_after += " (nobody allowed it then)";
+            .filter(|reach| reach.seconds == Some(longest));
+        if let [only] = Vec::from_iter(slowest)[..] {
+            self.allowed_for += &format!(" (at {})", only.member);
+        }
+
+        if let Some(relapse) = relapse(stop, stopped_everywhere_at(stop)) {
+            self.warn(
+                Concern::Relapse(stop.vote),
+                &format!("had taken effect, but {relapse}."),
+            );
         }
     }
 
     /// A revocation that not all honest members wanted is measured only from its decision.
-    fn add_exposure(&mut self, report: &Report, plan: &VotePlan, decided_at: Timestamp) {
+    fn add_exposure(
+        &mut self,
+        report: &Report,
+        vote: usize,
+        plan: &VotePlan,
+        decided_at: Timestamp,
+    ) {
         let model = plan.propose.stopped();
         let exposures = report.exposures.iter().filter(|exposure| {
             exposure.revoked_at == decided_at && Some(&exposure.subject) == model.as_ref()
@@ -269,7 +278,10 @@ impl VoteRow {
         let missed = exposures.clone().filter(|exposure| exposure.ongoing);
         let missed = Vec::from_iter(missed.map(|exposure| &exposure.member));
         if !missed.is_empty() {
-            self.warn(&format!("never reached {}.", listed(missed)));
+            self.warn(
+                Concern::MissedStop(vote),
+                &format!("never reached {}.", listed(missed)),
+            );
         } else if let Some(worst) = exposures.max_by_key(|exposure| exposure.seconds) {
             self.note(&format!(
                 "was decided, and {} then allowed the model longest, for {}.",

@@ -67,9 +67,9 @@ fn the_result_says_how_long_a_stop_waited_for_its_proposer() {
     assert_says(
         &report,
         &[
-            "Revoke m day 9 passed",
-            "was last)",
             "was planned for day 3, but proposed only on day 9: clinic-2 was down.",
+            "Revoke m day 9 passed",
+            "(at ",
         ],
     );
 }

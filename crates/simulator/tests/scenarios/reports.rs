@@ -144,9 +144,9 @@ fn a_dead_host_delays_the_decision_but_not_the_stop() {
     assert_says(
         example("host-down"),
         &[
-            "Revoke triage day 3 passed",
-            "3 h 13 min (see below)",
             "host still allowed the model for 1 s on day 20.",
+            "Revoke triage day 3 passed",
+            "3 h 13 min",
             "day 2 ! host is down.",
             "day 3 clinic-1 proposes to revoke triage. It enters the ledger only on day 20.",
             "approve. triage has stopped at clinic-1, clinic-2, clinic-3 and clinic-4, ahead of the ledger.",
@@ -163,7 +163,7 @@ fn a_member_that_allows_a_model_again_or_for_ever_does_not_pass_for_stopped() {
     assert_says(
         shared_run(&format!("{hidden}{crash}")),
         &[
-            "took effect, clinic-6 still allowed the model for 3 d",
+            "had taken effect, but clinic-6 still allowed the model for 3 d",
             "Until day 10, the host hides revocations from clinic-6.",
         ],
     );
@@ -171,7 +171,7 @@ fn a_member_that_allows_a_model_again_or_for_ever_does_not_pass_for_stopped() {
     // A crash before the others have stopped, as of clinic-3, is no relapse.
     assert_says(
         example("cluster-crash"),
-        &["took effect, bank still allowed"],
+        &["had taken effect, but bank still allowed"],
     );
 
     let for_ever = shared_run(&hidden.replace(", until_day = 10", ""));
@@ -231,4 +231,38 @@ fn the_text_of_a_scenario_cannot_pass_for_a_verdict_or_for_markup() {
     );
     let page = report.page();
     assert!(!page.contains("<img>") && !page.contains('\u{202e}'));
+}
+
+#[test]
+fn a_search_has_the_warnings_and_the_time_of_its_run() {
+    let report = shared_run(
+        "name = 'x'
+        mode = 'cluster'
+        members = [{ name = 'clinic', count = 4 }]
+        votes = [{ day = 0, propose.authorize = 'm' }, { day = 3, by = 'clinic-1', propose.revoke = 'm' }]
+        outages = [
+            { members = ['clinic-4'], from_day = 2, until_day = 6, crash = true },
+            { members = ['clinic-4'], from_day = 5, until_day = 9 },
+            { members = ['clinic-3'], from_day = 2, until_day = 4, crash = true },
+        ]",
+    );
+    assert_says(
+        report,
+        &[
+            "but clinic-4 still allowed",
+            "lost its quorum",
+            "3 d 0 h (at clinic-4)",
+        ],
+    );
+
+    let mut search = althing_simulator::SearchTimes::default();
+    search.add(report, true);
+    let warnings = search.warnings();
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    for warning in warnings {
+        let (_, text) = warning.split_once("seed 0: ").unwrap();
+        assert_says(report, &[text, "VOTE"]);
+    }
+    let stop = search.finish()[1].lines().pop().unwrap().prose;
+    assert!(stop.contains("still allowed for  3 d 0 h"), "{stop}");
 }
