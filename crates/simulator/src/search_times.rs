@@ -151,22 +151,28 @@ impl VoteTimes {
             Column::number("worst seed"),
             Column::fixed("never"),
         ]);
-        let words = |seconds: Option<u64>| seconds.map_or_else(|| "never".to_owned(), in_words);
 
         for vote in votes {
             let rows = [
-                (vote.title.as_str(), "decided after", &vote.to_decide),
-                ("", "still allowed for", &vote.to_stop),
+                (
+                    vote.title.as_str(),
+                    "decided after",
+                    "never",
+                    &vote.to_decide,
+                ),
+                ("", "still allowed for", "never stopped", &vote.to_stop),
             ];
-            for (title, until, spread) in rows {
+            for (title, label, if_never, spread) in rows {
                 let Some(spread) = spread else { continue };
+                let words =
+                    |seconds: Option<u64>| seconds.map_or_else(|| if_never.to_owned(), in_words);
                 let never = match spread.never {
                     0 => String::new(),
                     never => format!("{never} of {}", spread.count),
                 };
                 table.row([
                     title.to_owned(),
-                    until.to_owned(),
+                    label.to_owned(),
                     words(spread.median_seconds),
                     words(spread.worst_seconds),
                     spread.worst_seed.to_string(),

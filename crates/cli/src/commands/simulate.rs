@@ -323,7 +323,7 @@ impl SearchReport {
         text.gap().table(VoteTimes::table(&self.times)).gap();
         if let (Some(file), Some(seed)) = (&self.file, VoteTimes::worst_seed(&self.times)) {
             text.line(format!(
-                "To see the worst run: althing simulate run {file} --seed {seed}"
+                "To see a run with the worst time: althing simulate run {file} --seed {seed}"
             ));
         }
         text

@@ -12,7 +12,7 @@ use super::{Report, VoteReport, listed};
 use crate::plan::Planned;
 use crate::scenario::VotePlan;
 use crate::setup::Mode;
-use crate::timing::{StopReport, in_words, seconds};
+use crate::timing::{StopReach, StopReport, in_words, seconds};
 use crate::world::day_of;
 
 /// A row of the table. A cell that does not apply is empty.
@@ -128,10 +128,10 @@ pub(super) fn caveat(report: &Report) -> Option<&'static str> {
         .then_some("Only stops in the ledger count here. In a real cluster, a stop that has enough approvals takes effect even while consensus is halted.")
 }
 
-/// The first time after a stop's proposal at which no member allowed the model.
-fn stopped_everywhere_at(stop: &StopReport) -> Timestamp {
-    let periods = || stop.members.iter().flat_map(|reach| &reach.periods);
-    let mut at = stop.proposed_at;
+/// The first time after a stop's proposal at which none of these members allowed the model.
+fn all_stopped_at(proposed_at: Timestamp, reached: &[&StopReach]) -> Timestamp {
+    let periods = || reached.iter().flat_map(|reach| &reach.periods);
+    let mut at = proposed_at;
     while let Some(period) = periods().find(|period| period.contains(&at)) {
         at = period.end;
     }
@@ -139,11 +139,11 @@ fn stopped_everywhere_at(stop: &StopReport) -> Timestamp {
 }
 
 /// A member that was down, is restored or joins can allow the model after everyone else has stopped.
-fn relapse(stop: &StopReport, stopped_at: Timestamp) -> Option<String> {
+fn relapse(reached: &[&StopReach], stopped_at: Timestamp) -> Option<String> {
     let mut members = Vec::new();
     let mut periods: Vec<&Range<Timestamp>> = Vec::new();
     let mut longest: u64 = 1;
-    for reach in &stop.members {
+    for reach in reached {
         let late = Vec::from_iter(
             reach
                 .periods
@@ -231,35 +231,27 @@ impl VoteRow {
             .members
             .iter()
             .partition(|reach| reach.seconds.is_none());
-        if !missed.is_empty() {
-            self.allowed_for = "never stopped".to_owned();
-            return self.warn(
-                Concern::MissedStop(stop.vote),
-                &match reached.iter().filter_map(|reach| reach.seconds).max() {
-                    None => "stopped nobody.".to_owned(),
-                    Some(longest) => format!(
-                        "never reached {}. The others allowed the model for at most {}.",
-                        listed(missed.iter().map(|reach| &reach.member)),
-                        in_words(longest)
-                    ),
-                },
+        if let Some(relapse) = relapse(&reached, all_stopped_at(stop.proposed_at, &reached)) {
+            self.warn(
+                Concern::Relapse(stop.vote),
+                &format!("had taken effect, but {relapse}."),
             );
         }
 
-        let longest = stop.longest().unwrap_or(0);
+        let Some(longest) = stop.longest() else {
+            self.allowed_for = "never stopped".to_owned();
+            let names = listed(missed.iter().map(|reach| &reach.member));
+            return self.warn(
+                Concern::MissedStop(stop.vote),
+                &format!("never reached {names}."),
+            );
+        };
         self.allowed_for = in_words(longest);
         let slowest = reached
             .iter()
             .filter(|reach| reach.seconds == Some(longest));
         if let [only] = Vec::from_iter(slowest)[..] {
             self.allowed_for += &format!(" (at {})", only.member);
-        }
-
-        if let Some(relapse) = relapse(stop, stopped_everywhere_at(stop)) {
-            self.warn(
-                Concern::Relapse(stop.vote),
-                &format!("had taken effect, but {relapse}."),
-            );
         }
     }
 

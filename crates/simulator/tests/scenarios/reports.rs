@@ -174,11 +174,14 @@ fn a_member_that_allows_a_model_again_or_for_ever_does_not_pass_for_stopped() {
         &["had taken effect, but bank still allowed"],
     );
 
-    let for_ever = shared_run(&hidden.replace(", until_day = 10", ""));
+    // One member that never stops must not hide another's relapse.
+    let crash = "outages = [{ members = ['clinic-5'], from_day = 2, until_day = 7, crash = true }, { members = ['clinic-5'], from_day = 6, until_day = 9 }]";
+    let for_ever = shared_run(&(hidden.replace(", until_day = 10", "") + crash));
     assert_says(
         for_ever,
         &[
             "! \"Revoke triage\" never reached clinic-6.",
+            "but clinic-5 still allowed",
             "VOTE",
             "never",
         ],
