@@ -213,6 +213,10 @@ impl From<Arc<LedgerError>> for Unavailable {
             LedgerError::Replay(replay) if replay.problem.is_of_a_newer_version() => {
                 (replay.to_string(), super::Fault::UpgradeRequired.hint())
             }
+            LedgerError::Behind => (
+                error.to_string(),
+                "its database or disk has not answered, or has refused it; the server's log has the cause",
+            ),
             _ => (
                 error.to_string(),
                 "check the ledger's storage; `althing verify` lists any damage",

@@ -42,7 +42,7 @@ impl DatabaseProblem {
             Some(upstream) if upstream.is_refusal() => (
                 Fault::LoginRefused,
                 "this machine can't log in to the database, so it can't hear of a stop",
-                "check the role's password and privileges, and the database's certificate",
+                "check the role's password and privileges, and the database's certificate; a new password needs a restart",
             ),
             Some(UpstreamError::Failed { .. }) => return Self::outage(&error.to_string()),
             _ => (

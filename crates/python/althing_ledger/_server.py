@@ -122,7 +122,7 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     except (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, socket.gaierror) as error:
         raise _ambiguous(f"{address()} does not answer: {error}") from error
     except ssl.SSLCertVerificationError as error:
-        advice = "check the host name in ALTHING_URL, or set SSL_CERT_FILE to the certificate's issuer"
+        advice = "check the host name in ALTHING_URL, or set ALTHING_CA_FILE to the certificate's issuer"
         raise Rejected(f"the certificate of {address()} is not trusted: {error.verify_message}; {advice}") from error
     except (ssl.SSLError, HTTPException, ValueError) as error:
         advice = "check the port in ALTHING_URL, and whether it needs http or https"
