@@ -111,7 +111,16 @@ fn a_running_wrapper_applies_its_own_limit_while_its_server_says_that_nothing_ha
     let upstream = host.serve("");
     let replica = host.replica(&upstream.url);
     let server = replica.serve("--max-staleness 1h");
-    wait_until("the replica follows", || server.get("/readyz").0 == 200);
+    // Being ready within the server's own limit is not enough for the wrapper to start.
+    wait_until("the replica follows", || {
+        let mut trial = replica.0.command("check delegate --max-staleness 10s");
+        trial
+            .env("ALTHING_URL", &server.url)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    });
 
     let line = "run delegate --max-staleness 20s --tolerance 0 -- /bin/cat";
     let mut command = replica.0.command(line);
@@ -120,7 +129,15 @@ fn a_running_wrapper_applies_its_own_limit_while_its_server_says_that_nothing_ha
         .stdin(Stdio::piped());
     let mut wrapper = command.spawn().unwrap();
     let leases = || replica.ok("leases --json").json()["leases"][0].clone();
-    wait_until("the lease", || leases().is_object());
+    wait_until("the lease", || {
+        if wrapper.try_wait().unwrap().is_some() {
+            panic!(
+                "{:?}",
+                std::io::read_to_string(wrapper.stderr.take().unwrap())
+            );
+        }
+        leases().is_object()
+    });
 
     drop(upstream);
     wait_until("the stop", || wrapper.try_wait().unwrap().is_some());
