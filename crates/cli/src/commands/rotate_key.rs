@@ -52,7 +52,7 @@ pub fn run(
         if has_other_installations(session) {
             session.warn(&format!(
                 "this member has a server or another installation. Each needs the files machines/{}.* from this key \
-                 directory; one that lacks them is no peer, and allows nothing once its login ends",
+                 directory before the key changes, because a replica that lacks them allows nothing",
                 escaped(&rotate.new)
             ));
         }

@@ -65,7 +65,7 @@ impl Year {
 }
 
 #[test]
-fn a_server_without_its_new_key_warns_and_then_allows_nothing_until_it_gets_it() {
+fn a_server_without_its_new_key_allows_nothing_until_it_gets_it() {
     let group = Year::with_spare_machine();
     let home = &group.one("b").home;
     let keys = home.join(".local/share/althing/keys");
@@ -84,12 +84,8 @@ fn a_server_without_its_new_key_warns_and_then_allows_nothing_until_it_gets_it()
             .stderr
             .contains("machines/b2.*")
     );
-    group.await_health("b", "no-peer");
-    group.ok("b", "--offline check urn:m:x");
 
-    // A restart ends the login.
-    group.stop("a");
-    group.serve("a");
+    // The rotation ends the login.
     group.await_health("b", "key-rotated");
     group.await_gauge("b", "replica_state{state=\"key-rotated\"}", 1);
     group.await_gauge("b", "authorization_ready", 0);
@@ -105,6 +101,18 @@ fn a_server_without_its_new_key_warns_and_then_allows_nothing_until_it_gets_it()
         fs::copy(home.join("laptop-keys").join(name), keys.join(name)).unwrap();
     }
     group.await_health("b", "ok");
+
+    // A server that gets the next key beforehand carries on with it.
+    laptop("key new b3");
+    for name in ["machines/b3.pem", "machines/b3.pub.json"] {
+        fs::copy(home.join("laptop-keys").join(name), keys.join(name)).unwrap();
+    }
+    laptop("rotate-key b3 --as b2");
+    group.ok("a", "propose authorize-model urn:m:later --title Later");
+    eventually(|| {
+        group.ok("b", "--offline check urn:m:x");
+        group.run("b", "--offline proposal show urn:m:later").code == 0
+    });
 }
 
 #[test]
