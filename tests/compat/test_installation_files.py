@@ -53,7 +53,7 @@ def returning(program: Path, work: Path, saved: Path) -> None:
 
 
 def reinstalled(program: Path, work: Path, saved: Path) -> None:
-    """A member's server was set up anew at the same address, and nobody has retired its old installation."""
+    """A member's server was set up again at the same address, and nobody has retired its old installation."""
     clock = clock_at(WRITTEN)
     host = Machine(program, work / "upstream", clock)
     old = Machine(program, work / "wiped", clock)
