@@ -17,7 +17,7 @@ use super::open::{
 use super::prefix::{last_line_differs, place_of_last_line};
 use super::reader::SegmentReader;
 use super::settling::{replace_by_copy, settle_and_examine, settle_between};
-use super::upstream::{Upstream, UpstreamError};
+use super::upstream::{Upstream, UpstreamError, catch_panic, unlock};
 use super::writing::write;
 use super::{AppendError, AppendedBytes, EntryStore, check_continues, full_or, tip_after};
 use crate::chain::line::{EncodedBatch, Head};
@@ -478,7 +478,8 @@ impl<S: Storage> EntryStore for FileStore<S> {
                 self.write(batch)?;
                 Ok(())
             }
-            Some(upstream) => upstream.append(batch),
+            Some(upstream) => catch_panic(|| upstream.append(batch))
+                .unwrap_or_else(|panic| Err(AppendError::DurabilityUnknown(panic))),
         };
         if self.upstream.is_some() && outcome.is_ok() {
             // The batch is durable in the upstream, even if writing it to the cache fails.
@@ -510,7 +511,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
         }
         if let Some(lock) = self.lock.take() {
             if let Some(upstream) = &self.upstream {
-                upstream.end_turn();
+                unlock(upstream.as_ref());
             }
             lock.leave_in_order();
         }

@@ -6,6 +6,7 @@
 
 use std::fmt::Debug;
 use std::io::{self, Read};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,34 +25,47 @@ use crate::codes;
 /// A shared store that several machines append to.
 ///
 /// Safety depends only on [`append`](Self::append), which is an atomic compare-and-append. The write lock merely avoids
-/// wasted work.
+/// wasted work. A panic in a read or a write counts as a failure of that call.
 pub trait Upstream: Debug + Send + Sync {
-    /// Creates or upgrades the schema that a ledger needs in the store. It is idempotent.
+    /// Creates or upgrades the schema that a ledger needs in the store. It is idempotent. By default it does nothing.
     ///
     /// # Errors
     /// [`UpstreamError::Failed`]
-    fn set_up(&self) -> Result<(), UpstreamError>;
+    fn set_up(&self) -> Result<(), UpstreamError> {
+        Ok(())
+    }
 
-    /// Checks that the store is reachable, and has a schema that this version understands.
+    /// Checks that the store is reachable, and has a schema that this version understands. By default it does
+    /// nothing, and the first read finds out.
     ///
     /// # Errors
     /// [`UpstreamError::Failed`]
-    fn check(&self) -> Result<(), UpstreamError>;
+    fn check(&self) -> Result<(), UpstreamError> {
+        Ok(())
+    }
 
-    /// Waits until something is appended, or until `at_most` has passed. The result does not say which happened.
+    /// Waits until something is appended, or until `at_most` has passed. The result does not say which happened. By
+    /// default it sleeps.
     ///
     /// # Errors
     /// [`UpstreamError::Failed`]
-    fn wait_for_more(&self, at_most: Duration) -> Result<(), UpstreamError>;
+    #[allow(clippy::disallowed_methods, reason = "such a store is polled")]
+    fn wait_for_more(&self, at_most: Duration) -> Result<(), UpstreamError> {
+        std::thread::sleep(at_most);
+        Ok(())
+    }
 
-    /// Acquires the upstream's write lock, waiting for up to `wait`.
+    /// Acquires the upstream's write lock, waiting for up to the timeout. By default there is no lock. If you implement
+    /// this, implement [`end_turn`](Self::end_turn) too.
     ///
     /// # Errors
     /// [`UpstreamError::InUse`], [`UpstreamError::Failed`]
-    fn take_turn(&self, wait: LockTimeout) -> Result<(), UpstreamError>;
+    fn take_turn(&self, _wait: LockTimeout) -> Result<(), UpstreamError> {
+        Ok(())
+    }
 
     /// Releases the upstream's write lock.
-    fn end_turn(&self);
+    fn end_turn(&self) {}
 
     /// Appends `batch` atomically and durably, if the head is still the one that it continues. If the batch is already
     /// there, because the response to an earlier attempt was lost, it is not stored again.
@@ -73,6 +87,30 @@ pub trait Upstream: Debug + Send + Sync {
 
     /// The store's name for messages. It must not contain secrets.
     fn name(&self) -> String;
+}
+
+/// Turns a panic in a store into an error. The panic would otherwise end the thread that polls or writes, and the ledger
+/// would go on answering without hearing of a revocation.
+pub(super) fn catch_panic<T>(call: impl FnOnce() -> T) -> io::Result<T> {
+    catch_unwind(AssertUnwindSafe(call)).map_err(|_| io::Error::other("the store panicked"))
+}
+
+fn failure_of(upstream: &dyn Upstream, source: io::Error) -> UpstreamError {
+    let name = upstream.name();
+    UpstreamError::Failed { name, source }
+}
+
+fn read_rows(
+    upstream: &dyn Upstream,
+    head: &Head,
+    take: &mut dyn FnMut(&UpstreamBatch<'_>) -> Result<(), UpstreamError>,
+) -> Result<(), UpstreamError> {
+    catch_panic(|| upstream.rows_from(head, take)).map_err(|panic| failure_of(upstream, panic))?
+}
+
+pub(super) fn unlock(upstream: &dyn Upstream) {
+    // If the lock stays held, the next write reports that.
+    let _ = catch_panic(|| upstream.end_turn());
 }
 
 /// A batch as the upstream stores it.
@@ -275,10 +313,10 @@ impl<S: Storage> FileStore<S> {
         upstream: &dyn Upstream,
         wait: LockTimeout,
     ) -> Result<(), UpstreamError> {
-        upstream.take_turn(wait)?;
+        catch_panic(|| upstream.take_turn(wait)).map_err(|panic| failure_of(upstream, panic))??;
         let pulled = self.catch_up(upstream);
         if pulled.is_err() {
-            upstream.end_turn();
+            unlock(upstream);
         }
         pulled
     }
@@ -291,7 +329,7 @@ impl<S: Storage> FileStore<S> {
     pub fn catch_up(&mut self, upstream: &dyn Upstream) -> Result<(), UpstreamError> {
         let head = self.contents.tip.head;
         let mut incoming = Incoming::of(upstream.name(), self.contents.tip);
-        upstream.rows_from(&head, &mut |row| {
+        read_rows(upstream, &head, &mut |row| {
             if incoming.is_of_head(row, &head)? {
                 return Ok(());
             }
@@ -350,7 +388,7 @@ pub(super) fn has_rows_after(upstream: &dyn Upstream, head: &Head) -> Result<boo
     };
     let mut incoming = Incoming::of(upstream.name(), tip);
     let mut has_more = false;
-    let read = upstream.rows_from(head, &mut |row| {
+    let read = read_rows(upstream, head, &mut |row| {
         if incoming.is_of_head(row, head)? {
             return Ok(());
         }
@@ -381,7 +419,7 @@ pub fn compare(upstream: &dyn Upstream, copy: impl Read) -> Result<u64, Upstream
     let mut lines = LineReader::new(copy);
     let mut incoming = Incoming::of(name.clone(), DatedHead::default());
 
-    upstream.rows_from(&Head::GENESIS, &mut |row| {
+    read_rows(upstream, &Head::GENESIS, &mut |row| {
         for piece in row.pieces() {
             let ours = lines.next_line().map_err(unreadable)?;
             let ours = ours.filter(|line| line.ending == LineEnding::LineFeed);

@@ -1,11 +1,10 @@
 //! A table in memory, which stands in for a database that all the nodes can reach.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use althing::chain::line::{EncodedBatch, encode_batch};
 use althing::rules::DatedEvent;
-use althing::storage::{AppendError, LockTimeout, Upstream, UpstreamBatch, UpstreamError};
+use althing::storage::{AppendError, Upstream, UpstreamBatch, UpstreamError};
 use althing::{Event, Genesis, Head};
 
 /// One row for each batch of entries.
@@ -63,24 +62,6 @@ impl Upstream for Table {
         Ok(())
     }
 
-    #[allow(clippy::disallowed_methods, reason = "this store is polled")]
-    fn wait_for_more(&self, at_most: Duration) -> Result<(), UpstreamError> {
-        std::thread::sleep(at_most.min(Duration::from_millis(200)));
-        Ok(())
-    }
-
-    // A write lock is optional, because it only saves retries.
-    fn take_turn(&self, _: LockTimeout) -> Result<(), UpstreamError> {
-        Ok(())
-    }
-    fn end_turn(&self) {}
-
-    fn set_up(&self) -> Result<(), UpstreamError> {
-        Ok(())
-    }
-    fn check(&self) -> Result<(), UpstreamError> {
-        Ok(())
-    }
     fn name(&self) -> String {
         "the table".to_owned()
     }
