@@ -5,6 +5,8 @@
 pub const CHAIN_HASH: &str = "chain.hash";
 pub const CHECKPOINT_INCONSISTENT: &str = "checkpoint.inconsistent";
 pub const CHECKPOINT_TRUNCATED: &str = "checkpoint.truncated";
+pub const CLOCK_HEAD_IN_FUTURE: &str = "clock.head-in-future";
+pub const CLOCK_JUMPED: &str = "clock.jumped";
 pub const CLUSTER_NOT_UPGRADED: &str = "cluster.not-upgraded";
 pub const CLUSTER_WOULD_HALT: &str = "cluster.would-halt";
 pub const EVENT_UNKNOWN: &str = "event.unknown";

@@ -196,8 +196,11 @@ impl Authorizer {
                 "the last entry is dated {}, in this machine's future",
                 self.view().state.now
             );
-            let problem =
-                Unavailable::new("clock.head-in-future", message, Fault::ClockSkew.hint());
+            let problem = Unavailable::new(
+                codes::CLOCK_HEAD_IN_FUTURE,
+                message,
+                Fault::ClockSkew.hint(),
+            );
             return Some((Fault::ClockSkew.name(), problem));
         }
 

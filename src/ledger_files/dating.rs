@@ -5,6 +5,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use crate::codes;
 use crate::ledger_files::clock::running_time;
 use crate::values::time::{Seconds, Timestamp};
 
@@ -59,8 +60,8 @@ impl ClockError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::HeadInFuture { .. } => "clock.head-in-future",
-            Self::Jumped { .. } => "clock.jumped",
+            Self::HeadInFuture { .. } => codes::CLOCK_HEAD_IN_FUTURE,
+            Self::Jumped { .. } => codes::CLOCK_JUMPED,
             Self::Unconfirmed { .. } => "clock.unconfirmed",
         }
     }
@@ -71,7 +72,8 @@ impl ClockError {
         match self {
             Self::HeadInFuture { head, .. } => format!(
                 "correct this machine's clock. If it is right, that entry was written with a wrong clock, and \
-                 nothing can be dated before it: continue with --now {head}, or from a backup taken before that entry"
+                 nothing can be dated before it. `althing stop` works as usual; for anything else, continue with \
+                 --now {head}, or from a backup taken before that entry"
             ),
             Self::Jumped { .. } => {
                 "correct this machine's clock; if it is right, restart the program (for an injected clock, call \

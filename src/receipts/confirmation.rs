@@ -386,6 +386,8 @@ impl GroupOutcome {
         for member in &mut self.0 {
             if let (Outcome::Stopped, Some(ballot), Some(last)) =
                 (member.outcome, ballot, member.last_stopped_at)
+                // Unless the clocks were compared, an end before the ballot only shows that a date is wrong.
+                && (ballot <= last || member.within_ms.is_some())
             {
                 let micros = last.as_micros().saturating_sub(ballot.as_micros());
                 member.after_ballot_ms = Some(micros.div_ceil(1_000));

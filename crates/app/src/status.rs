@@ -12,7 +12,7 @@ mod subject;
 mod token;
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use uuid::Uuid;
 
@@ -74,6 +74,8 @@ pub struct Status<'a> {
     pub confirmations: Vec<ConfirmedStop>,
     overdue_stops: Vec<OverdueStop>,
     pub pending_stops: Vec<PendingStop>,
+    /// True if the pending stops wait for the time to be confirmed.
+    awaits_time: bool,
     pub health: Health,
     dropped: Vec<DroppedDecision>,
     pub own: OwnFacts<'a>,
@@ -99,6 +101,8 @@ pub struct OwnFacts<'a> {
     waiting: Vec<WaitingWrapper>,
     unserved_address: Option<String>,
     has_second_server: bool,
+    /// The host that signed two histories, and the file that proves it.
+    unrecorded_fork: Option<(NodeId, PathBuf)>,
     expiring_tokens: Vec<ExpiringToken>,
     mail_failures: Vec<MailFailure>,
     pub stuck_webhook: Option<StuckWebhook>,
@@ -153,6 +157,7 @@ impl<'a> Status<'a> {
             notices,
             conflicts: open_conflicts(state, names),
             not_switched_off: situation.not_switched_off(),
+            awaits_time: !pending_stops.is_empty() && Replication::of(node).doubts_clock(),
             pending_stops,
             node: report,
             blocks: blocks::visible(authorizer, inquiry.access),
@@ -194,6 +199,7 @@ impl<'a> Status<'a> {
         self.is_out_of_touch
             || self.health.problem().is_some()
             || self.node.awaits_replicas
+            || self.awaits_time
             || self.health.role() == Role::ClusterNode
     }
 }
@@ -223,6 +229,7 @@ impl<'a> OwnFacts<'a> {
             waiting: points.waiting().unwrap_or_default(),
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),
+            unrecorded_fork: Replication::of(node).unrecorded_fork(authorizer.state()),
             expiring_tokens: inquiry.expiring_tokens.clone(),
             mail_failures: MailLog::read(situation.dir()).unwrap_or_default().failures,
             stuck_webhook: StuckWebhook::find(situation.dir(), authorizer.view().head.seq),

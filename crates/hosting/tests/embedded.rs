@@ -7,6 +7,12 @@
     reason = "tests change files, and fail loudly"
 )]
 
+#[path = "embedded/clocks.rs"]
+mod clocks;
+#[path = "embedded/shared_store.rs"]
+mod shared_store;
+#[path = "embedded/site.rs"]
+mod site;
 #[path = "../../../tests/support/mod.rs"]
 mod support;
 

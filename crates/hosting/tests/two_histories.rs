@@ -25,8 +25,9 @@ use althing::rules::Event;
 use althing::storage::{FileStore, LockTimeout};
 use althing::testing::{SignatureMode, genesis};
 use althing::values::time::Seconds;
-use althing::{Checkpoint, Command, Digest, Genesis, KeyAlgorithm, Policy, SigningKey};
-use althing_hosting::{CopyError, HttpHost, LedgerCopy, SignedHeads, known_checkpoint};
+use althing::{Checkpoint, Command, Digest, Genesis, KeyAlgorithm, Policy, SigningKey, State};
+use althing_hosting::internal::Replication;
+use althing_hosting::{CopyError, HttpHost, LedgerCopy, Node, SignedHeads, known_checkpoint};
 use support::http::answer_next;
 
 fn key(dir: &Path) -> JournaledKey {
@@ -85,6 +86,17 @@ fn members_detect_a_split_view_by_comparing_checkpoints() {
     let proof: Command = serde_json::from_str(&proof).unwrap();
     let decided = althing::rules::decide(&view.state, &proof, view.state.now, &MlDsaVerifier);
     assert!(matches!(decided, Ok(Some(Event::ByzantineDetected(_)))));
+
+    // The proof is reported until the ledger has it.
+    let node = Node::builder(place("mine")).open().unwrap();
+    let mut state = State::clone(&view.state);
+    let reported = Replication::of(&node).unrecorded_fork(&state);
+    assert_eq!(
+        reported,
+        Some((state.host.node, place("mine/evidence.json")))
+    );
+    state.apply(state.now, &decided.unwrap().unwrap());
+    assert_eq!(Replication::of(&node).unrecorded_fork(&state), None);
 }
 
 /// A witness as c2sp.org/tlog-witness has it: it has signed two entries before.

@@ -1,5 +1,7 @@
 //! The one list of what needs attention, and the ways to filter it.
 
+use std::path::Path;
+
 use serde::Serialize;
 use uuid::Uuid;
 
@@ -12,7 +14,7 @@ use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown::is_outgrown;
 use althing::records::RefusedBatches;
-use althing::{Subject, Timestamp};
+use althing::{NodeId, Subject, Timestamp};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{ConfirmedStop, OtherMachine, WaitingWrapper};
 use althing_views::evidence::EvidenceSummary;
@@ -48,7 +50,10 @@ pub enum Alert<'a> {
     /// The latest of the failures, and how many there are. A relay that is down fails for every address.
     MailNotSent(&'a MailFailure, usize),
     KeptEvidence(&'a str),
+    /// The host that signed two histories, and the file that proves it.
+    UnrecordedFork(NodeId, &'a Path),
     AwaitsReplicas,
+    AwaitsTime,
     /// The host answers, but has left this statement out.
     Missing(&'a SentStatement),
     DroppedStatement(&'a str),
@@ -89,6 +94,9 @@ impl Status<'_> {
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
+        if self.awaits_time {
+            alerts.push(Alert::AwaitsTime);
+        }
         alerts.extend(self.held_down().map(Alert::WaitingWrapper));
 
         // Whether stops take effect.
@@ -122,6 +130,9 @@ impl Status<'_> {
 
         // Statements that are not in the ledger.
         alerts.extend(node.kept_evidence.iter().map(|it| Alert::KeptEvidence(it)));
+        if let Some((host, proof)) = &own.unrecorded_fork {
+            alerts.push(Alert::UnrecordedFork(*host, proof));
+        }
         if node.awaits_replicas {
             alerts.push(Alert::AwaitsReplicas);
         }
@@ -200,6 +211,8 @@ impl Alert<'_> {
             Self::MailNotSent(..) => "mail_failing",
             Self::KeptEvidence(_) => "kept_evidence",
             Self::AwaitsReplicas => "awaits_replicas",
+            Self::AwaitsTime => "awaits_time",
+            Self::UnrecordedFork(..) => "unrecorded_fork",
             Self::Missing(_) => "missing_statement",
             Self::DroppedStatement(_) => "dropped_statement",
             Self::Kept(..) => "kept_statement",
@@ -232,6 +245,8 @@ impl Alert<'_> {
             Self::Unhealthy(_) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
             // A retired machine starts no subject, and stops are confirmed without counting what runs on it.
             Self::Retired => true,
+            // No decision on any subject can be recorded.
+            Self::AwaitsTime => true,
 
             Self::Blocked(block) => holders.iter().any(|it| block.subject.as_ref() == Some(*it)),
             Self::DroppedDecision(stop) => holders.iter().any(|it| stop.target.covers(it)),
@@ -258,6 +273,7 @@ impl Alert<'_> {
             | Self::ExpiringToken(_)
             | Self::MailNotSent(..)
             | Self::KeptEvidence(_)
+            | Self::UnrecordedFork(..)
             | Self::Missing(_)
             | Self::DroppedStatement(_)
             | Self::Kept(..)

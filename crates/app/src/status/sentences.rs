@@ -24,7 +24,8 @@ impl Alert<'_> {
             }
             Self::PendingStop(_) => "STOPPED:",
             Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
-            Self::AwaitsReplicas => "WAITING:",
+            Self::AwaitsReplicas | Self::AwaitsTime => "WAITING:",
+            Self::UnrecordedFork(..) => "FORK:",
             Self::LostLease(_) | Self::SilentMachine => "NO CONTACT:",
             Self::StillRunning(_) => "NOT STOPPED:",
             Self::Unconfirmed(_) => "NOT CONFIRMED:",
@@ -133,6 +134,15 @@ impl Alert<'_> {
             Self::AwaitsReplicas => "a vote has ended, and replicas may hold ballots for it. \
                 `althing serve` collects them; `althing host confirm-time` ends the wait."
                 .to_owned(),
+            Self::AwaitsTime => "no stop can enter the ledger until the time is confirmed, because the host's clock \
+                may have jumped since the last entry. If the clock is right, run `althing host confirm-time`."
+                .to_owned(),
+            Self::UnrecordedFork(host, proof) => format!(
+                "{} signed two histories as the host, and the evidence is not in the ledger. Restoring a backup can \
+                 cause that too. To record it, run `althing submit {}`. To drop it, delete that file.",
+                names.person(host),
+                shell_word(&proof.to_string_lossy())
+            ),
             Self::Missing(sent) => format!(
                 "{}. The host's ledger does not show it.",
                 statement(sent, state, names, reader)

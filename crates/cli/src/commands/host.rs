@@ -176,12 +176,7 @@ pub fn run(
                 return Err(CliError::usage("ledger.copy", "this is a replica")
                     .hint("run this on the host"));
             }
-            let now = session.now();
-            session.unsynced_node()?.confirm_time()?;
-            done(format!(
-                "Confirmed that the time is {}.",
-                layout::log_time(now)
-            ));
+            done(confirm_time(session)?);
         }
         HostCommand::Resume => done(resume(session)?),
         HostCommand::WithdrawAddress => {
@@ -201,6 +196,26 @@ pub fn run(
         }
     }
     Ok(ExitReason::Ok)
+}
+
+fn confirm_time(session: &CliSession) -> Result<String, CliError> {
+    let node = session.unsynced_node()?;
+    let confirmed = format!(
+        "Confirmed that the time is {}.",
+        layout::log_time(session.now())
+    );
+    let pending = node.report()?.pending_stops.len();
+    node.confirm_time()?;
+
+    Ok(
+        match pending.saturating_sub(node.report()?.pending_stops.len()) {
+            0 => confirmed,
+            count => format!(
+                "{confirmed} Added {} to the ledger.",
+                plural(count, "pending stop")
+            ),
+        },
+    )
 }
 
 fn resume(session: &CliSession) -> Result<String, CliError> {

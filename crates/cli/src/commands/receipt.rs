@@ -23,6 +23,7 @@ use crate::resolve;
 use crate::session::CliSession;
 use crate::statement_file::write_text;
 use althing::Checkpoint;
+use althing::codes;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
 use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
@@ -274,7 +275,11 @@ fn collect_signatures(
     max_age: Seconds,
     session: &CliSession,
 ) -> Result<Checkpoint, CliError> {
-    let node = session.writable_node()?;
+    let node = match session.writable_node() {
+        // The state is then recorded at the date of the last entry.
+        Err(error) if error.code == codes::CLOCK_HEAD_IN_FUTURE => session.node()?,
+        node => node?,
+    };
     let state = session.view()?.state;
     // Unlock the keys first, so that a missing passphrase does not leave an unused entry in the ledger.
     let signers = names.iter().map(|name| session.head_key(name, &state));

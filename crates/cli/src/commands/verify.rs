@@ -199,7 +199,12 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
     if last > now.saturating_add(MAX_CLOCK_LEAD) {
         let message =
             format!("the last entry is dated {last}, but this machine's clock says {now}");
-        problems.push(VerifyFinding::new("clock.head-in-future", seq, 0, message));
+        problems.push(VerifyFinding::new(
+            codes::CLOCK_HEAD_IN_FUTURE,
+            seq,
+            0,
+            message,
+        ));
     }
 
     Ok(VerifyReport {

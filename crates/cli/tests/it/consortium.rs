@@ -683,5 +683,14 @@ fn hosts_that_lie(year: &Year) {
     );
     let home = &year.one("delta").home;
     assert!(Path::new(&home.join("althing-ledger/evidence.json")).exists());
+    let names_fork = || {
+        year.json("delta", "status")["alerts"]
+            .to_string()
+            .contains("\"unrecorded_fork\"")
+    };
+    assert!(names_fork());
+    fs::remove_file(home.join("althing-ledger/evidence.json")).unwrap();
+    year.stop("borealis");
+    assert!(!names_fork());
     year.accused("delta", &["eir"]);
 }

@@ -225,6 +225,37 @@ fn after_a_long_silence_somebody_says_what_time_it_is() {
     ran("status", place.command("status").output().unwrap()).exits(0);
 }
 
+/// Runs a command with the machine's own clock, and returns its JSON.
+fn by_the_clock(place: &Place, line: &str) -> serde_json::Value {
+    let output = place.command(line).arg("--json").output().unwrap();
+    serde_json::from_str(&ran(line, output).exits(0).stdout).unwrap()
+}
+
+#[test]
+fn a_freeze_gets_a_receipt_whatever_the_date_of_the_last_entry() {
+    for (year, awaits_time) in [(2020, true), (2120, false)] {
+        let place = Place::empty();
+        place.ok("key new ada");
+        for line in [
+            "init --name N --founder ada",
+            "propose authorize-model triage --title T --approve",
+        ] {
+            place.ok(&format!("{line} --now {year}-01-01T00:00:00Z"));
+        }
+
+        assert_eq!(
+            by_the_clock(&place, "stop triage --reason Drift")["stopped"],
+            true
+        );
+        let alerts = by_the_clock(&place, "status")["alerts"].to_string();
+        assert_eq!(alerts.contains("\"awaits_time\""), awaits_time, "{alerts}");
+        if awaits_time {
+            by_the_clock(&place, "host confirm-time");
+        }
+        by_the_clock(&place, "receipt create --stop triage --out receipt.json");
+    }
+}
+
 /// Every ballot is dated later than the last one that its key signed.
 #[test]
 fn a_clock_that_ran_ahead_keeps_nobody_from_voting() {

@@ -304,13 +304,14 @@ fn interruptibly<T>(
 }
 
 fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<String> {
+    // Every other problem would follow from this one.
+    if let Err(error) = node.check_cache() {
+        return vec![with_hint(&error)];
+    }
+
     let mut problems = match outcome {
         Ok(warning) => warning.iter().map(ToString::to_string).collect(),
-        Err(error) => vec![
-            error
-                .hint()
-                .map_or_else(|| error.to_string(), |hint| format!("{error}: {hint}")),
-        ],
+        Err(error) => vec![with_hint(error)],
     };
     if let Some(outage) = node.ledger().database_outage() {
         problems.push(format!("{outage}: {}", outage.hint()));
@@ -324,6 +325,13 @@ fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
     }
     problems
+}
+
+fn with_hint(error: &NodeError) -> String {
+    match error.hint() {
+        Some(hint) => format!("{error}: {hint}"),
+        None => error.to_string(),
+    }
 }
 
 impl fmt::Debug for Follower {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use super::database::{date_cache_by_last_entry, fill_empty_cache};
+use super::database::{date_cache_by_last_entry, explain_refused_row, fill_empty_cache};
 use super::second_server::SecondServer;
 use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
@@ -112,7 +112,7 @@ impl NodeBuilder {
     }
 
     /// A member's keys, to log in, cosign and reach peers with. A host's directory then takes writes only if the
-    /// host's machine key is among them.
+    /// host's machine key is among them. The same holds for the cache of a [`database`](Self::database).
     pub fn keys(mut self, keys: KeyStore) -> Self {
         self.settings.keys = Some(keys);
         self
@@ -180,7 +180,12 @@ impl NodeBuilder {
     /// node opens, so that it can catch up, but its grants are unavailable.
     pub fn open(self) -> Result<Arc<Node>, NodeError> {
         let replica = self.replica()?;
-        self.open_from(replica).map(Node::into_shared)
+        // The command line has its own advice and exit codes for a history that is refused.
+        let is_embedded_cache = self.database.is_some() && self.settings.breaker.is_none();
+        match self.open_from(replica) {
+            Err(error) if is_embedded_cache => Err(explain_refused_row(error)),
+            opened => opened.map(Node::into_shared),
+        }
     }
 
     /// Makes the directory a replica of the server at `url`, and opens it. `token` needs the scope `read`; members use

@@ -87,7 +87,7 @@ struct ConfirmationProgress {
     /// The fingerprint of the key that signed its confirmations.
     key: Option<Digest>,
     last_signed_at: Option<Timestamp>,
-    /// The measured local time of each stop's decision, with the time of the entry that it was measured for. A failover
+    /// The local time of each stop's decision, if it was measured or corrected, with the time of its entry. A failover
     /// can record a stop again at another time.
     starts: BTreeMap<ProposalId, (Timestamp, Start)>,
     /// The recent stops that it has reported on.
@@ -420,7 +420,8 @@ impl Node {
             // Read the replicas' reports before the leases too, because a report is stored after the leases that it
             // covers.
             let replicas = self.listed_replicas(&authorizer)?;
-            let leases = leases::load(self.dir(), authorizer.now())?;
+            // A time that the caller has given must not expire a lease whose process is running.
+            let leases = leases::load(self.dir(), authorizer.now().min(self.now()))?;
             self.confirming.lease_count.store(leases.len(), Relaxed);
             let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
             progress.recorded.retain(|id, _| ids.contains(id));
@@ -480,9 +481,10 @@ impl Node {
                 let needs_clock = stop.entry.is_some() && !counted(stop.start(None)).is_empty();
                 let measure = || *offset.get_or_insert_with(|| self.clock_offset());
                 stop.start(needs_clock.then(measure).flatten())
+                    .seen_at(self.now())
             });
 
-            if start.is_measured {
+            if start.is_measured || start.is_misdated {
                 progress.starts.insert(stop.proposal, (stop.at, start));
             }
             let counted = counted(start);
@@ -490,7 +492,7 @@ impl Node {
             is_unfinished |= counted.iter().any(|stored| stored.lease.end.is_none());
 
             let mut count = stop.count(&counted, start, authorizer);
-            count_replicas(&mut count, stop, replicas, authorizer.state());
+            count_replicas(&mut count, stop, start, replicas, authorizer.state());
             counts.push(count);
         }
 
@@ -644,8 +646,18 @@ impl Node {
 
 /// Adds the replicas that have not reported on a stop to its count. It is unknown what a retired replica was running,
 /// so it counts as one point.
-fn count_replicas(count: &mut PointCount, stop: &Stop, replicas: &[ListedReplica], state: &State) {
-    for replica in replicas.iter().filter(|replica| replica.has_missed(stop)) {
+fn count_replicas(
+    count: &mut PointCount,
+    stop: &Stop,
+    start: Start,
+    replicas: &[ListedReplica],
+    state: &State,
+) {
+    let decided_at = if start.is_misdated { start.at } else { stop.at };
+    for replica in replicas
+        .iter()
+        .filter(|replica| replica.has_missed(stop, decided_at))
+    {
         if let Some(at) = replica.retired_at {
             count.running += 1;
             stop.count_retired(count, 1, at, state);

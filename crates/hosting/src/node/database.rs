@@ -4,10 +4,12 @@
 use std::slice;
 
 use super::{Node, NodeError};
+use crate::error::CopyError;
 use crate::protocol::codes;
 use crate::protocol::role::Reason;
 use crate::replica::Replica;
 use crate::store::statements::sent;
+use althing::authorization::Fault;
 use althing::storage::Upstream;
 use althing::{Command, Ledger, LedgerError, Timestamp};
 
@@ -23,7 +25,7 @@ pub(super) fn fill_empty_cache(
     if let Err(error) = database.check() {
         let reason = Reason::Guarded {
             code: error.code(),
-            hint: "the first start needs the database: check that it is reachable, and that `althing init` or `althing import` has put a ledger there",
+            hint: "the first start needs the database: check that it is reachable, and has a ledger; on PostgreSQL, `althing init` or `althing import` puts one there",
         };
         return Err(reason.because(error));
     }
@@ -36,9 +38,32 @@ pub(super) fn fill_empty_cache(
     }
     let reason = Reason::Guarded {
         code: codes::LEDGER_NOT_FOUND,
-        hint: "found a group there with `althing init`, or copy a ledger there with `althing import`",
+        hint: "store the signed founding as its first row with `Upstream::append`; on PostgreSQL, run `althing init` or `althing import`",
     };
     Err(reason.because(format!("{} has no ledger yet", database.name())))
+}
+
+/// Says how to recover if `error` is that the cache has an entry which replay refuses. That entry stays in the cache,
+/// because it keeps a restarted node from answering.
+pub(super) fn explain_refused_row(error: NodeError) -> NodeError {
+    let cause = match &error {
+        NodeError::Ledger(cause) => cause.as_ref(),
+        NodeError::Copy(CopyError::Ledger(cause)) => cause,
+        _ => return error,
+    };
+    let LedgerError::Replay(refusal) = cause else {
+        return error;
+    };
+
+    let hint = if refusal.problem.is_of_a_newer_version() {
+        Fault::UpgradeRequired.hint()
+    } else {
+        "if the store has that entry, remove its row and all later ones. Then rebuild the cache: close the node, delete \
+         only the folder `ledger` inside its directory, and open it again (on the command line, `althing verify --forget`)"
+    };
+    let code = refusal.code();
+    Reason::Guarded { code, hint }
+        .because(format!("the store's cache can't be replayed: {refusal}"))
 }
 
 /// Until the database has been read, a cache is only known to be complete up to its last entry.
@@ -61,6 +86,20 @@ impl Node {
             // After a failover to another member, this directory follows the new host, and the database falls behind.
             Err(_) if !self.is_host() => Ok(()),
             read => Ok(read?),
+        }
+    }
+
+    /// Fails if the cache has an entry that replay refuses. Fetching a row verifies only its hash chain.
+    pub(crate) fn check_cache(&self) -> Result<(), NodeError> {
+        if !self.is_cache {
+            return Ok(());
+        }
+        match self.ledger.view() {
+            Err(error) if matches!(*error, LedgerError::Replay(_)) => {
+                Err(explain_refused_row(error.into()))
+            }
+            // The read and the health report any other failure.
+            _ => Ok(()),
         }
     }
 

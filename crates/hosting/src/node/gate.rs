@@ -13,6 +13,7 @@ use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::lock;
+use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
 use crate::protocol::start::{Phase, Start};
@@ -69,6 +70,21 @@ impl Gate {
 }
 
 impl Replication<'_> {
+    /// Returns whether this host adds no entry until the time is [confirmed](Node::confirm_time).
+    #[must_use]
+    pub fn doubts_clock(&self) -> bool {
+        if self.node.role() != Role::Host {
+            return false;
+        }
+        let has_jumped = self
+            .node
+            .ledger
+            .trouble()
+            .is_some_and(|it| it.code == codes::CLOCK_JUMPED);
+        let writable = self.node.check_writable();
+        has_jumped || writable.is_err_and(|error| error.code() == Reason::Clock.code())
+    }
+
     /// Notes that a replica has synced with a release that reports no version.
     pub fn note_unversioned(&self, replica: &ReplicaId) {
         let (mut gate, now) = (lock(&self.node.gate), self.node.now());
@@ -137,11 +153,11 @@ impl Node {
     pub(super) fn admission(&self, commands: &[Command]) -> Result<Admission, NodeError> {
         self.check_not_moved()?;
         let (role, view) = (self.role(), self.ledger.view());
-        // A replica keeps statements even while its own ledger can't be read.
+        // A replica keeps statements even while its own ledger can't be read, and a database's client keeps stops.
         let view = view.or_else(|error| {
             self.ledger
                 .last_view()
-                .filter(|_| role == Role::Replica)
+                .filter(|_| role == Role::Replica || self.is_database_client())
                 .ok_or(error)
         })?;
 
@@ -184,6 +200,17 @@ impl Node {
     /// The error for a request that is refused for `reason`.
     pub(super) fn declined(&self, reason: Reason, state: &State) -> NodeError {
         let host = state.members.name_of(state.host.node);
+        let is_embedded = self.server.is_none() && self.breaker().is_none();
+        if reason == Reason::Copy && is_embedded && self.role() == Role::Host {
+            let reason = Reason::Guarded {
+                code: reason.code(),
+                hint: "give the builder the host's keys or, on a shared store, none: `propose`, `vote` and `stop` take the member's key themselves",
+            };
+            return reason.because(format!(
+                "this node can't write, because it was opened with `.keys(…)` that lack the machine key of the host, {host}"
+            ));
+        }
+
         reason.because(match reason {
             Reason::Offline => "nothing enters the ledger offline".to_owned(),
             Reason::ClusterNode => "this is a cluster node's ledger, and it has no host".to_owned(),

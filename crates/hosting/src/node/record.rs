@@ -12,13 +12,16 @@ use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
-use crate::protocol::statements::{StatementProspect, is_timely_ballot, proposal_of, prospect};
+use crate::protocol::statements::{
+    StatementProspect, date_after_future_entry, is_timely_ballot, proposal_of, prospect,
+};
 use crate::replica::Replica;
 use crate::store::installation::guards;
 use crate::store::place;
 use crate::store::queue;
 use crate::transport::connection::HostError;
 use althing::authorization::Role;
+use althing::ledger::ClockError;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
 use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
 
@@ -99,10 +102,10 @@ impl Node {
         let at = self.given_date(before.iter().chain(commands), &view.state);
         if !before.is_empty() {
             // Their signers' own installations report what the rules refuse.
-            self.write(&before, &queue, at)?;
+            self.write_after_head(&before, &queue, at)?;
         }
 
-        let outcomes = self.write(commands, &queue, at)?;
+        let outcomes = self.write_after_head(commands, &queue, at)?;
         if !before.is_empty() {
             let now = self.ledger.now();
             // This only tidies the queue; a failure shows in the next status.
@@ -115,6 +118,34 @@ impl Node {
         let outcomes = outcomes
             .map(|(command, outcome)| outcome.map_err(|it| self.keep_evidence(command, it)));
         Ok(outcomes.collect())
+    }
+
+    /// As [`write`](Self::write), but without a `given` date, a stop is recorded even after an entry from a fast clock.
+    fn write_after_head(
+        &self,
+        commands: &[Command],
+        queue: &Queue,
+        given: Option<Timestamp>,
+    ) -> Result<Vec<SubmitResult>, NodeError> {
+        if given.is_some() {
+            return self.write(commands, queue, given);
+        }
+        loop {
+            let view = self.ledger.view()?;
+            let at = date_after_future_entry(commands, Facts::new(&view.state, self.ledger.now()));
+            let written = self.write(commands, queue, at);
+
+            // Another writer may have appended a later entry since the date was chosen.
+            let is_too_early = match &written {
+                Ok(outcomes) => outcomes
+                    .iter()
+                    .any(|it| it.as_ref().is_err_and(is_before_head)),
+                Err(error) => is_before_head(error),
+            };
+            if !is_too_early || self.ledger.view()?.head == view.head {
+                return written;
+            }
+        }
     }
 
     /// The date of the entries, if the caller has given the time.
@@ -194,7 +225,8 @@ impl Node {
 
         let view = self.ledger.view()?;
         let queue = queue::load(self.dir());
-        let pending = queue.recordable_stops(Facts::new(&view.state, now));
+        let facts = Facts::new(&view.state, now);
+        let pending = queue.recordable_stops(facts);
         for command in outgoing {
             let is_own = queue.waiting().any(|queued| queued.command == command);
             let is_due = match proposal_of(&command) {
@@ -204,7 +236,7 @@ impl Node {
                 }
                 _ => is_running || !matches!(command, Command::AnchorRecords(_)),
             };
-            if is_due && command.dated() <= Some(now) {
+            if is_due && command.dated() <= Some(facts.latest_stop_date()) {
                 // The next step reports what the rules refuse.
                 let _ = self.record(&[command]);
             }
@@ -305,6 +337,17 @@ impl Node {
         }
         Ok(())
     }
+}
+
+fn is_before_head(error: &NodeError) -> bool {
+    let NodeError::Ledger(error) = error else {
+        return false;
+    };
+    matches!(
+        **error,
+        LedgerError::Refused(Refusal::Time { .. })
+            | LedgerError::Clock(ClockError::HeadInFuture { .. })
+    )
 }
 
 /// The evidence that a command is, or that a ballot makes together with the voter's recorded one.

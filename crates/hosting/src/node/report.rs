@@ -1,6 +1,7 @@
 //! What an installation knows beyond its ledger, for `status`, pages and metrics.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::slice;
 
 use serde::Serialize;
@@ -19,8 +20,8 @@ use crate::store::statements::{SentStatement, dropped_statements, sent};
 use crate::{history, lock};
 use althing::authorization::{Authorizer, DroppedDecision, Fault, Role};
 use althing::rules::grants::CheckReason;
-use althing::side_files::{LAST_SHARED, REPLICAS};
-use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, State, Subject};
+use althing::side_files::{EVIDENCE, LAST_SHARED, REPLICAS};
+use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, NodeId, State, Subject};
 
 /// The statements and peers of an installation.
 #[derive(Debug, Serialize)]
@@ -79,6 +80,21 @@ impl Replication<'_> {
     #[must_use]
     pub fn not_reached(&self, report: &NodeReport, stop: &StopProgress) -> Vec<String> {
         self.node.not_reached(report, slice::from_ref(stop), true)
+    }
+
+    /// The host that signed two histories and the file that proves it, unless the ledger has that evidence. Submitting
+    /// it is left to a person, because an honest restore can fork the ledger too.
+    #[must_use]
+    pub fn unrecorded_fork(&self, state: &State) -> Option<(NodeId, PathBuf)> {
+        // A file that can't be read proves nothing.
+        let text = EVIDENCE.read(self.node.dir()).ok()??;
+        let proof = serde_json::from_str(&text).ok()?;
+        match &proof {
+            Command::Accuse(evidence) if !is_recorded(&proof, state) => {
+                Some((evidence.node(), EVIDENCE.path(self.node.dir())))
+            }
+            _ => None,
+        }
     }
 
     /// Returns whether `cursor` is an entry of the current history.

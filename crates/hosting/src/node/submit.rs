@@ -10,6 +10,7 @@ use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
+use crate::protocol::statements::{date_after_future_entry, may_be_stop};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
@@ -148,7 +149,7 @@ impl Node {
     }
 
     /// Confirms, for the operator, that the host's clock is right and that it need not wait for any replica, as
-    /// `althing host confirm-time` does.
+    /// `althing host confirm-time` does. It then records the stops that have waited for that.
     ///
     /// # Errors
     /// If this is not the host, or its directory can't be written.
@@ -168,11 +169,21 @@ impl Node {
                 && TrustedClock::load(self.dir(), &view.state).is_none_or(|clock| clock.is_lone),
         }
         .store(self.dir())?;
+        self.ledger.confirm_time();
 
-        if self.admission(&[])? == Admission::Keep {
+        let admission = self.admission(&[])?;
+        if admission == Admission::Keep {
             self.record_overdue()?;
             self.write_deadlines(Some(at.max(view.state.now)))?;
             self.record_kept(&mut self.replica(), true)?;
+        } else if admission == Admission::Record {
+            let facts = Facts::new(&view.state, at);
+            let mut stops = queue::load(self.dir()).recordable_stops(facts);
+            stops.retain(|command| command.dated() <= Some(facts.latest_stop_date()));
+            if !stops.is_empty() {
+                // A stop that the rules refuse stays pending, and the status says so.
+                self.submit_each(&stops)?;
+            }
         }
         Ok(())
     }
@@ -220,7 +231,7 @@ impl Node {
     /// The error for a write that this host refuses. If the reason is temporary and the statements are all pending
     /// stops, they are kept instead, because they count without the host.
     fn refuse(&self, commands: &[Command], reason: Reason) -> Result<NodeError, NodeError> {
-        let refusal = self.declined(reason, &self.ledger.view()?.state);
+        let refusal = self.declined(reason, &self.latest_view()?.state);
         if !reason.is_temporary() {
             return Ok(refusal);
         }
@@ -255,6 +266,13 @@ impl Node {
 
     /// Clocks are never quite the same, so a statement from the near future waits for its date.
     fn await_date(&self, commands: &[Command]) {
+        if let Some(view) = self.ledger.last_view()
+            && date_after_future_entry(commands, Facts::new(&view.state, self.ledger.now()))
+                .is_some()
+        {
+            return;
+        }
+
         let dated = commands
             .iter()
             .filter_map(Command::dated)
@@ -324,15 +342,7 @@ impl Node {
         let Ok(view) = self.latest_view() else {
             return false;
         };
-        let may_be_stop = |command: &Command| match command {
-            Command::Propose(signed) => signed.content().action.is_stop(),
-            Command::Vote(signed) => {
-                let vote = view.state.proposals.named(&signed.content().proposal);
-                vote.is_none_or(|vote| vote.content.action.is_stop())
-            }
-            _ => false,
-        };
-        if !commands.iter().any(may_be_stop) {
+        if !commands.iter().any(|it| may_be_stop(it, &view.state)) {
             return false;
         }
 

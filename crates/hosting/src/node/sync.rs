@@ -49,11 +49,13 @@ impl Node {
     ///
     /// # Errors
     /// If the host can't be reached or sends something invalid. The node still answers checks, and still has the stops
-    /// from its peers.
+    /// from its peers. If a database has a row that replay refuses, the node allows nothing, and the error's
+    /// [hint](NodeError::hint) says how to recover.
     pub fn sync(&self) -> Result<SyncReport, NodeError> {
         let read = self.read_database();
         // The peers may know of a stop even while the database is down.
         let synced = self.sync_with(SyncOptions::default());
+        self.check_cache()?;
         read?;
         Ok(self.after_delivery(synced?))
     }
@@ -180,7 +182,9 @@ impl Node {
     /// # Errors
     /// As [`sync`](Self::sync).
     pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
-        self.read_database()?;
+        let read = self.read_database();
+        self.check_cache()?;
+        read?;
         self.step_with_host()
     }
 

@@ -277,7 +277,9 @@ impl Queue {
         }
 
         // Leave out the caller's own statements. They are recorded afterwards, so that the caller gets their entries.
-        before.retain(|command| !commands.contains(command) && command.dated() <= Some(facts.now));
+        before.retain(|command| {
+            !commands.contains(command) && command.dated() <= Some(facts.latest_stop_date())
+        });
         before
     }
 

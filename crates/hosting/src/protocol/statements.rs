@@ -176,6 +176,33 @@ pub(crate) fn open_stops(state: &State) -> impl Iterator<Item = &ProposalState> 
     open.filter(|vote| vote.content.action.is_stop())
 }
 
+/// Returns whether a statement proposes a stop, or is a ballot on a stop or on a proposal that the ledger lacks.
+pub(crate) fn may_be_stop(command: &Command, state: &State) -> bool {
+    match command {
+        Command::Propose(signed) => signed.content().action.is_stop(),
+        Command::Vote(signed) => {
+            let vote = state.proposals.named(&signed.content().proposal);
+            vote.is_none_or(|vote| vote.content.action.is_stop())
+        }
+        _ => false,
+    }
+}
+
+/// The date for the entries of a stop while the last entry is in the future; `None` if the clock has to date `commands`.
+/// Evidence qualifies too, because it is recorded before a stop, and so does the state record for the stop's receipt.
+pub(crate) fn date_after_future_entry(commands: &[Command], facts: Facts<'_>) -> Option<Timestamp> {
+    let state = facts.state;
+    let qualifies = |command: &Command| {
+        may_be_stop(command, state) || matches!(command, Command::Accuse(_) | Command::RecordState)
+    };
+    if state.now <= facts.now || !commands.iter().all(qualifies) {
+        return None;
+    }
+    let dates = commands.iter().filter_map(Command::dated);
+    let at = dates.fold(state.now, Timestamp::max);
+    (at <= facts.latest_stop_date()).then_some(at)
+}
+
 /// Returns whether a statement is safe to send to a new host without asking its signer.
 pub(crate) const fn survives_failover(command: &Command) -> bool {
     match command {

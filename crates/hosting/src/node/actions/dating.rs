@@ -30,7 +30,7 @@ impl Node {
         let Some(url) = place::followed_host(self.dir())? else {
             return match self.admission(&[])? {
                 Admission::Refuse(Reason::Clock) => {
-                    Err(self.declined(Reason::Clock, &self.ledger.view()?.state))
+                    Err(self.declined(Reason::Clock, &self.latest_view()?.state))
                 }
                 _ => Ok(now),
             };
@@ -67,6 +67,9 @@ impl Node {
         // latest grant.
         match self.ledger.last_view() {
             Some(view) if !self.is_host() => Ok(now.max(view.state.now.next())),
+            Some(view) if view.state.now > now && self.options.given_time.is_none() => {
+                Ok(view.state.now.next())
+            }
             _ => Ok(now),
         }
     }

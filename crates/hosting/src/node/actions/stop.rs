@@ -3,7 +3,7 @@
 use super::commit::Log;
 use super::{Committed, StopOutcome};
 use crate::error::CopyError;
-use crate::node::{Node, NodeError};
+use crate::node::{Node, NodeError, Replication};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::proposal_of;
 use crate::protocol::stops::{StopProgress, stops_to_sign};
@@ -67,6 +67,7 @@ impl Node {
     ///
     /// # Errors
     /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
+    /// With the code `stop.undelivered`, the approval counts here, and is kept until a sync can give it to the database.
     /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`].
     pub fn stop(
         &self,
@@ -85,9 +86,9 @@ impl Node {
     /// already. [`prepare`](Self::prepare) also says what follows from it.
     ///
     /// # Errors
-    /// If the name is ambiguous, or the ledger can't be read.
+    /// If the name is ambiguous, or the ledger has never been read.
     pub fn stop_actions(&self, request: &StopRequest) -> Result<Vec<Action>, NodeError> {
-        let state = &self.ledger.view()?.state;
+        let state = &self.latest_view()?.state;
         let (kind, subject) = request.subject.resolve(state)?;
         Ok(stops_to_sign(
             kind,
@@ -106,7 +107,7 @@ impl Node {
         revokes: bool,
         log: Log<'_>,
     ) -> Result<(Committed, StopOutcome), NodeError> {
-        let (kind, subject) = name.resolve(&self.ledger.view()?.state)?;
+        let (kind, subject) = name.resolve(&self.latest_view()?.state)?;
         let (committed, votes) = self.submit_plan(key, plan, log)?;
 
         // A vote has no progress if an identical stop has passed in its place, or if it has ended.
@@ -118,7 +119,7 @@ impl Node {
         Ok((committed, outcome))
     }
 
-    /// Gives the database what it lacks of `votes`. A repeated command has nothing left to sign, but still has to
+    /// Gives the host's ledger or the database what it lacks of `votes`. A repeated command has nothing left to sign, but still has to
     /// deliver what was signed before.
     ///
     /// # Errors
@@ -139,6 +140,10 @@ impl Node {
                 Err(error) => committed.kept = Some(error),
             }
         }
+        if !self.is_database_client() {
+            return Ok(());
+        }
+
         let Some(failure) = &committed.kept else {
             // This stop is in the ledger. The status reports any other statement that is still kept.
             let _ = self.deliver_kept();
@@ -148,7 +153,12 @@ impl Node {
         if self.gossip(false) {
             return Ok(());
         }
-        Err(undelivered(failure))
+        let hint = if Replication::of(self).doubts_clock() {
+            "if this machine's clock is right, run `althing host confirm-time` or call `Node::confirm_time`; otherwise correct it, and repeat the stop"
+        } else {
+            "repeat this command until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it"
+        };
+        Err(undelivered(failure, hint))
     }
 
     /// Returns whether a stop is among the pending stops, and so reaches the peers even if the host did not get it.
@@ -168,7 +178,7 @@ impl Node {
     }
 }
 
-fn undelivered(failure: &NodeError) -> NodeError {
+fn undelivered(failure: &NodeError, hint: &str) -> NodeError {
     let cause = match failure {
         NodeError::Copy(CopyError::Kept(HostError::Refused { detail, .. })) => detail.clone(),
         NodeError::Copy(CopyError::Kept(cause)) => cause.to_string(),
@@ -177,7 +187,7 @@ fn undelivered(failure: &NodeError) -> NodeError {
     CopyError::coded(
         "stop.undelivered",
         format!("your approval is signed and kept, but it has not left this machine: {cause}"),
-        "repeat this command until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it",
+        hint,
     )
     .into()
 }

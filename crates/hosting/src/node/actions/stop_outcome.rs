@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::AlsoSigned;
 use crate::node::report::{NodeReport, remaining_grants};
-use crate::node::{Node, NodeError};
+use crate::node::{Node, NodeError, Replication};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{NextChange, Standing};
 use althing::rules::action::{FreezeTarget, Matter};
@@ -15,6 +15,7 @@ use althing::{Action, GrantKind, ProposalId, ProposalKind, Seconds, Subject, Tim
 
 const RECORDED: &str = "Stopped, and in the ledger.";
 const AS_OF_LAST_SYNC: &str = "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.";
+const CLOCK_IN_DOUBT: &str = "This stop can't enter the ledger until the time is confirmed, because this machine's clock may have jumped since the last entry. If the clock is right, run `althing host confirm-time`. Otherwise correct it, and repeat the stop.";
 const ENDED: &str = "Not stopped: the vote has ended. Run this command again.";
 
 /// How far a stop has come. It displays as one sentence, and serializes as `althing stop --json` prints it.
@@ -181,6 +182,9 @@ impl Node {
         }
 
         let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
+        if is_unrecorded && Replication::of(self).doubts_clock() {
+            warnings.push(CLOCK_IN_DOUBT.to_owned());
+        }
         let summary = StopSummary {
             frozen_until: if revokes {
                 None
@@ -232,6 +236,10 @@ impl Node {
 
         let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
         let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
+        let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
+        if is_unrecorded && Replication::of(self).doubts_clock() {
+            warnings.push(CLOCK_IN_DOUBT.to_owned());
+        }
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
             stopped: is_recorded || is_complete,
@@ -241,7 +249,7 @@ impl Node {
             returns: None,
             also_signed: also_signed.to_vec(),
             not_reached,
-            warnings: also_signed.iter().map(ToString::to_string).collect(),
+            warnings,
         })
     }
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::lease::{CLEARED, Lease, Stored};
+use super::lease::{CLEARED, Lease, LeaseEnd, Stored};
 use crate::protocol::clocks::{TOLERANCE, difference, shifted};
-use althing::authorization::Authorizer;
+use althing::authorization::{Authorizer, Role};
 use althing::receipts::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -35,6 +35,36 @@ pub(crate) struct Start {
     pub(crate) at: Timestamp,
     /// False if the clocks have not been compared, so that the whole permitted difference is assumed.
     pub(crate) is_measured: bool,
+    /// True if the stop was dated in this installation's future. `at` then follows from when it was first seen here.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_misdated: bool,
+}
+
+impl Start {
+    /// Corrects the start of a stop that is known at `now`, and so can't have been decided later.
+    pub(crate) fn seen_at(self, now: Timestamp) -> Self {
+        if self.at <= now {
+            return self;
+        }
+        Self {
+            at: shifted(now, -(TOLERANCE as i64) * 1_000_000),
+            is_measured: false,
+            is_misdated: true,
+        }
+    }
+
+    /// Returns whether the stop may have been decided before a lease's `end`.
+    fn may_precede(self, end: &LeaseEnd, authorizer: &Authorizer) -> bool {
+        if end.at >= self.at {
+            return true;
+        }
+        if !self.is_misdated || end.decision.is_some() {
+            return false;
+        }
+        // The stop may be much older than the first sight of it. Only a host that saw the work end by itself would have
+        // seen the stop then.
+        end.denied || end.is_inferred() || authorizer.health().role() != Role::Host
+    }
 }
 
 impl Stop {
@@ -129,6 +159,7 @@ impl Stop {
         Start {
             at: shifted(self.at, -offset.unwrap_or(TOLERANCE as i64 * 1_000_000)),
             is_measured: offset.is_some(),
+            is_misdated: false,
         }
     }
 
@@ -222,7 +253,7 @@ impl Stop {
         is_in_force
             && !self.predates(lease)
             && self.covers(&lease.subject, state)
-            && self.start(None).at <= ended_at
+            && self.start(None).seen_at(authorizer.now()).at <= ended_at
             && (self.possible_ends(state).into_iter())
                 .filter(|at| *at < now)
                 .chain([self.at, now])
@@ -237,7 +268,10 @@ impl Stop {
     pub(crate) fn applies_to(&self, lease: &Lease, start: Start, authorizer: &Authorizer) -> bool {
         // A failover can renumber the entries, so the time counts too.
         let was_running = (!self.predates(lease) || lease.started_at < start.at)
-            && lease.end.as_ref().is_none_or(|end| end.at >= start.at);
+            && lease
+                .end
+                .as_ref()
+                .is_none_or(|end| start.may_precede(end, authorizer));
         self.is_named_by(lease)
             || was_running
                 && self.covers(&lease.subject, authorizer.state())

@@ -43,18 +43,19 @@ pub(crate) struct ListedReplica {
 
 impl ListedReplica {
     /// Returns whether the replica may have gone on running the stop's subject without its server knowing.
-    pub(crate) fn has_missed(&self, stop: &Stop) -> bool {
+    /// `decided_at` is by the server's clock.
+    pub(crate) fn has_missed(&self, stop: &Stop, decided_at: Timestamp) -> bool {
         let reported = self.stops.get(&stop.proposal);
         let has_reported = match stop.entry {
             // The model may have started again between a pending stop and its entry.
             Some(entry) => reported == Some(&stop.entry) || self.entries >= entry,
             None => reported.is_some(),
         };
-        !has_reported && self.retired_at.is_none_or(|at| at >= stop.at)
+        !has_reported && self.retired_at.is_none_or(|at| at >= decided_at)
     }
 
     /// Returns whether the member has to wait for its report on a stop.
     pub(crate) fn is_awaited(&self, stop: &Stop) -> bool {
-        self.retired_at.is_none() && self.has_missed(stop)
+        self.retired_at.is_none() && self.has_missed(stop, stop.at)
     }
 }

@@ -1,0 +1,117 @@
+//! Nodes on a store that is down, panics or has a forged row.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::mpsc::channel;
+
+use super::is_allowed;
+use super::site::{Failure, Site, Store, recorded_stops};
+use super::support::waiting::wait_for;
+use althing::rules::DatedEvent;
+use althing::{Head, Seconds};
+use althing_hosting::Node;
+
+fn found() -> (Site, Arc<Store>) {
+    let store = Arc::default();
+    (Site::found(Some(&store)), store)
+}
+
+fn await_answer(node: &Node, expected: Option<bool>) {
+    wait_for("the answer changes", || {
+        (is_allowed(node) == expected).then_some(())
+    });
+}
+
+#[test]
+fn a_node_that_has_written_fails_closed_in_an_outage_but_keeps_its_stop() {
+    let (mut site, store) = found();
+    let node = site.open("ada");
+    site.revoke(&node, 0).unwrap();
+    store.fail(Some(Failure::Outage));
+    await_answer(&node, None);
+
+    assert_eq!(
+        site.propose_another(&node).unwrap_err().code(),
+        "ledger.behind"
+    );
+    assert_eq!(
+        site.revoke(&node, 1).unwrap_err().code(),
+        "stop.undelivered"
+    );
+    assert_eq!(is_allowed(&node), Some(false));
+
+    store.fail(None);
+    node.sync().unwrap();
+    assert_eq!(recorded_stops(&site.open("bo")), 1);
+}
+
+#[test]
+fn polling_continues_after_a_read_has_panicked() {
+    let (mut site, store) = found();
+    let reader = site.open("bo");
+    let _follower = reader.follow().unwrap();
+    store.fail(Some(Failure::ReadsPanic));
+    wait_for("a poll fails", || reader.ledger().database_outage());
+    assert_eq!(reader.sync().unwrap_err().code(), "upstream.failed");
+
+    store.fail(None);
+    site.revoke_with_both(&site.open("ada"));
+    await_answer(&reader, Some(false));
+}
+
+#[test]
+fn a_node_reads_and_writes_after_an_append_has_panicked() {
+    let (mut site, store) = found();
+    let node = site.open("ada");
+    store.fail(Some(Failure::AppendsPanic));
+    assert_eq!(
+        site.propose_another(&node).unwrap_err().code(),
+        "ledger.durability-unknown"
+    );
+
+    store.fail(None);
+    site.revoke_with_both(&site.open("bo"));
+    node.sync().unwrap();
+    assert_eq!(is_allowed(&node), Some(false));
+    site.propose_another(&node).unwrap();
+}
+
+#[test]
+fn a_forged_row_is_reported_and_keeps_a_node_closed_until_its_cache_is_rebuilt() {
+    let (site, store) = found();
+    let node = site.open("bo");
+    let founding = node.events(Head::GENESIS).next().unwrap().unwrap();
+    store.insert(&DatedEvent {
+        at: node.ledger().now(),
+        event: founding.event,
+    });
+
+    let refusal = node.sync().unwrap_err();
+    let hint = refusal.hint().unwrap();
+    assert!(refusal.to_string().contains("entry 7"), "{refusal}");
+    assert!(hint.contains("the folder `ledger`"));
+    assert_eq!(node.step().unwrap_err().code(), refusal.code());
+    let (sender, warnings) = channel();
+    let follower = node.follow_with(move |text| sender.send(text.to_owned()).unwrap());
+    assert!(wait_for("a warning", || warnings.try_recv().ok()).contains(hint));
+    assert_eq!(is_allowed(&node), None);
+    drop((follower, node));
+
+    store.rows.lock().unwrap().pop();
+    let reopened = site.builder("bo", Seconds::days(0)).open();
+    assert_eq!(reopened.unwrap_err().hint(), Some(hint));
+    fs::remove_dir_all(site.path("bo", "node/ledger")).unwrap();
+    assert_eq!(is_allowed(&site.open("bo")), Some(true));
+}
+
+#[test]
+fn a_node_without_the_hosts_key_says_that_its_keys_keep_it_from_writing() {
+    let (mut site, store) = found();
+    let builder = site.builder("bo", Seconds::days(0)).keys(site.keys("bo"));
+    let rows = store.rows.lock().unwrap().len();
+
+    let refusal = site.revoke(&builder.open().unwrap(), 1).unwrap_err();
+    assert_eq!(refusal.code(), "ledger.copy");
+    assert!(refusal.to_string().contains("`.keys(…)`"), "{refusal}");
+    assert_eq!(store.rows.lock().unwrap().len(), rows);
+}
