@@ -122,6 +122,7 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use crate::error::CopyError;
 use crate::heads::SignedHeads;
 use crate::lock;
+use crate::protocol::situation::Situation;
 use crate::replica::{Replica, Settings};
 use crate::store::installation::pins::Pins;
 use crate::store::installation::restored;
@@ -323,6 +324,10 @@ impl Node {
     #[must_use]
     pub fn is_host(&self) -> bool {
         matches!(followed_host(self.dir()), Ok(None)) && !CLUSTER.exists(self.dir())
+    }
+
+    fn situation(&self) -> Situation {
+        Situation::of(self.role(), self.server.is_some(), self.is_cache)
     }
 
     pub(crate) fn dir(&self) -> &Path {

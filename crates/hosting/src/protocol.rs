@@ -28,6 +28,7 @@ pub(crate) mod queue;
 pub(crate) mod reliance;
 pub(crate) mod restore;
 pub(crate) mod role;
+pub(crate) mod situation;
 pub(crate) mod start;
 pub(crate) mod statements;
 pub(crate) mod stops;

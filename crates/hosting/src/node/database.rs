@@ -112,19 +112,13 @@ impl Node {
         }
     }
 
-    /// Returns whether this is a command, a wrapper or a program that reaches the ledger through its database. Like a
-    /// replica, it has to deliver its statements itself.
-    pub(super) fn is_database_client(&self) -> bool {
-        self.is_cache && self.server.is_none() && self.is_host()
-    }
-
     /// Delivers the statements that are kept in this directory because the database, or the host's server, could not
     /// take them.
     ///
     /// # Errors
     /// If they still can't be recorded.
     pub(super) fn deliver_kept(&self) -> Result<(), NodeError> {
-        if !self.is_database_client() || self.options.is_offline {
+        if !self.situation().is_database_client() || self.options.is_offline {
             return Ok(());
         }
         for command in self.kept_statements()? {

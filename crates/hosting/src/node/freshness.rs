@@ -123,7 +123,7 @@ impl Node {
             return;
         }
         // A database's client depends on the host's server for that, unless it shares that server's directory.
-        if self.is_database_client() && !CONTACTS.exists(self.dir()) {
+        if self.situation().is_database_client() && !CONTACTS.exists(self.dir()) {
             return;
         }
 

@@ -16,6 +16,7 @@ use crate::lock;
 use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
+use crate::protocol::situation::Situation;
 use crate::protocol::start::{Phase, Start};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::installation::restored::{self, Wait};
@@ -157,7 +158,7 @@ impl Node {
         let view = view.or_else(|error| {
             self.ledger
                 .last_view()
-                .filter(|_| role == Role::Replica || self.is_database_client())
+                .filter(|_| role == Role::Replica || self.situation().is_database_client())
                 .ok_or(error)
         })?;
 
@@ -200,8 +201,14 @@ impl Node {
     /// The error for a request that is refused for `reason`.
     pub(super) fn declined(&self, reason: Reason, state: &State) -> NodeError {
         let host = state.members.name_of(state.host.node);
-        let is_embedded = self.server.is_none() && self.breaker().is_none();
-        if reason == Reason::Copy && is_embedded && self.role() == Role::Host {
+        let is_embedded = self.breaker().is_none();
+        if reason == Reason::Copy
+            && is_embedded
+            && matches!(
+                self.situation(),
+                Situation::HostClient | Situation::DatabaseClient
+            )
+        {
             let reason = Reason::Guarded {
                 code: reason.code(),
                 hint: "give the builder the host's keys or, on a shared store, none: `propose`, `vote` and `stop` take the member's key themselves",

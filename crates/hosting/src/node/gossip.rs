@@ -20,12 +20,12 @@ use crate::peers::{
 use crate::protocol::exchange::{SharedStops, Summary};
 use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
+use crate::protocol::situation::Situation;
 use crate::protocol::statements::proposal_of;
 use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
-use althing::authorization::Role;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::statement::StatementContent;
@@ -169,14 +169,11 @@ impl Node {
 
     /// Returns whether this is a host that knows of no peer.
     pub(crate) fn is_alone(&self) -> bool {
-        !PEERS.exists(self.dir()) && self.is_host() && !self.has_host_elsewhere()
-    }
-
-    /// Returns whether this is a database's client, and the ledger names the host's server. That server is its first
-    /// peer.
-    fn has_host_elsewhere(&self) -> bool {
+        if PEERS.exists(self.dir()) || !self.is_host() {
+            return false;
+        }
         let view = self.ledger.last_view();
-        self.is_database_client() && view.is_some_and(|view| view.state.host.url.is_some())
+        view.is_none_or(|view| self.named_host(&view.state).is_none())
     }
 
     pub(super) fn followed_url(&self) -> Option<String> {
@@ -198,6 +195,35 @@ impl Node {
         Some((url, server))
     }
 
+    fn has_peers(&self) -> bool {
+        match self.situation() {
+            Situation::HostServer
+            | Situation::HostClient
+            | Situation::DatabaseClient
+            | Situation::Replica => true,
+            // The node's broadcast is the usual way. The peers still bring stops if the node hangs, is cut off or is down.
+            Situation::ClusterNode => {
+                self.server.is_some()
+                    || self.peers.is_relaying.load(SeqCst)
+                    || !self.has_attesting_node()
+            }
+            Situation::Copy | Situation::DatabaseCopy => false,
+        }
+    }
+
+    /// The host's address in the ledger, if the server there is a peer of this node.
+    fn named_host<'a>(&self, state: &'a State) -> Option<&'a str> {
+        let url = state.host.url.as_ref()?.as_str();
+        let is_peer = match self.situation() {
+            Situation::Replica => self.followed_url().is_some(),
+            Situation::DatabaseClient | Situation::DatabaseCopy => true,
+            // The former host's server has to be told of an election that its member did not sign.
+            Situation::ClusterNode => !self.speaks_for(state.host.node, state),
+            Situation::HostServer | Situation::HostClient | Situation::Copy => false,
+        };
+        is_peer.then_some(url)
+    }
+
     /// The servers to exchange with.
     pub(crate) fn peer_list(&self, with_former_hosts: bool) -> Vec<Peer> {
         let Some(view) = self
@@ -208,33 +234,15 @@ impl Node {
             return Vec::new();
         };
         let (state, followed) = (&view.state, self.followed_url());
-        let has_peers = match self.role() {
-            Role::Host | Role::Replica => true,
-            // The node's broadcast is the usual way. The peers still bring stops if the node hangs, is cut off or is down.
-            Role::ClusterNode => {
-                self.server.is_some()
-                    || self.peers.is_relaying.load(SeqCst)
-                    || !self.has_attesting_node()
-            }
-            _ => false,
-        };
-        if !has_peers || self.own_member(state).is_none() {
+        if !self.has_peers() || self.own_member(state).is_none() {
             return Vec::new();
         }
 
         let book = self.book(&view);
         let announced = book.servers(state);
         let former = book.former_hosts().filter(|_| with_former_hosts);
-        // The followed server counts as the host's, unless it has turned out to be a relay. Cluster nodes also contact
-        // the former host's server, which is told of an election that they did not sign.
-        let asks_former =
-            self.role() == Role::ClusterNode && !self.speaks_for(state.host.node, state);
-        let named = state
-            .host
-            .url
-            .as_ref()
-            .map(|url| url.as_str())
-            .filter(|_| followed.is_some() || asks_former || self.is_database_client());
+        // The followed server counts as the host's, unless it has turned out to be a relay.
+        let named = self.named_host(state);
         let is_relay =
             |url: &str| lock(&self.peers.relays).contains(&(state.host.node, url.to_owned()));
         let host = followed
@@ -296,7 +304,7 @@ impl Node {
             .is_some_and(is_local);
 
         // The group has named this address, and a replica would follow it.
-        let is_hosts = self.is_database_client() && is_named;
+        let is_hosts = self.situation().is_database_client() && is_named;
         let allows_private =
             self.options.allows_private_peers || peer.is_followed || is_hosts || is_host_local;
         self.settings

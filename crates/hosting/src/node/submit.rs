@@ -9,6 +9,7 @@ use crate::error::CopyError;
 use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
+use crate::protocol::situation::Situation;
 use crate::protocol::start::Phase;
 use crate::protocol::statements::{date_after_future_entry, may_be_stop};
 use crate::store::installation::guards::{self, TrustedClock};
@@ -17,7 +18,7 @@ use crate::store::queue;
 use crate::store::statements::{SentStatement, sent};
 use crate::threads::{self, Executor};
 use crate::transport::connection::HostError;
-use althing::authorization::{Fault, Role};
+use althing::authorization::Fault;
 use althing::ledger::time_after;
 use althing::{Command, Digest, Entry, LedgerError, Timestamp};
 
@@ -85,7 +86,7 @@ impl Node {
                 // The host's server may be down, and then no replica would fetch the stop that this command has
                 // recorded.
                 Ok(_) => {
-                    self.server.is_none()
+                    self.situation().writes_directly()
                         && !self.is_alone()
                         && self.stop_progress_of(commands).is_some()
                 }
@@ -155,7 +156,7 @@ impl Node {
     /// If this is not the host, or its directory can't be written.
     pub fn confirm_time(&self) -> Result<(), NodeError> {
         let (view, at) = (self.ledger.view()?, self.ledger.now());
-        if self.role() == Role::ClusterNode {
+        if self.situation() == Situation::ClusterNode {
             return Err(self.declined(Reason::ClusterNode, &view.state));
         }
         if !self.is_host() {

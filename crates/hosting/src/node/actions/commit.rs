@@ -4,7 +4,6 @@ use std::io;
 
 use super::{AlsoSigned, Committed, Plans, Submission};
 use crate::node::{Node, NodeError};
-use althing::authorization::Role;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::plan::{Plan, PlanStep, Purpose, StatementDraft, Wish};
 use althing::rules::decide;
@@ -101,8 +100,7 @@ impl Node {
             plan.intent.wish,
             Wish::Stop { .. } | Wish::FreezeEverything { .. }
         );
-        let is_hosts_command = self.server.is_none() && self.role() == Role::Host;
-        if is_stop && (is_hosts_command || self.is_database_client()) {
+        if is_stop && self.situation().writes_directly() {
             self.deliver_stop(&votes, &mut committed)?;
         }
         Ok((committed, votes))

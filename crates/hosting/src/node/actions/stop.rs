@@ -140,7 +140,7 @@ impl Node {
                 Err(error) => committed.kept = Some(error),
             }
         }
-        if !self.is_database_client() {
+        if !self.situation().is_database_client() {
             return Ok(());
         }
 
