@@ -42,7 +42,8 @@
 //! | `actions/dating.rs` | chooses a statement's date |
 //! | `actions/prepare.rs` | gathers the facts for a plan |
 //! | `actions/commit.rs` | signs a plan's drafts, and submits them |
-//! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and tell the member how far it has come |
+//! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and work out how far it has come |
+//! | `actions/stop_wording.rs` | puts that into words |
 //! | [`submit`] | sends signed statements to this ledger, the host or the cluster |
 //! | [`gate`] | checks whether the host may write: its key, its history, its clock and its wait after starting |
 //! | [`record`] | writes to the host's ledger; no other file submits statements to it |

@@ -10,6 +10,7 @@ mod dating;
 mod prepare;
 mod stop;
 mod stop_outcome;
+mod stop_wording;
 
 use std::io;
 

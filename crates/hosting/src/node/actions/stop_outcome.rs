@@ -5,6 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::AlsoSigned;
+use super::stop_wording::{Headline, Warning};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
@@ -12,11 +13,6 @@ use althing::authorization::{NextChange, Standing};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
-
-const RECORDED: &str = "Stopped, and in the ledger.";
-const AS_OF_LAST_SYNC: &str = "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.";
-const CLOCK_IN_DOUBT: &str = "This stop can't enter the ledger until the time is confirmed, because this machine's clock may have jumped since the last entry. If the clock is right, run `althing host confirm-time`. Otherwise correct it, and repeat the stop.";
-const ENDED: &str = "Not stopped: the vote has ended. Run this command again.";
 
 /// How far a stop has come. It displays as one sentence, and serializes as `althing stop --json` prints it.
 #[derive(Debug, Serialize)]
@@ -135,39 +131,30 @@ impl Node {
                 .iter()
                 .any(|vote| vote.kind.matter() == Matter::Grant);
         let least = stops.iter().min_by_key(|stop| stop.state);
-        let sentence = match least {
-            None if stopped && authorizer.health().problem().is_some() => {
-                AS_OF_LAST_SYNC.to_owned()
+        let headline = match least {
+            None if stopped && authorizer.health().problem().is_some() => Headline::AsOfLastSync,
+            _ if stopped && left.is_empty() => Headline::Recorded,
+            Some(least) if least.state == StopState::Collecting => {
+                if revokes && frozen_until(&standing).is_some() {
+                    Headline::OnlyFrozen(least)
+                } else if revokes && has_only_votes {
+                    Headline::OnlyProposed(least)
+                } else {
+                    Headline::Progress(least)
+                }
             }
-            _ if stopped && left.is_empty() => RECORDED.to_owned(),
-            Some(least)
-                if revokes
-                    && least.state == StopState::Collecting
-                    && frozen_until(&standing).is_some() =>
-            {
-                format!("Frozen, but not revoked yet. {}.", least.needed())
-            }
-            Some(least) if revokes && least.state == StopState::Collecting && has_only_votes => {
-                format!(
-                    "Denied now, but a vote to allow it is open, which this revocation would end. {}.",
-                    least.needed()
-                )
-            }
-            Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
-            _ => ENDED.to_owned(),
+            Some(least) if stopped => Headline::Progress(least),
+            _ => Headline::Ended,
         };
 
-        let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
+        let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
+        let mut warnings = self.stop_warnings(also_signed, is_unrecorded);
         let mut returns = None;
         if revokes && stopped {
             returns = standing.next_change.filter(|change| change.allows);
         }
         if let Some(change) = returns {
-            let id = change.grant.short();
-            warnings.push(format!(
-                "{subject} is allowed again at {} unless members act, because vote {id} has enough approvals. To prevent that, its approvers abstain on it, or a majority revokes the subject once more.",
-                change.at
-            ));
+            warnings.push(Warning::Returns(&subject, change));
         }
 
         let has_own_freeze = standing
@@ -175,16 +162,9 @@ impl Node {
             .iter()
             .any(|freeze| freeze.target != FreezeTarget::Everything);
         if !revokes && left.is_empty() && !has_own_freeze {
-            warnings.push(format!(
-                "Only the freeze of everything stops {subject}, so nothing was signed; to keep it frozen when that is \
-                 lifted, run `althing propose emergency-freeze {subject}`"
-            ));
+            warnings.push(Warning::FrozenWithEverything(&subject));
         }
 
-        let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
-        if is_unrecorded && Replication::of(self).doubts_clock() {
-            warnings.push(CLOCK_IN_DOUBT.to_owned());
-        }
         let summary = StopSummary {
             frozen_until: if revokes {
                 None
@@ -196,9 +176,9 @@ impl Node {
             not_reached: self.not_reached(&report, &stops, is_unrecorded),
             subject: FreezeTarget::Subject(subject.clone()),
             stopped,
-            sentence,
+            sentence: headline.to_string(),
             stops,
-            warnings,
+            warnings: warnings.iter().map(ToString::to_string).collect(),
         };
         Ok(StopOutcome { subject, summary })
     }
@@ -220,13 +200,13 @@ impl Node {
         });
         let is_recorded = freeze_to_sign(FreezeTarget::Everything, state, now).is_none();
         let is_complete = (stop.as_ref()).is_some_and(|stop| stop.state != StopState::Collecting);
-        let sentence = match &stop {
+        let headline = match &stop {
             None if is_recorded && authorizer.health().problem().is_some() => {
-                AS_OF_LAST_SYNC.to_owned()
+                Headline::AsOfLastSync
             }
-            _ if is_recorded => RECORDED.to_owned(),
-            Some(stop) => stop.to_string(),
-            None => ENDED.to_owned(),
+            _ if is_recorded => Headline::Recorded,
+            Some(stop) => Headline::Progress(stop),
+            None => Headline::Ended,
         };
 
         let mut freezes = state.grants.freezes(now.max(state.now));
@@ -236,21 +216,31 @@ impl Node {
 
         let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
         let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
-        let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
-        if is_unrecorded && Replication::of(self).doubts_clock() {
-            warnings.push(CLOCK_IN_DOUBT.to_owned());
-        }
+        let warnings = self.stop_warnings(also_signed, is_unrecorded);
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
             stopped: is_recorded || is_complete,
-            sentence,
+            sentence: headline.to_string(),
             frozen_until: recorded_until.max(pending_until),
             stops: Vec::from_iter(stop),
             returns: None,
             also_signed: also_signed.to_vec(),
             not_reached,
-            warnings,
+            warnings: warnings.iter().map(ToString::to_string).collect(),
         })
+    }
+
+    /// The warnings that any kind of stop can have.
+    fn stop_warnings<'a>(
+        &self,
+        also_signed: &'a [AlsoSigned],
+        is_unrecorded: bool,
+    ) -> Vec<Warning<'a>> {
+        let mut warnings = Vec::from_iter(also_signed.iter().map(Warning::AlsoSigned));
+        if is_unrecorded && Replication::of(self).doubts_clock() {
+            warnings.push(Warning::ClockInDoubt);
+        }
+        warnings
     }
 }
 

@@ -1,0 +1,70 @@
+//! The words for the outcome of a stop.
+
+use std::fmt;
+
+use super::AlsoSigned;
+use crate::protocol::stops::StopProgress;
+use althing::Subject;
+use althing::authorization::NextChange;
+
+pub(super) enum Headline<'a> {
+    Recorded,
+    AsOfLastSync,
+    /// A revocation needs more approvals, and a freeze denies meanwhile.
+    OnlyFrozen(&'a StopProgress),
+    /// A revocation needs more approvals, and its subject has no grant yet.
+    OnlyProposed(&'a StopProgress),
+    Progress(&'a StopProgress),
+    Ended,
+}
+
+pub(super) enum Warning<'a> {
+    AlsoSigned(&'a AlsoSigned),
+    Returns(&'a Subject, NextChange),
+    FrozenWithEverything(&'a Subject),
+    ClockInDoubt,
+}
+
+impl fmt::Display for Headline<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Recorded => f.write_str("Stopped, and in the ledger."),
+            Self::AsOfLastSync => f.write_str(
+                "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.",
+            ),
+            Self::OnlyFrozen(stop) => write!(f, "Frozen, but not revoked yet. {}.", stop.needed()),
+            Self::OnlyProposed(stop) => write!(
+                f,
+                "Denied now, but a vote to allow it is open, which this revocation would end. {}.",
+                stop.needed()
+            ),
+            Self::Progress(stop) => write!(f, "{stop}"),
+            Self::Ended => f.write_str("Not stopped: the vote has ended. Run this command again."),
+        }
+    }
+}
+
+impl fmt::Display for Warning<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AlsoSigned(extra) => write!(f, "{extra}"),
+            Self::Returns(subject, change) => write!(
+                f,
+                "{subject} is allowed again at {} unless members act, because vote {} has enough approvals. To prevent \
+                 that, its approvers abstain on it, or a majority revokes the subject once more.",
+                change.at,
+                change.grant.short()
+            ),
+            Self::FrozenWithEverything(subject) => write!(
+                f,
+                "Only the freeze of everything stops {subject}, so nothing was signed; to keep it frozen when that is \
+                 lifted, run `althing propose emergency-freeze {subject}`"
+            ),
+            Self::ClockInDoubt => f.write_str(
+                "This stop can't enter the ledger until the time is confirmed, because this machine's clock may have \
+                 jumped since the last entry. If the clock is right, run `althing host confirm-time`. Otherwise \
+                 correct it, and repeat the stop.",
+            ),
+        }
+    }
+}
