@@ -12,6 +12,7 @@
     reason = "it is about files and connections"
 )]
 
+mod basics;
 mod candidacy;
 mod changes;
 mod discarded;

@@ -4,8 +4,9 @@
 //! `replica` and `transport`. Every call blocks, and reads the time from the ledger's clock. The command line and the
 //! server only parse and format around it, so simulations run the same code.
 //!
-//! This file has the struct, and the methods for checks, events and pinned heads. The other methods are in one file per
-//! job, listed below. `driver/follower.rs` adds [`Node::follow`], which runs the syncs and exchanges in the background.
+//! This file has the struct, and the methods for pinned heads. The other methods are in one file per job, listed
+//! below. `basics.rs` adds checks and events.
+//! `driver/follower.rs` adds [`Node::follow`], which runs the syncs and exchanges in the background.
 //!
 //! A ballot passes through [`actions`], [`submit`], [`gate`] and [`record`], which is a good order to read them in.
 //!
@@ -84,7 +85,11 @@
 //! | [`cosigning`] | collects the cosigned checkpoints that receipts need |
 //! | [`receipts`] | waits for a stop and its confirmations, and completes a receipt |
 
+// These come first, because rustdoc lists the methods of `Node` in the order of their modules.
 mod actions;
+mod submit;
+mod sync;
+
 mod builder;
 mod cluster;
 mod confirm;
@@ -112,8 +117,6 @@ mod restoring;
 mod second_server;
 mod servers;
 mod snapshot;
-mod submit;
-mod sync;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -129,13 +132,10 @@ use crate::store::installation::pins::Pins;
 use crate::store::installation::restored;
 use crate::store::place::followed_host;
 use crate::transport::breaker::Breaker;
-use althing::authorization::{
-    Answer, Authorizer, HeadError, Installation, Question, Role, Unavailable,
-};
-use althing::ledger::past::{AsOf, NoSuchPoint};
-use althing::ledger::{LedgerView, Moment, reading_pages};
+use althing::authorization::{HeadError, Installation, Role};
+use althing::ledger::LedgerView;
 use althing::side_files::CLUSTER;
-use althing::{Context, Digest, Head, Ledger, LedgerError, SubjectName, Subscription, Timestamp};
+use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 
 pub use actions::{
     AlsoSigned, Committed, Plans, StopOutcome, StopRequest, StopSummary, Submission,
@@ -211,60 +211,6 @@ pub struct Node {
 }
 
 impl Node {
-    /// Prepares to open the ledger directory `dir`.
-    pub fn builder(dir: impl AsRef<Path>) -> NodeBuilder {
-        NodeBuilder::new(dir.as_ref())
-    }
-
-    /// Decides whether a model or agent may act now. An agent may also act by delegation.
-    ///
-    /// # Errors
-    /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
-    pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
-        let authorizer = self.authorizer()?;
-        // Another process may have appended the entries that this answer depends on, so pin them before answering.
-        self.pin_if_new();
-
-        let actor = reading_pages(|| name.actor(authorizer.state()));
-        let (kind, subject) = actor.map_err(|lost| Unavailable::from(Arc::new(lost)))??;
-        Ok(authorizer.authorize(Question::new(kind, &subject, context).with_delegations())?)
-    }
-
-    /// The ledger and this installation's health as of now, for questions about one kind of grant, and for several
-    /// consistent answers. Blocks and pending stops deny even while the ledger can't be read.
-    ///
-    /// # Errors
-    /// [`Unavailable`] if the ledger directory can't be listed.
-    pub fn authorizer(&self) -> Result<Authorizer, Unavailable> {
-        self.ledger.authorizer_or_last()
-    }
-
-    /// The group now, with `AsOf::default()`, or at a point in its history.
-    ///
-    /// # Errors
-    /// If the ledger can't be read, or has no such point.
-    pub fn state_at(&self, asked: AsOf) -> Result<Moment, NodeError> {
-        Ok(self.ledger.moment(asked)?.ok_or(NoSuchPoint)?)
-    }
-
-    /// The entries after `after`, and then each new one. The cursor includes the hash, so the stream ends with
-    /// `ledger.other-history` if a failover has replaced that entry, and never skips one. A replica that has yet to
-    /// receive the entry waits for it.
-    ///
-    /// On a host without a server, a stream that has caught up records the deadlines that have passed, so that it agrees
-    /// with [`authorize`](Self::authorize). The guards of [`submit`](Self::submit) apply to that.
-    #[must_use]
-    pub fn events(&self, after: Head) -> Subscription {
-        let entries = self.ledger.subscribe(after);
-        match self.this.get().and_then(Weak::upgrade) {
-            Some(node) if self.server.is_none() => {
-                entries.recording_with(move || node.record_deadlines_for_subscriber())
-            }
-            // A server records them itself, once it has heard from its replicas.
-            _ => entries.read_only(),
-        }
-    }
-
     /// The open ledger, for its state and for [`Records`](althing::Records). Write through [`submit`](Self::submit).
     #[must_use]
     pub const fn ledger(&self) -> &Ledger {
@@ -300,7 +246,7 @@ impl Node {
     }
 
     /// Pins the last known head. Unlike [`pin`](Self::pin), this never waits for the snapshot to be updated.
-    fn pin_if_new(&self) {
+    pub(crate) fn pin_if_new(&self) {
         let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) else {
             return;
         };
@@ -313,6 +259,17 @@ impl Node {
     /// Drop the [`Follower`](crate::Follower) too.
     pub fn close(&self) {
         self.ledger.close();
+    }
+
+    pub(crate) fn subscribe(&self, after: Head) -> Subscription {
+        let entries = self.ledger.subscribe(after);
+        match self.this.get().and_then(Weak::upgrade) {
+            Some(node) if self.server.is_none() => {
+                entries.recording_with(move || node.record_deadlines_for_subscriber())
+            }
+            // A server records them itself, once it has heard from its replicas.
+            _ => entries.read_only(),
+        }
     }
 
     /// The random id of this server process.

@@ -3,12 +3,14 @@
 //! [`althing::plan`] decides what to sign. This folder gathers its facts, and signs and submits the drafts. The
 //! terminal, the server, passkeys and embedders all come through here, so they have the same safeguards.
 
+// This comes first, because rustdoc lists the methods of `Node` in the order of their modules.
+mod stop;
+
 mod admissions;
 mod commit;
 mod committed;
 mod dating;
 mod prepare;
-mod stop;
 mod stop_outcome;
 mod stop_wording;
 
@@ -80,6 +82,41 @@ impl<'a> Plans<'a> {
 }
 
 impl Node {
+    /// Prepares and commits a proposal in one step. Proposing does not count as approving.
+    ///
+    /// # Errors
+    /// If the proposal is invalid, the key is not a member's, this machine's clock is known to be wrong, or the rules
+    /// or the guards refuse it. The code `subject.unknown` means that it revokes a bare name that the ledger doesn't
+    /// know.
+    pub fn propose(
+        &self,
+        key: &JournaledKey,
+        proposal: ProposalBuilder,
+    ) -> Result<Submission, NodeError> {
+        self.check_name(&proposal)?;
+        let draft = proposal.build()?;
+        let plan = self.prepare_for(key, &Intent::propose(draft.clone()))?;
+        // The key is borrowed immutably, so it can't journal a ballot, and the plan's extra steps are not signed.
+        self.submit_proposal(key, &plan, draft)
+    }
+
+    /// Prepares and commits a ballot in one step. The proposal may be a stop that is not recorded yet. A member's
+    /// latest ballot before the decision counts.
+    ///
+    /// # Errors
+    /// As [`propose`](Self::propose), and if the proposal is unknown here or its vote is over.
+    pub fn vote(
+        &self,
+        key: &mut JournaledKey,
+        proposal: ProposalId,
+        decision: Decision,
+        rationale: Prose,
+    ) -> Result<Submission, NodeError> {
+        let plan = self.prepare_for(key, &Intent::vote(proposal, decision, rationale))?;
+        let committed = self.carry_out(key, &plan, &mut |_| Ok(()))?;
+        Ok(committed.into_submission(proposal))
+    }
+
     /// Works out what a member would sign and what follows from it. It signs nothing.
     ///
     /// # Errors
@@ -173,41 +210,6 @@ impl Node {
         }
         let known = Plans::of(self).known_votes(self.ledger.now());
         known.is_ok_and(|state| state.proposals.get(vote).is_some())
-    }
-
-    /// Prepares and commits a proposal in one step. Proposing does not count as approving.
-    ///
-    /// # Errors
-    /// If the proposal is invalid, the key is not a member's, this machine's clock is known to be wrong, or the rules
-    /// or the guards refuse it. The code `subject.unknown` means that it revokes a bare name that the ledger doesn't
-    /// know.
-    pub fn propose(
-        &self,
-        key: &JournaledKey,
-        proposal: ProposalBuilder,
-    ) -> Result<Submission, NodeError> {
-        self.check_name(&proposal)?;
-        let draft = proposal.build()?;
-        let plan = self.prepare_for(key, &Intent::propose(draft.clone()))?;
-        // The key is borrowed immutably, so it can't journal a ballot, and the plan's extra steps are not signed.
-        self.submit_proposal(key, &plan, draft)
-    }
-
-    /// Prepares and commits a ballot in one step. The proposal may be a stop that is not recorded yet. A member's
-    /// latest ballot before the decision counts.
-    ///
-    /// # Errors
-    /// As [`propose`](Self::propose), and if the proposal is unknown here or its vote is over.
-    pub fn vote(
-        &self,
-        key: &mut JournaledKey,
-        proposal: ProposalId,
-        decision: Decision,
-        rationale: Prose,
-    ) -> Result<Submission, NodeError> {
-        let plan = self.prepare_for(key, &Intent::vote(proposal, decision, rationale))?;
-        let committed = self.carry_out(key, &plan, &mut |_| Ok(()))?;
-        Ok(committed.into_submission(proposal))
     }
 
     fn check_name(&self, proposal: &ProposalBuilder) -> Result<(), NodeError> {

@@ -89,7 +89,7 @@ pub(super) struct Server {
 }
 
 impl NodeBuilder {
-    pub(super) fn new(dir: &Path) -> Self {
+    pub(crate) fn new(dir: &Path) -> Self {
         Self {
             settings: Settings::new(dir, None),
             options: Options {

@@ -1,0 +1,61 @@
+//! The methods of [`Node`] that nearly every program calls. Rustdoc lists methods in the order of their modules, so this
+//! one comes before `driver` and `node`.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::node::{Node, NodeBuilder, NodeError};
+use althing::authorization::{Answer, Authorizer, Question, Unavailable};
+use althing::ledger::past::{AsOf, NoSuchPoint};
+use althing::ledger::{Moment, reading_pages};
+use althing::{Context, Head, SubjectName, Subscription};
+
+impl Node {
+    /// Prepares to open the ledger directory `dir`.
+    pub fn builder(dir: impl AsRef<Path>) -> NodeBuilder {
+        NodeBuilder::new(dir.as_ref())
+    }
+
+    /// Decides whether a model or agent may act now. An agent may also act by delegation.
+    ///
+    /// # Errors
+    /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
+    pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
+        let authorizer = self.authorizer()?;
+        // Another process may have appended the entries that this answer depends on, so pin them before answering.
+        self.pin_if_new();
+
+        let actor = reading_pages(|| name.actor(authorizer.state()));
+        let (kind, subject) = actor.map_err(|lost| Unavailable::from(Arc::new(lost)))??;
+        Ok(authorizer.authorize(Question::new(kind, &subject, context).with_delegations())?)
+    }
+
+    /// The ledger and this installation's health as of now, for questions about one kind of grant, and for several
+    /// consistent answers. Blocks and pending stops deny even while the ledger can't be read.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the ledger directory can't be listed.
+    pub fn authorizer(&self) -> Result<Authorizer, Unavailable> {
+        self.ledger().authorizer_or_last()
+    }
+
+    /// The group now, with `AsOf::default()`, or at a point in its history.
+    ///
+    /// # Errors
+    /// If the ledger can't be read, or has no such point.
+    pub fn state_at(&self, asked: AsOf) -> Result<Moment, NodeError> {
+        Ok(self.ledger().moment(asked)?.ok_or(NoSuchPoint)?)
+    }
+
+    /// The entries after `after`, and then each new one. The cursor includes the hash, so the stream ends with
+    /// `ledger.other-history` if a failover has replaced that entry, and never skips one. A replica that has yet to
+    /// receive the entry waits for it.
+    ///
+    /// On a host without a server, a stream that has caught up records the deadlines that have passed, so that it agrees
+    /// with [`authorize`](Self::authorize). The guards of [`submit`](Self::submit) apply to that. It trusts this
+    /// node's clock, so make a projection's stream [`read_only`](Subscription::read_only).
+    #[must_use]
+    pub fn events(&self, after: Head) -> Subscription {
+        self.subscribe(after)
+    }
+}
