@@ -1,3 +1,5 @@
+//! An event-sourced governance ledger, in which a group decides by signed votes which AI models and agents may run.
+//!
 // The tour uses crates that depend on this one, so `althing-simulator` runs its examples.
 #![cfg_attr(not(doctest), doc = include_str!("tour.md"))]
 

@@ -5,7 +5,8 @@
 //! [`Follower`] keeps a node up to date in the background.
 //!
 //! The other types are the parts of replication, for programs that bring their own [`HostConnection`].
-
+//!
+#![doc = include_str!("guide.md")]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -104,8 +105,3 @@ pub mod internal {
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
-
-/// Runs the examples of the library guide as doctests.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/reference/library.md")]
-pub struct LibraryGuide;
