@@ -62,6 +62,8 @@ class Deployment:
         if machine.store == "database":
             hosts = ",".join(f"{LOOPBACK}:{database.address.public}" for database in self.databases)
             installation.environment["ALTHING_LEDGER"] = f"postgres://althing@{hosts}/postgres?connect_timeout=2"
+        if any(fault.kind == "shift-clock" and fault.target == machine.name for fault in self.plan.faults):
+            installation.environment |= installation.clock.install()
         self.installations[machine.name] = installation
         return installation
 
@@ -73,8 +75,10 @@ class Deployment:
         for machine in self.plan.machines:
             self.add(machine)
 
-        self._found()
-        self._start_servers()
+        with self[HOST].clock_off_by(-self.plan.age):
+            self._found()
+        if self.addresses:
+            self._start_servers()
         self._make_tokens()
         for machine in self.plan.machines:
             if not machine.has_server:
@@ -99,11 +103,13 @@ class Deployment:
         for member in members:
             self.member_ids[member] = host.must("key", "new", member)["did"]
         founders = [f"--founder={member}" for member in members]
-        self.ledger_id = host.must("init", "--name", "Hospitals", "--url", self.url(HOST), *founders)["ledger"]
+        url = ["--url", self.url(HOST)] if self.addresses else []
+        self.ledger_id = host.must("init", "--name", "Hospitals", *url, *founders)["ledger"]
 
         limit = ["--fresh-within", f"{FRESHNESS_LIMIT}s"] if self.plan.limit == "grant" else []
+        duration = ["--duration", "365d"] if self.plan.age else []
         for grant in ([f"authorize-{self.plan.subject_kind}", SUBJECT, *limit], ["authorize-model", BYSTANDER]):
-            proposal = host.must("propose", *grant, "--title", "Grant", "--approve", "--as", HOST)
+            proposal = host.must("propose", *grant, *duration, "--title", "Grant", "--approve", "--as", HOST)
             self.grants[grant[1]] = proposal["proposal_id"]
             for member in members[1 : len(members) // 2 + 1]:
                 host.must("vote", proposal["proposal_id"], "approve", "--as", member)
@@ -215,6 +221,8 @@ class Deployment:
         for database in self.databases:
             database.kill()
         processes.end_descendants()
+        for installation in self.installations.values():
+            installation.clean_up()
 
 
 def _make_certificates(directory: Path) -> None:

@@ -14,10 +14,11 @@ import time
 from abc import ABC, abstractmethod
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
+from typing import Any
 
 import processes
 from deployment import BYSTANDER, SUBJECT, Deployment
-from history import Answer, Life, Verdict
+from history import Answer, Command, Life, Verdict
 from installation import parse
 from network import LOOPBACK
 from oracle import HANG
@@ -26,7 +27,9 @@ from processes import wait_for
 from plan import TOLERANCE, Entrance
 
 PROGRAMS = Path(__file__).parent / "programs"
-PYTHON = [sys.executable, "-S"]
+PYTHON = ["env", "-u", "LD_PRELOAD", sys.executable, "-S"]
+"""The stand-ins keep the true clock, because a model's log is what Althing's evidence is compared with."""
+
 DENIED = 3
 
 WARNING, ALL_CLEAR = b"a stop may not reach this wrapper", b"stops reach this wrapper again"
@@ -228,6 +231,45 @@ class PythonProbe(PipeProbe):
         return verdicts.get(self._exchange("call"), "no answer"), self._has_warned()
 
 
+class EmbeddedProbe(PipeProbe):
+    """A Rust service whose `Node` follows the group. It shares the machine's directory, but not a database's cache."""
+
+    def start(self) -> None:
+        installation = self.installation
+        command = [installation.embedded_node, str(installation.ledger), "embedded-state", str(installation.keys)]
+        if installation.machine.store == "database":
+            command.append(f"--database={installation.environment['ALTHING_LEDGER']}")
+        if self.deployment.plan.is_impatient:
+            command.append("--patience=2")
+        if self.deployment.plan.deployment == "shared-store":
+            command.append("--no-machine-key")
+        self.process = installation.start("embedded", command, self.settings, is_piped=True)
+
+    def _request(self, line: str) -> dict[str, Any]:
+        reply = self._exchange(line)
+        with self.installation.log("embedded.calls").open("a") as log:
+            log.write(f"> {line}\n{reply}\n")
+        return parse(reply)
+
+    def _ask(self) -> tuple[Verdict, bool]:
+        reply = self._request(f"check {SUBJECT}")
+        verdicts: dict[bool | None, Verdict] = {True: "yes", False: "no"}
+        return verdicts.get(reply.get("allowed"), "no answer"), bool(reply.get("warning"))
+
+    def call(self, line: str) -> dict[str, Any]:
+        """The reply is empty if the service hangs or has crashed."""
+        began = time.monotonic()
+        reply = self._request(line)
+        code = int("error" in reply) if reply else None
+        self.deployment.history.append(Command(began, time.monotonic(), self.entrance.machine, line, code, "node"))
+        return reply
+
+    def must(self, line: str) -> None:
+        reply = self.call(line)
+        if not reply or "error" in reply:
+            raise processes.SetupError(f"`{line}` failed at {self.entrance}: {reply}")
+
+
 class Workload:
     """The models and entrances of a seed."""
 
@@ -239,6 +281,7 @@ class Workload:
             "http": HttpProbe,
             "mcp": McpProbe,
             "python": PythonProbe,
+            "embedded": EmbeddedProbe,
         }
         plan = deployment.plan
         self.probes = [kinds[entrance.kind](deployment, entrance) for entrance in plan.entrances]
@@ -249,6 +292,7 @@ class Workload:
         """Mistakes in the environment of the watched machine's entrances."""
         self.models = [probe.model for probe in self.probes if isinstance(probe, RunProbe)]
         self.watched_model = self.models[0]
+        self.nodes = {probe.entrance.machine: probe for probe in self.probes if isinstance(probe, EmbeddedProbe)}
 
     def start(self) -> None:
         # The first wrapper on a machine follows the host for the others.

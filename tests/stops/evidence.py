@@ -74,6 +74,7 @@ class Auditor:
         shown = installation.run("receipt", "show", "receipt.json").json
         if "members" not in shown:
             return None
-        evidence = Evidence(time.monotonic(), source, True, _stopped(shown["members"]), shown["complete"])
+        idle = frozenset(member["member"] for member in shown["members"] if member["outcome"] == "nothing-running")
+        evidence = Evidence(time.monotonic(), source, True, _stopped(shown["members"]), shown["complete"], idle)
         self._history.append(evidence)
         return evidence

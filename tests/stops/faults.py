@@ -229,6 +229,24 @@ class Nemesis:
         if standby.ask("SELECT pg_promote()") != "t":
             raise SetupError("the standby was not promoted")
 
+    # Clocks
+
+    def shift_clock(self, fault: Fault) -> None:
+        """It jumps under the processes that are running, is wrong for later ones, and jumps back at the healing."""
+        clock = self._deployment[fault.target].clock
+        clock.set(fault.amount)
+        self._cures.append(partial(clock.set, 0))
+
+    def stay_quiet(self, fault: Fault) -> None:
+        """The group was founded that long ago. Only its operator can tell this from a fast clock."""
+        self._cures.append(partial(self._deployment[fault.target].run, "host", "confirm-time"))
+
+    def write_with_fast_clock(self, fault: Fault) -> None:
+        """One command leaves an entry that is dated in the future. Nothing heals that."""
+        host = self._deployment[fault.target]
+        with host.clock_off_by(fault.amount):
+            host.must("propose", "authorize-model", "early", "--title", "Grant")
+
     # An operator's procedures
 
     def fail_host_over(self, fault: Fault) -> None:

@@ -30,10 +30,11 @@ class Command(Event):
     words: str
     code: int | None
     """`None` if the checker gave up waiting for it."""
+    program: str = "althing"
 
     def __str__(self) -> str:
         result = "HUNG" if self.code is None else f"exit {self.code}"
-        return f"  {self.machine}$ althing {self.words} -> {result} after {self.ended - self.at:.1f} s"
+        return f"  {self.machine}$ {self.program} {self.words} -> {result} after {self.ended - self.at:.1f} s"
 
 
 @dataclass(frozen=True)
@@ -52,7 +53,7 @@ class Healing(Event):
 
 @dataclass(frozen=True)
 class Signed(Event):
-    """The end of an `althing stop`."""
+    """The end of an `althing stop`, or of an embedded node's `stop`."""
 
     machine: str
     is_acknowledged: bool
@@ -85,6 +86,8 @@ class Evidence(Event):
     stopped: frozenset[str]
     """The members that it shows as stopped, other than on an operator's word."""
     is_complete: bool = False
+    idle: frozenset[str] = frozenset()
+    """The members at which, by a receipt, no process was known."""
 
     def __str__(self) -> str:
         stop = "in the ledger" if self.is_recorded else "not in the ledger"

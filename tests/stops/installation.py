@@ -6,11 +6,14 @@ import shutil
 import subprocess
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import processes
+from clock import Clock
 from history import Command, History
 from layout import Machine
 from oracle import HANG
@@ -23,6 +26,8 @@ class Programs:
 
     althing: Path
     """The program, with `althing-cluster` beside it."""
+    embedded_node: Path
+    """The example of that name in `crates/cli`."""
     python_package: Path
     """The directory that contains `althing_ledger`."""
 
@@ -51,6 +56,8 @@ class Installation:
         self.ledger = directory / "ledger"
         self.keys = directory / "keys"
         self.althing = str(programs.althing)
+        self.embedded_node = str(programs.embedded_node)
+        self.clock = Clock(directory / "clock")
         self._logs = logs
         self._history = history
         self._started: list[subprocess.Popen[bytes]] = []
@@ -71,6 +78,16 @@ class Installation:
 
     def log(self, name: str) -> Path:
         return self._logs / f"{self.name}.{name}.log"
+
+    @contextmanager
+    def clock_off_by(self, offset: int) -> Iterator[None]:
+        """Gives the commands in the block a wrong clock. Any change to the environment ends with the block."""
+        usual = self.environment
+        self.environment = usual | (self.clock.install() | {"FAKETIME": f"{offset:+}"} if offset else {})
+        try:
+            yield
+        finally:
+            self.environment = usual
 
     def _spawn(self, command: list[str], changes: dict[str, str | None], **streams: Any) -> subprocess.Popen[bytes]:
         environment = {name: value for name, value in {**self.environment, **changes}.items() if value is not None}
@@ -119,6 +136,10 @@ class Installation:
         with self._starting:
             running = [process for process in self._started if process.poll() is None]
         return [pid for process in running for pid in processes.family(process.pid)]
+
+    def clean_up(self) -> None:
+        """Removes what the ended processes have left outside the machine's directory."""
+        self.clock.clean_up(process.pid for process in self._started if not processes.is_alive(process.pid))
 
     def copy_key(self, source: Path, name: str, can_vote: bool) -> None:
         """Copies a machine key from another key directory, and the voting key too if this machine votes."""

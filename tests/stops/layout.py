@@ -35,6 +35,7 @@ def _main(member: str, store: Store, has_server: bool) -> Machine:
 
 _HOST = _main(HOST, "host", True)
 _DATABASE_HOST = _main(HOST, "database", True)
+_SERVERLESS_HOST = _main(HOST, "host", False)
 _B = _main("b", "replica", True)
 _C = _main("c", "replica", True)
 _SERVERLESS_C = _main("c", "replica", False)
@@ -53,4 +54,6 @@ LAYOUTS = {
         (_DATABASE_HOST, _main("b", "database", False), _DATABASE_C), (*[_DATABASE_C] * 4, _DATABASE_HOST)
     ),
     "cluster": Layout(tuple(_main(member, "node", True) for member in "abcd"), (_main("c", "node", True),)),
+    "shared-store": Layout(tuple(_main(member, "database", False) for member in "abc"), (_DATABASE_C,)),
+    "alone": Layout((_SERVERLESS_HOST,), (_SERVERLESS_HOST,)),
 }

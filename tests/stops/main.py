@@ -13,9 +13,10 @@ from pathlib import Path
 from installation import Programs
 from layout import LAYOUTS
 from seeds import Outcome, Settings, run_seeds
+from series import FIRST_SEEDS, draw
 from summary import summary
 
-from plan import Plan, draw
+from plan import Plan
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -24,6 +25,7 @@ def _arguments() -> argparse.Namespace:
     common = argparse.ArgumentParser(add_help=False)
     althing = os.environ.get("ALTHING", ROOT / "target/debug/althing")
     common.add_argument("--althing", type=Path, default=althing, help="the program, with althing-cluster beside it")
+    common.add_argument("--embedded-node", type=Path, help="by default, examples/embedded_node beside the program")
     common.add_argument("--python-package", type=Path, default=ROOT / "crates/python", help="has althing_ledger")
     common.add_argument("--results", type=Path, default=ROOT / "target/stops", help="for timelines and logs")
     common.add_argument("--jobs", type=int, default=4 * (os.cpu_count() or 1), help="how many seeds run at once")
@@ -31,7 +33,7 @@ def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True)
     search = commands.add_parser("search", parents=[common], help="run one seed after another")
-    search.add_argument("--first", type=int, default=0, help="the first seed")
+    search.add_argument("--first", type=int, nargs="+", default=FIRST_SEEDS, help="the seeds to count from, in turn")
     search.add_argument("--deployment", action="append", choices=LAYOUTS, help="skip the other deployments' seeds")
     search.add_argument("--no-faults", action="store_true", help="leave every seed's faults out")
     size = search.add_mutually_exclusive_group(required=True)
@@ -46,7 +48,7 @@ def _arguments() -> argparse.Namespace:
 
 
 def _searched(arguments: argparse.Namespace) -> Iterator[Plan]:
-    plans: Iterator[Plan] = map(draw, itertools.count(arguments.first))
+    plans: Iterator[Plan] = (draw(first + step) for step in itertools.count() for first in arguments.first)
     if arguments.deployment:
         plans = (plan for plan in plans if plan.deployment in arguments.deployment)
     if arguments.no_faults:
@@ -88,7 +90,8 @@ def _shrink(plan: Plan, settings: Settings) -> Outcome:
 
 def main() -> int:
     arguments = _arguments()
-    programs = Programs(arguments.althing.resolve(), arguments.python_package.resolve())
+    embedded_node = arguments.embedded_node or arguments.althing.parent / "examples/embedded_node"
+    programs = Programs(arguments.althing.resolve(), embedded_node.resolve(), arguments.python_package.resolve())
     settings = Settings(programs, arguments.results.resolve(), arguments.jobs, arguments.command != "search")
 
     if arguments.command == "shrink":

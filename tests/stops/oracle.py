@@ -30,6 +30,8 @@ SETTLE = 90
 HANG = 45
 """Seconds after which a command counts as hung."""
 
+LOST = "lost in an outage"
+
 
 @dataclass(frozen=True)
 class Violation:
@@ -57,7 +59,17 @@ class Duty:
 
 
 def judge(plan: Plan, history: History) -> list[Violation]:
-    rules = (_gets_through, _duties_are_met, _no_is_final, _settles, _evidence_is_true, _others_run, _nothing_hangs)
+    rules = (
+        _gets_through,
+        _duties_are_met,
+        _no_is_final,
+        _kept_vote_arrives,
+        _settles,
+        _evidence_is_true,
+        _ended_models_count,
+        _others_run,
+        _nothing_hangs,
+    )
     violations = dict.fromkeys(violation for rule in rules for violation in rule(plan, history))
     return sorted(violations, key=lambda violation: violation.rule)
 
@@ -142,6 +154,16 @@ def denies(answer: Answer) -> bool:
     return answer.verdict == "no" or (answer.verdict != "yes" and answer.entrance.kind in ("run", "mcp"))
 
 
+def _kept_vote_arrives(plan: Plan, history: History) -> Iterator[Violation]:
+    """A node goes on running, so nobody should have to sign again after an outage."""
+    if not Reach(plan).node_keeps_deciding_vote():
+        return
+    healed_at = _healed_at(history)
+    repeated_at = min((signed.at for signed in events(history, Signed) if signed.at > healed_at), default=math.inf)
+    if not any(shown.is_recorded and shown.at < repeated_at for shown in events(history, Evidence)):
+        yield Violation(4, LOST, plan.signers[-1])
+
+
 def _settles(plan: Plan, history: History) -> Iterator[Violation]:
     if acknowledgement(history) is None:
         return
@@ -182,6 +204,16 @@ def _evidence_is_true(plan: Plan, history: History) -> Iterator[Violation]:
                 yield Violation(5, f"false {shown.source}", life.machine, member=member)
 
 
+def _ended_models_count(plan: Plan, history: History) -> Iterator[Violation]:
+    """If only clocks are at fault, it was the stop that ended each model, so no receipt may say that none ran."""
+    if plan.limit or not plan.faults or not all(fault.is_of_clock for fault in plan.faults):
+        return
+    busy = {plan.machine(life.machine).member for life in events(history, Life) if not life.is_bystander}
+    for shown in events(history, Evidence):
+        if shown.source == "receipt":
+            yield from (Violation(5, "receipt omits a model", member=member) for member in sorted(busy & shown.idle))
+
+
 def _others_run(plan: Plan, history: History) -> Iterator[Violation]:
     lives = [life for life in events(history, Life) if life.is_bystander]
     if not any(life.survived for life in lives) and not _bystander_may_end(plan):
@@ -215,5 +247,5 @@ def _nothing_hangs(plan: Plan, history: History) -> Iterator[Violation]:
             yield Violation(7, f"`{command.words.split()[0]}` hangs", command.machine)
     for answer in events(history, Answer):
         # The gate and /v1/check are left out, because a paused server can't answer: their clients set the timeout.
-        if answer.entrance.kind in ("mcp", "python") and answer.ended - answer.at >= HANG:
+        if answer.entrance.kind in ("mcp", "python", "embedded") and answer.ended - answer.at >= HANG:
             yield Violation(7, "a call hangs", answer.entrance.machine, answer.entrance)

@@ -7,6 +7,9 @@ from typing import Literal
 
 from layout import DATABASE, HOST, LAYOUTS, Machine
 
+HOUR = 3600
+DAY = 24 * HOUR
+
 FRESHNESS_LIMIT = 10
 """In seconds. A replica fetches the host's signature every 5 seconds, so a client can't meet a much shorter limit."""
 
@@ -16,7 +19,7 @@ TOLERANCE = 4
 LONG_TOLERANCE = 12
 """Replaces it under a freshness limit. A wrapper that adds it to the limit overruns the oracle's slack."""
 
-EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python"]
+EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python", "embedded"]
 Moment = Literal["start", "before", "midway", "after"]
 """When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""
 
@@ -39,14 +42,21 @@ class Fault:
     moment: Moment = "before"
     other: str | None = None
     """For a cut, the other end of the one link that is cut. Without it, all of the target's links are cut."""
+    amount: int = 0
+    """The size of a fault that has one. For a clock, it is in seconds."""
 
     def __str__(self) -> str:
         link = f" from {self.other}" if self.other else ""
-        return f"{self.kind} {self.target}{link} ({self.moment})"
+        amount = f" by {self.amount}" if self.amount else ""
+        return f"{self.kind} {self.target}{link}{amount} ({self.moment})"
 
     @property
     def is_cut(self) -> bool:
         return self.kind in ("cut-silently", "cut-with-reset")
+
+    @property
+    def is_of_clock(self) -> bool:
+        return self.kind in ("shift-clock", "stay-quiet", "write-with-fast-clock")
 
 
 @dataclass(frozen=True)
@@ -58,7 +68,7 @@ class Plan:
     """The machine with most of the entrances, and with a second model that nobody stops: the bystander."""
     entrances: tuple[Entrance, ...]
     signers: tuple[str, ...]
-    """The machines at which members run `althing stop`, in order."""
+    """The machines at which members sign, in order: with the embedded node if there is one, or `althing stop`."""
     faults: tuple[Fault, ...] = ()
     subject_kind: Literal["model", "agent"] = "model"
     revokes: bool = True
@@ -67,6 +77,13 @@ class Plan:
     resumes: bool = False
     drains: bool = False
     """Whether the model ignores SIGTERM, which leaves time to look for evidence that comes too early."""
+    has_voted: bool = False
+    """Whether the signers' embedded nodes vote on something else first. A node that has written is stricter."""
+    is_impatient: bool = False
+    """Whether embedded nodes wait only two seconds for their database, instead of the default."""
+
+    def embeds(self, machine: str) -> bool:
+        return Entrance("embedded", machine) in self.entrances
 
     def is_limited(self, machine: str) -> bool:
         """Whether a freshness limit binds the machine's entrances."""
@@ -93,6 +110,14 @@ class Plan:
     def grace(self) -> int:
         return 8 if self.drains else 1
 
+    @property
+    def age(self) -> int:
+        """How many seconds ago the group was founded, and passed its grants."""
+        if self.has("shift-clock"):
+            # A clock that is set back to before a grant denies it, which would leave no model to stop.
+            return 3 * DAY
+        return sum(fault.amount for fault in self.faults if fault.kind == "stay-quiet")
+
     def simplifications(self) -> Iterator["Plan"]:
         """Plans that each lack one part of this one."""
         for dropped in self.faults:
@@ -102,7 +127,9 @@ class Plan:
         for laptop in laptops:
             machines = tuple(machine for machine in self.machines if machine != laptop)
             signers = tuple(laptop.member if signer == laptop.name else signer for signer in self.signers)
-            yield replace(self, machines=machines, signers=signers)
+            entrances = tuple(entrance for entrance in self.entrances if entrance.machine != laptop.name)
+            if all(fault.target != laptop.name for fault in self.faults):
+                yield replace(self, machines=machines, signers=signers, entrances=entrances)
 
         if self.limit:
             yield replace(self, limit=None)
@@ -110,6 +137,8 @@ class Plan:
             yield replace(self, resumes=False)
         if self.drains:
             yield replace(self, drains=False)
+        if self.has_voted:
+            yield replace(self, has_voted=False)
 
     def __str__(self) -> str:
         laptops = [f"{machine.member} has a laptop" for machine in self.machines if machine.name == "laptop"]
@@ -121,13 +150,12 @@ class Plan:
             *([f"{self.limit}'s limit"] if self.limit else []),
             *(["resumes"] if self.resumes else []),
             *(["drains"] if self.drains else []),
+            *(["nodes have voted"] if self.has_voted else []),
+            *(["impatient nodes"] if self.is_impatient else []),
             f"faults: {', '.join(map(str, self.faults)) or 'none'}",
         ]
         return "; ".join(details)
 
-
-ROTATION = [*LAYOUTS, *(name for name in LAYOUTS if name != "cluster")]
-"""The deployments of consecutive seeds. A cluster comes half as often, because it takes several times the CPU time."""
 
 RETIREMENTS = ("retire-and-return", "retire-and-start-without-keys")
 
@@ -135,15 +163,13 @@ PROCEDURES = ("fail-host-over", "restore", "rotate-key", "replace-key", *RETIREM
 """Faults that need a working group, so they come before any other. A seed has at most one."""
 
 
-def draw(seed: int) -> Plan:
-    random = Random(seed)
-    deployment = ROTATION[seed % len(ROTATION)]
+def draw_in(deployment: str, seed: int, random: Random) -> Plan:
     layout = LAYOUTS[deployment]
     watched = random.choice(layout.watchable)
     members = [machine.member for machine in layout.machines]
 
     machines = list(dict.fromkeys([*layout.machines, watched]))
-    if random.random() < 0.4:
+    if random.random() < 0.4 and any(machine.has_server for machine in machines):
         # A laptop matters most where it could answer for the watched machine.
         machines.append(Machine("laptop", random.choice([watched.member, watched.member, "b"]), "replica"))
 
@@ -155,7 +181,7 @@ def draw(seed: int) -> Plan:
         deployment=deployment,
         machines=tuple(machines),
         watched=watched.name,
-        entrances=_draw_entrances(random, watched, subject_kind),
+        entrances=_draw_entrances(random, members, watched, subject_kind),
         signers=(),
         faults=faults,
         subject_kind=subject_kind,
@@ -173,10 +199,12 @@ def draw(seed: int) -> Plan:
     return replace(plan, signers=tuple(plan.voter(member) for member in members[:needed]))
 
 
-def _draw_entrances(random: Random, watched: Machine, subject_kind: str) -> tuple[Entrance, ...]:
+def _draw_entrances(random: Random, members: list[str], watched: Machine, subject_kind: str) -> tuple[Entrance, ...]:
     # The wrapper at b shows how the stop reaches a machine that is mostly healthy.
     remote = watched.upstream if watched.store == "none" else None
-    entrances = [Entrance("run", watched.name, remote), Entrance("run", "b")]
+    entrances = [Entrance("run", watched.name, remote)]
+    if "b" in members:
+        entrances.append(Entrance("run", "b"))
 
     # `check` refreshes a replica too, so most machines are left with only their wrappers.
     if random.random() < 0.4:

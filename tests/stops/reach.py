@@ -46,13 +46,23 @@ class Reach:
         """The sources that can also take a statement."""
         is_locked = self.suffers(DATABASE, "pause-holding-advisory-lock")
         # Only a machine with the host's key writes to the database. The others send to the host's server.
-        can_write = self.plan.machine(name).member == HOST and not is_locked
+        # On a shared store, every member's node writes.
+        is_writer = self.plan.machine(name).member == HOST or self.plan.deployment == "shared-store"
+        can_write = is_writer and not is_locked
         return self.sources(name) - (set() if can_write else {DATABASE})
 
     def signers_can_meet(self) -> bool:
         if any(self.lacks_database(signer) for signer in self.plan.signers):
             return False
+        if self.plan.signers == (self.host,):
+            return True
         return bool(set.intersection(*(self._outlets(signer) for signer in self.plan.signers)))
+
+    def node_keeps_deciding_vote(self) -> bool:
+        """Whether the last signer is an embedded node that loses its database once the other votes are there."""
+        signer = self.plan.signers[-1]
+        is_midway = all(fault.moment == "midway" for fault in self.plan.faults)
+        return self.plan.embeds(signer) and self.lacks_database(signer) and is_midway
 
     def knowing(self, signer: str) -> set[str]:
         """The places to which a stop must spread, once it has been acknowledged at `signer`."""

@@ -68,6 +68,13 @@ class Oracle(unittest.TestCase):
     def test_1_a_stop_that_fails_says_what_it_waits_for(self):
         self.assertEqual(broken(plan_of(), Signed(2.5, "a", is_acknowledged=False)), [(1, "fails without a reason")])
 
+    def test_1_a_shared_store_and_a_lone_host_need_no_server(self):
+        late = Signed(200.5, "a", is_acknowledged=True)
+        expected = [(1, "not acknowledged although the signers could meet")]
+        self.assertEqual(broken(plan_of("shared-store"), late, without=[3]), expected)
+        alone = plan_of("alone", entrance=Entrance("check", "a"), watched="a", signers=("a",))
+        self.assertEqual(broken(alone, late, Life(0, 210, "a", True, survived=True), without=[0, 3]), expected)
+
     def test_2_a_warning_does_not_excuse_an_entrance_that_can_reach_the_stop(self):
         cut_from_host = replace(CUT, other="a")
         self.assertEqual(broken(plan_of("servers", cut_from_host), yes(40, warns=True)), [(2, "yes after the stop")])
@@ -123,6 +130,12 @@ class Oracle(unittest.TestCase):
             with self.subTest(expected):
                 self.assertEqual(broken(plan_of(), *added, without=without), [(4, expected)])
 
+    def test_4_a_node_delivers_its_vote_after_an_outage_without_signing_again(self):
+        plan = plan_of("shared-store", Fault("kill-database", "db", "midway"), entrance=Entrance("embedded", "b"))
+        again = Signed(200.5, "b", is_acknowledged=True)
+        self.assertEqual(broken(plan, again, without=[3]), [(4, "lost in an outage")])
+        self.assertEqual(broken(plan, Evidence(200.2, "status", True, frozenset()), again, without=[3]), [])
+
     def test_5_a_member_that_is_shown_as_stopped_has_no_living_model(self):
         self.assertEqual(broken(plan_of(), Evidence(3.5, "status", True, frozenset("c"))), [(5, "false status")])
         self.assertEqual(broken(plan_of(), Evidence(3.5, "status", True, frozenset("ab"))), [])
@@ -131,6 +144,12 @@ class Oracle(unittest.TestCase):
     def test_5_a_complete_receipt_speaks_for_every_member(self):
         edited = Evidence(3.5, "edited receipt", True, frozenset("ab"), is_complete=True)
         self.assertEqual(broken(plan_of(), edited), [(5, "false edited receipt")])
+
+    def test_5_a_wrong_clock_hides_no_model_from_the_receipt(self):
+        plan = plan_of("servers", Fault("shift-clock", "c", amount=-90))
+        receipt = Evidence(204, "receipt", True, EVERYONE, is_complete=True)
+        self.assertEqual(broken(plan, replace(receipt, idle=frozenset("c"))), [(5, "receipt omits a model")])
+        self.assertEqual(broken(plan, replace(receipt, idle=frozenset("a"))), [])
 
     def test_6_another_model_runs_on_unless_its_own_database_has_failed(self):
         ended = Life(0.1, 50, "c", is_bystander=True)

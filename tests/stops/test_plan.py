@@ -1,27 +1,37 @@
 """The draws cover what the checker claims to cover."""
 
+import hashlib
 import inspect
 import unittest
 
 from faults import Nemesis
 from layout import LAYOUTS
+from reach import Reach
+from series import FIRST_SEEDS, draw
 
-from plan import draw
-
-PLANS = [draw(seed) for seed in range(1000)]
+PLANS = [draw(first + step) for first in FIRST_SEEDS for step in range(1000)]
 
 
 class Plans(unittest.TestCase):
     def test_a_seed_always_draws_the_same_plan(self):
         self.assertEqual([draw(seed) for seed in range(50)], PLANS[:50])
 
-    def test_every_deployment_comes_with_and_without_a_laptop(self):
+    def test_the_first_series_keeps_its_plans(self):
+        digest = hashlib.sha256("\n".join(map(str, PLANS[:1000])).encode()).hexdigest()
+        self.assertEqual(digest, "44c94792687a7b308b1d6623780882ac7435dfb6dfd6743014642a3ebcf4f987")
+
+    def test_nodes_that_have_voted_and_fresh_ones_sign_in_an_outage(self):
+        plans = [plan for plan in PLANS if plan.deployment == "shared-store" and Reach(plan).node_keeps_deciding_vote()]
+        self.assertEqual(len({(plan.has_voted, plan.is_impatient) for plan in plans}), 4)
+
+    def test_every_deployment_is_drawn_and_those_with_a_server_also_with_a_laptop(self):
         drawn = {(plan.deployment, any(machine.name == "laptop" for machine in plan.machines)) for plan in PLANS}
-        self.assertEqual(drawn, {(name, has_laptop) for name in LAYOUTS for has_laptop in (False, True)})
+        served = [name for name, layout in LAYOUTS.items() if layout.machines[0].has_server]
+        self.assertEqual(drawn, {(name, False) for name in LAYOUTS} | {(name, True) for name in served})
 
     def test_every_entrance_meets_both_stops_and_each_limit(self):
         drawn = {(entrance.kind, plan.revokes, plan.limit) for plan in PLANS for entrance in plan.entrances}
-        self.assertEqual(len(drawn), 6 * 2 * 3)
+        self.assertEqual(len(drawn), 7 * 2 * 3)
 
     def test_the_faults_that_are_drawn_are_those_that_can_be_injected(self):
         methods = inspect.getmembers(Nemesis, inspect.isfunction)

@@ -21,6 +21,9 @@ from reach import Reach
 UNAIDED = 4
 """Seconds for which a stop may settle by itself, before the checker runs commands on the machines without a server."""
 
+OUTAGE = 4
+"""Seconds for which a node has lacked its database when it signs. One that has written stops answering after two."""
+
 ROUNDS = 3
 """How often the members try. A signer may have to repeat the command once the others' votes have arrived."""
 
@@ -55,6 +58,9 @@ class Trial:
         self._workload.start()
         if not self._workload.watched_changes:
             self._deployment.wait_until_listed(self._plan.watched)
+        if self._plan.has_voted:
+            for signer in filter(self._plan.embeds, self._plan.signers):
+                self._workload.nodes[signer].must(f"approve model-of-{signer} {self._key(signer)}")
         self._nemesis.prepare()
         self._history.append(Note(time.monotonic(), "READY: every entrance says yes"))
 
@@ -62,7 +68,11 @@ class Trial:
         *first_signers, last_signer = self._plan.signers
         for signer in first_signers:
             self._sign(signer)
+        if self._reach.node_keeps_deciding_vote():
+            self._workload.nodes[last_signer].must("sync")
         self._nemesis.strike("midway")
+        if self._plan.embeds(last_signer) and self._reach.lacks_database(last_signer):
+            time.sleep(OUTAGE)
         self._sign(last_signer)
         self._nemesis.restart_crashed_servers()
         if self._reach.signers_can_meet():
@@ -72,21 +82,43 @@ class Trial:
 
         self._nemesis.strike("after")
         self._nemesis.heal()
+        if self._reach.node_keeps_deciding_vote():
+            self._wait_for_delivery()
         self._sign_until_acknowledged(ROUNDS * 3)
         if oracle.acknowledgement(self._history):
             self._settle()
         self._history += self._workload.lives()
 
+    def _key(self, signer: str) -> str:
+        return self._deployment.key_names[self._plan.machine(signer).member]
+
     def _sign(self, signer: str) -> bool:
         """Returns false if the command hangs."""
-        key = self._deployment.key_names[self._plan.machine(signer).member]
-        revoke = ["--revoke"] if self._plan.revokes else []
-        result = self._deployment[signer].run("stop", SUBJECT, *revoke, "--reason", "Unsafe", "--as", key)
-        if result.code is None:
+        key = self._key(signer)
+        if node := self._workload.nodes.get(signer):
+            # The manual says to sync first. A stop has to work even if that fails.
+            node.call("sync")
+            reply = node.call(f"{'revoke' if self._plan.revokes else 'freeze'} {SUBJECT} {key}")
+            hangs, is_acknowledged = not reply, reply.get("stopped") is True
+        else:
+            revoke = ["--revoke"] if self._plan.revokes else []
+            result = self._deployment[signer].run("stop", SUBJECT, *revoke, "--reason", "Unsafe", "--as", key)
+            reply, hangs, is_acknowledged = result.json, result.code is None, result.code == 0
+        if hangs:
             return False
-        names_obstacle = "error" in result.json or any(stop["awaited"] for stop in result.json.get("stops", []))
-        self._history.append(Signed(time.monotonic(), signer, result.code == 0, names_obstacle))
+
+        names_obstacle = "error" in reply or any(stop["awaited"] for stop in reply.get("stops", []))
+        self._history.append(Signed(time.monotonic(), signer, is_acknowledged, names_obstacle))
         return True
+
+    def _wait_for_delivery(self) -> None:
+        """Signing again would hide a lost vote. `status` can't deliver it, because a node has a cache of its own."""
+        deadline = time.monotonic() + oracle.SETTLE
+        for pause in _pauses():
+            status = self._auditor.read_status(self._deployment[self._reach.host])
+            if (status and status.is_recorded) or time.monotonic() > deadline:
+                return
+            time.sleep(pause)
 
     def _sign_until_acknowledged(self, rounds: int) -> None:
         for _ in range(rounds):
@@ -163,7 +195,8 @@ class Trial:
 
     def _has_settled(self) -> bool:
         violations = [violation for violation in oracle.judge(self._plan, self._history) if violation.rule == 4]
-        return all(exception_for(self._plan, violation) for violation in violations)
+        # No further wait makes up for a vote that had to be signed again.
+        return all(each.kind == oracle.LOST or exception_for(self._plan, each) for each in violations)
 
     def _nudge(self, members: set[str]) -> None:
         for machine in self._plan.machines:

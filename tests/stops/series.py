@@ -1,0 +1,102 @@
+"""What a seed's number means. New entrances and faults get a new series, so that earlier seeds keep their plans."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from random import Random
+
+from layout import DATABASE, HOST
+
+from plan import DAY, HOUR, Entrance, Fault, Moment, Plan, draw_in
+
+SERIES_LENGTH = 1_000_000
+
+Theme = Callable[[Random, Plan], Plan]
+"""Varies a plan that has only the faults of processes and links."""
+
+
+def _plain(random: Random, plan: Plan) -> Plan:
+    return plan
+
+
+def _embed(random: Random, plan: Plan, chance: float) -> Plan:
+    """Gives the watched machine and each signer an embedded node, with that chance."""
+    names = [name for name in dict.fromkeys([plan.watched, *plan.signers]) if plan.machine(name).store != "none"]
+    nodes = [Entrance("embedded", name) for name in names if random.random() < chance]
+    plan = replace(plan, entrances=(*plan.entrances, *nodes))
+    # With a clock that is wrong from the start, a node may sign nothing but a stop.
+    can_vote = any(map(plan.embeds, plan.signers)) and all(fault.moment != "start" for fault in plan.faults)
+    has_voted = can_vote and random.random() < 0.7
+    uses_database = any(plan.machine(node.machine).store == "database" for node in nodes)
+    return replace(plan, has_voted=has_voted, is_impatient=uses_database and random.random() < 0.7)
+
+
+def _nodes(random: Random, plan: Plan) -> Plan:
+    # The faults at the start are mistakes in a wrapper's settings, which a node beside it would make up for.
+    faults = tuple(fault for fault in plan.faults if fault.moment != "start")
+    return _embed(random, replace(plan, faults=faults), 0.8)
+
+
+def _outage(random: Random, plan: Plan) -> Plan:
+    """Nodes sign, and the last one has lost the database."""
+    faults = [
+        Fault("kill-database", DATABASE),
+        Fault("pause-database", DATABASE),
+        Fault("cut-with-reset", plan.signers[-1]),
+        Fault("cut-silently", plan.signers[-1]),
+    ]
+    moment: Moment = "midway" if random.random() < 0.8 else "before"
+    return _embed(random, replace(plan, faults=(replace(random.choice(faults), moment=moment),)), 1)
+
+
+def _wrong_clock(random: Random, plan: Plan) -> Plan:
+    target = random.choice([plan.watched, plan.watched, plan.signers[-1], HOST])
+    offsets = [-2 * DAY, -HOUR, -90, 30]
+    # A stop that is dated ahead waits for its date, and a seed can't wait for long.
+    if target not in plan.signers:
+        offsets += [90, HOUR, 2 * DAY]
+    moments: list[Moment] = ["start", "before", "midway"]
+    fault = Fault("shift-clock", target, random.choice(moments), amount=random.choice(offsets))
+
+    # A wrong clock may use up a freshness limit, which would end the bystander or keep the model from starting.
+    if plan.limit != "grant" or fault.moment == "start":
+        return _embed(random, replace(plan, faults=(fault,), limit=None), 0.4)
+    # It must not extend the limit of a machine that is cut off.
+    return _embed(random, replace(plan, faults=(Fault("cut-with-reset", plan.watched), fault)), 0.4)
+
+
+def _long_silence(random: Random, plan: Plan) -> Plan:
+    fault = Fault("stay-quiet", HOST, "start", amount=random.choice([100, 300]) * DAY)
+    return _embed(random, replace(plan, faults=(fault,), limit=None), 0.4)
+
+
+def _future_entry(random: Random, plan: Plan) -> Plan:
+    fault = Fault("write-with-fast-clock", HOST, amount=random.choice([HOUR, 2 * DAY, 5 * DAY]))
+    return _embed(random, replace(plan, faults=(fault,), limit=None), 0.4)
+
+
+_HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
+
+SERIES: list[list[tuple[str, Theme]]] = [
+    # A cluster comes half as often, because it takes several times the CPU time.
+    [(deployment, _plain) for deployment in [*_HOSTED, "cluster", *_HOSTED]],
+    [
+        ("shared-store", _outage),
+        ("alone", _long_silence),
+        ("alone", _future_entry),
+        ("all-database", _outage),
+        *((deployment, _nodes) for deployment in _HOSTED),
+        ("shared-store", _outage),
+        *((deployment, _wrong_clock) for deployment in [*_HOSTED, "alone"]),
+    ],
+]
+"""For each series, the deployments and themes that its seeds take in turn."""
+
+FIRST_SEEDS = [series * SERIES_LENGTH for series in range(len(SERIES))]
+
+
+def draw(seed: int) -> Plan:
+    series = min(seed // SERIES_LENGTH, len(SERIES) - 1)
+    rotation = SERIES[series]
+    deployment, theme = rotation[(seed - series * SERIES_LENGTH) % len(rotation)]
+    random = Random(seed)
+    return theme(random, draw_in(deployment, seed, random))
