@@ -584,6 +584,12 @@ impl HostConnection for HttpHost {
     }
 }
 
+/// This machine's time as a `Date` header.
+#[must_use]
+pub fn http_date() -> String {
+    httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(seconds(system_time())))
+}
+
 /// How many seconds a `Date` header is ahead of this machine's clock.
 fn offset_of(date: &str) -> Option<i64> {
     let stated = httpdate::parse_http_date(date).ok()?;

@@ -240,6 +240,11 @@ pub(crate) fn guarded(mut response: Response, asks_for_password: bool) -> Respon
         headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
     }
 
+    // Replicas compare their clocks with this header. The one from hyper stands still after the clock is set back.
+    if let Ok(date) = HeaderValue::try_from(althing_hosting::internal::http_date()) {
+        headers.insert(header::DATE, date);
+    }
+
     // A proxy may cache an unmarked response, and then serve it without a login or after a revocation.
     headers
         .entry(header::CACHE_CONTROL)
