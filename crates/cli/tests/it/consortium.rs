@@ -684,7 +684,7 @@ fn hosts_that_lie(year: &Year) {
     let home = &year.one("delta").home;
     assert!(Path::new(&home.join("althing-ledger/evidence.json")).exists());
     let names_fork = || {
-        year.json("delta", "status")["alerts"]
+        year.json("delta", "status")["attention"]
             .to_string()
             .contains("\"unrecorded_fork\"")
     };

@@ -247,7 +247,7 @@ fn a_freeze_gets_a_receipt_whatever_the_date_of_the_last_entry() {
             by_the_clock(&place, "stop triage --reason Drift")["stopped"],
             true
         );
-        let alerts = by_the_clock(&place, "status")["alerts"].to_string();
+        let alerts = by_the_clock(&place, "status")["attention"].to_string();
         assert_eq!(alerts.contains("\"awaits_time\""), awaits_time, "{alerts}");
         if awaits_time {
             by_the_clock(&place, "host confirm-time");

@@ -555,23 +555,24 @@ impl Node {
         };
 
         let is_recent = |at: Timestamp| now <= at.saturating_add(Seconds::DAY);
-        if is_recent(last) {
+        if is_recent(last) && gate.is_trusted == Some(true) {
             self.trust(&mut gate, now);
             return true;
         }
 
-        // The operator, or a server beside this command, confirms through the file.
-        if let Some(stored) =
-            TrustedClock::load(self.dir(), &view.state).filter(|stored| is_recent(stored.at))
-        {
-            if stored.is_lone {
-                gate.trusted_at = None;
-                self.ledger.confirm_time();
-                self.local().clear(Fault::ClockSkew);
-            } else {
-                gate.trusted_at = Some(stored.at);
-                self.trust(&mut gate, now);
-            }
+        // The operator, or a server beside this command, confirms through the file. It comes before a recent entry,
+        // because confirming may have recorded a stop, which must not turn a lone host's guard on.
+        let stored =
+            TrustedClock::load(self.dir(), &view.state).filter(|stored| is_recent(stored.at));
+        if stored.is_some_and(|stored| stored.is_lone) {
+            gate.trusted_at = None;
+            self.ledger.confirm_time();
+            self.local().clear(Fault::ClockSkew);
+            return true;
+        }
+        if stored.is_some() || is_recent(last) {
+            gate.trusted_at = stored.map(|stored| stored.at).or(gate.trusted_at);
+            self.trust(&mut gate, now);
             return true;
         }
 

@@ -20,7 +20,7 @@ use crate::threads::{self, Executor};
 use crate::transport::connection::HostError;
 use althing::authorization::Fault;
 use althing::ledger::time_after;
-use althing::{Command, Digest, Entry, LedgerError, Timestamp};
+use althing::{Command, Digest, Entry, LedgerError, Refusal, Timestamp};
 
 /// The timeout for a host that is probably down, so that nobody waits for it in an emergency.
 pub(super) const BRIEF: Duration = Duration::from_millis(1_800);
@@ -83,6 +83,8 @@ impl Node {
 
         if admission == Admission::Record {
             let is_news = match &outcomes {
+                // A slow clock here holds a pending proposal back. The ballots on it still have to count.
+                Ok(each) if each.iter().any(lacks_proposal) => self.pool(commands, &[]),
                 // The host's server may be down, and then no replica would fetch the stop that this command has
                 // recorded.
                 Ok(_) => {
@@ -352,4 +354,8 @@ impl Node {
             queue.receive(commands, complete, facts)
         })
     }
+}
+
+fn lacks_proposal(outcome: &SubmitResult) -> bool {
+    matches!(outcome, Err(NodeError::Ledger(error)) if matches!(**error, LedgerError::Refused(Refusal::UnknownProposal)))
 }

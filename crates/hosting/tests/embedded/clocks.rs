@@ -62,6 +62,20 @@ fn members_stop_a_model_at_the_date_of_an_entry_from_the_future() {
     }
 }
 
+#[test]
+fn a_slow_hosts_approval_counts_although_it_cannot_record_the_proposal_yet() {
+    let mut site = Site::found(None);
+    write_with_fast_clock(&site, Seconds::HOUR);
+    // A closed node can't write, so the stop that it signs stays pending.
+    let closed = site.builder("ada", Seconds::HOUR).open().unwrap();
+    closed.close();
+    site.revoke(&closed, 1).unwrap();
+
+    let slow = site.open("ada");
+    assert!(site.revoke(&slow, 0).unwrap().is_stopped());
+    assert_eq!((is_allowed(&slow), recorded_stops(&slow)), (Some(false), 0));
+}
+
 /// Takes a lease for a process that has run `triage` since the founding.
 fn lease(node: &Node) -> Lease {
     let lease = json!({
