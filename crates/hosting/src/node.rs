@@ -5,8 +5,8 @@
 //! server only parse and format around it, so simulations run the same code.
 //!
 //! This file has the struct, and the methods for pinned heads. The other methods are in one file per job, listed
-//! below. `basics.rs` adds checks and events.
-//! `driver/follower.rs` adds [`Node::follow`], which runs the syncs and exchanges in the background.
+//! below. `basics.rs` adds checks and events. `driver/follower.rs` adds [`Node::follow`], which runs the syncs and
+//! exchanges in the background.
 //!
 //! A ballot passes through [`actions`], [`submit`], [`gate`] and [`record`], which is a good order to read them in.
 //!

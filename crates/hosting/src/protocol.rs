@@ -6,6 +6,7 @@
 //!
 //! | module | decides |
 //! | --- | --- |
+//! | [`situation`] | what kind of node a process is |
 //! | [`role`], [`start`] | whether a write is recorded, forwarded, kept or refused |
 //! | [`queue`] | what becomes of each unrecorded statement, and in which order the ledger gets them |
 //! | [`stops`] | which freezes and revocations deny before they are recorded, and what ends that |
