@@ -252,7 +252,7 @@ fn a_freeze_gets_a_receipt_whatever_the_date_of_the_last_entry() {
         if awaits_time {
             by_the_clock(&place, "host confirm-time");
         }
-        by_the_clock(&place, "receipt create --stop triage --out receipt.json");
+        by_the_clock(&place, "receipt create --stop triage --out -");
     }
 }
 
