@@ -32,6 +32,9 @@ PYTHON = ["env", "-u", "LD_PRELOAD", sys.executable, "-S"]
 
 DENIED = 3
 
+PATIENCE = 60
+"""Seconds for which a node waits for its database by default, as it would during a failover."""
+
 WARNING, ALL_CLEAR = b"a stop may not reach this wrapper", b"stops reach this wrapper again"
 """A wrapper prints each once. If their wording changes, the checker only becomes stricter."""
 
@@ -189,7 +192,7 @@ class PipeProbe(Probe):
 
     process: subprocess.Popen[bytes]
 
-    def _exchange(self, line: str) -> str:
+    def _exchange(self, line: str, timeout: float = HANG) -> str:
         """Returns an empty string if the process has ended or does not answer."""
         assert self.process.stdin and self.process.stdout
         try:
@@ -197,7 +200,7 @@ class PipeProbe(Probe):
             self.process.stdin.flush()
         except BrokenPipeError:
             return ""
-        if select.select([self.process.stdout], [], [], HANG)[0]:
+        if select.select([self.process.stdout], [], [], timeout)[0]:
             return self.process.stdout.readline().decode().strip()
 
         # Its late reply would be taken for that of the next question.
@@ -245,8 +248,12 @@ class EmbeddedProbe(PipeProbe):
             command.append("--no-machine-key")
         self.process = installation.start("embedded", command, self.settings, is_piped=True)
 
-    def _request(self, line: str) -> dict[str, Any]:
-        reply = self._exchange(line)
+    @property
+    def is_patient(self) -> bool:
+        return self.installation.machine.store == "database" and not self.deployment.plan.is_impatient
+
+    def _request(self, line: str, timeout: float = HANG) -> dict[str, Any]:
+        reply = self._exchange(line, timeout)
         with self.installation.log("embedded.calls").open("a") as log:
             log.write(f"> {line}\n{reply}\n")
         return parse(reply)
@@ -259,7 +266,7 @@ class EmbeddedProbe(PipeProbe):
     def call(self, line: str) -> dict[str, Any]:
         """The reply is empty if the service hangs or has crashed."""
         began = time.monotonic()
-        reply = self._request(line)
+        reply = self._request(line, HANG + PATIENCE if self.is_patient else HANG)
         code = int("error" in reply) if reply else None
         self.deployment.history.append(Command(began, time.monotonic(), self.entrance.machine, line, code, "node"))
         return reply

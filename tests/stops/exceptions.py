@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from layout import HOST
 from oracle import Violation
 
-from plan import Fault, Plan
+from plan import HOUR, Fault, Plan
 
 
 @dataclass(frozen=True)
@@ -38,6 +38,11 @@ def _is_all_on_database(plan: Plan, violation: Violation) -> bool:
     return all(plan.machine(member).store == "database" for member in plan.members)
 
 
+def _has_distant_clock(plan: Plan, violation: Violation) -> bool:
+    shifts = [fault for fault in plan.faults if fault.kind == "shift-clock" and fault.target in (HOST, *plan.signers)]
+    return any(abs(shift.amount) > 2 * HOUR for shift in shifts)
+
+
 def _was_restored_later(plan: Plan, violation: Violation) -> bool:
     restores = [fault for fault in plan.faults if fault.kind == "restore" and _finishes_late(plan, fault)]
     return any(plan.machine(fault.target).member == violation.member for fault in restores)
@@ -50,6 +55,13 @@ def _finishes_late(plan: Plan, restore: Fault) -> bool:
 
 
 EXCEPTIONS = (
+    Exemption(
+        1,
+        "A stop may not be acknowledged while the clock of a signer or of the host is more than two hours off.",
+        "Peers refuse a login with such a date, so that an old one can't be used again.",
+        "not acknowledged although the signers could meet",
+        _has_distant_clock,
+    ),
     Exemption(
         3,
         "An entrance that reaches the host or the database does not warn of a stop that has not arrived there.",

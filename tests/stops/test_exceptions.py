@@ -8,7 +8,7 @@ from exceptions import EXCEPTIONS, exception_for
 from oracle import Violation
 from test_oracle import plan_of
 
-from plan import Fault
+from plan import DAY, HOUR, Fault
 
 PROMISE = Path(__file__).resolve().parents[2] / "docs/reference/promise.md"
 
@@ -16,7 +16,11 @@ PROMISE = Path(__file__).resolve().parents[2] / "docs/reference/promise.md"
 class Exceptions(unittest.TestCase):
     def test_each_exception_covers_its_case_and_not_the_nearest_other(self):
         restored = plan_of("servers", Fault("restore", "c", "after"))
+        late = Violation(1, "not acknowledged although the signers could meet")
         cases = [
+            (plan_of("servers", Fault("shift-clock", "a", amount=-DAY)), late, True),
+            (plan_of("servers", Fault("shift-clock", "a", amount=-HOUR)), late, False),
+            (plan_of("servers", Fault("shift-clock", "c", amount=-DAY)), late, False),
             (plan_of(), Violation(3, "unaware without a warning", "c"), True),
             (plan_of(), Violation(3, "cut off without a warning", "c"), False),
             (plan_of("host-database"), Violation(4, "never confirmed", member="a"), True),

@@ -96,8 +96,9 @@ class Trial:
         """Returns false if the command hangs."""
         key = self._key(signer)
         if node := self._workload.nodes.get(signer):
-            # The manual says to sync first. A stop has to work even if that fails.
-            node.call("sync")
+            # A stop has to work after a failed sync. A node that follows needs none, so spare it a long wait.
+            if not (node.is_patient and self._reach.lacks_database(signer)):
+                node.call("sync")
             reply = node.call(f"{'revoke' if self._plan.revokes else 'freeze'} {SUBJECT} {key}")
             hangs, is_acknowledged = not reply, reply.get("stopped") is True
         else:
