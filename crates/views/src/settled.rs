@@ -50,12 +50,10 @@ impl<'a> SettledState<'a> {
     #[doc(hidden)]
     #[must_use]
     pub fn of(authorizer: &'a Authorizer) -> Self {
-        Self::at_hand(
-            &authorizer.view().state,
-            authorizer.state(),
-            authorizer.now(),
-        )
-        .with_denials(authorizer)
+        let recorded = &authorizer.view().state;
+        // An entry from a fast clock is in force already, so no view may leave it out as not yet having happened.
+        let at = authorizer.now().max(recorded.now);
+        Self::at_hand(recorded, authorizer.state(), at).with_denials(authorizer)
     }
 
     /// The standing of each grant, including the installation's own denials if they are known.

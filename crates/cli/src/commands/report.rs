@@ -12,6 +12,7 @@ use crate::session::CliSession;
 use crate::statement_file::write_text;
 use althing::Timestamp;
 use althing_app::{Access, report};
+use althing_views::SettledState;
 use althing_views::input;
 use althing_views::layout::escaped;
 use althing_views::pages::report::Period;
@@ -42,7 +43,11 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     let node = session.confirming_node()?;
     let authorizer = node.ledger().authorizer()?;
-    let period = Period::new(arguments.since, arguments.until, authorizer.now());
+    let period = Period::new(
+        arguments.since,
+        arguments.until,
+        SettledState::of(&authorizer).at,
+    );
     let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
     let dir = session.dir()?;
     let report = report::assemble(

@@ -253,6 +253,12 @@ fn a_freeze_gets_a_receipt_whatever_the_date_of_the_last_entry() {
             by_the_clock(&place, "host confirm-time");
         }
         by_the_clock(&place, "receipt create --stop triage --out -");
+
+        let status = ran("status", place.command("status").output().unwrap());
+        assert!(!status.stdout.contains("Open votes"), "{}", status.stdout);
+        let line = "report --since 2020-01-01 --out -";
+        let report = ran(line, place.command(line).output().unwrap()).exits(0);
+        assert!(report.stdout.contains("Drift"));
     }
 }
 

@@ -9,6 +9,7 @@ use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing::authorization::Authorizer;
 use althing_app::report::assemble;
+use althing_views::SettledState;
 use althing_views::input;
 use althing_views::pages::NavItem;
 use althing_views::pages::board::report as markup;
@@ -25,8 +26,8 @@ fn requested<'a>(
         .take::<String>("until")?
         .map(|text| input::time(&text));
     let until = until.transpose().map_err(|error| bad("until", error))?;
-    let period =
-        Period::new(since, until, authorizer.now()).map_err(|error| bad("since", error))?;
+    let period = Period::new(since, until, SettledState::of(authorizer).at)
+        .map_err(|error| bad("since", error))?;
     Ok(assemble(
         &asker.service.node,
         &asker.service.dir,
