@@ -144,6 +144,9 @@ def _no_is_final(plan: Plan, history: History) -> Iterator[Violation]:
         entrance = denial.entrance
         if any(answer.verdict == "yes" and answer.at > denial.ended for answer in _answers(history, entrance)):
             yield Violation(2, "yes after a no", entrance.machine, entrance)
+        # Such a node has a cache of its own, so the machine's wrappers don't know what it knows.
+        if entrance.kind == "embedded" and plan.machine(entrance.machine).store == "database":
+            continue
         for life in events(history, Life):
             if not life.is_bystander and life.machine == entrance.machine and life.at > denial.ended + SLACK:
                 yield Violation(2, "model started after a no", life.machine)

@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 use super::relay;
 use crate::error::CopyError;
 use crate::node::{HEARTBEAT, Node, NodeBuilder, NodeError, SyncOptions};
+use crate::protocol::stops::split_approvers;
 use crate::protocol::timers::head_start;
 use crate::store::place::followed_host;
 use crate::store::statements::dropped_statements;
@@ -323,6 +324,15 @@ fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<
     );
     if let (Some(view), Ok(dropped)) = (node.ledger().last_view(), dropped_statements(node.dir())) {
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
+    }
+    // A node keeps no voting key, so it can't sign the twin by itself.
+    if let Some(view) = node.ledger().last_view() {
+        for member in split_approvers(&view.state, node.ledger().now()) {
+            problems.push(format!(
+                "a stop is not in force, because its approvals are split between identical votes: {} has to repeat it",
+                view.state.members.name_of(member)
+            ));
+        }
     }
     problems
 }

@@ -23,7 +23,7 @@ mod stored;
 pub use joining::open_stop;
 #[cfg(test)]
 pub(crate) use joining::stop_to_join;
-pub(crate) use joining::{freeze_to_sign, stops_to_sign, unsigned_twins};
+pub(crate) use joining::{freeze_to_sign, split_approvers, stops_to_sign, unsigned_twins};
 pub(crate) use judged::Obstacle;
 pub(crate) use planning::KnownStops;
 pub(crate) use pool::Pool;

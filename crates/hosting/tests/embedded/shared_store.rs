@@ -46,6 +46,27 @@ fn a_node_that_has_written_fails_closed_in_an_outage_but_keeps_its_stop() {
 }
 
 #[test]
+fn stops_that_an_outage_has_split_are_reported_and_pass_when_one_is_repeated() {
+    let (mut site, store) = found();
+    let nodes = [site.open("ada"), site.open("bo")];
+    store.fail(Some(Failure::Outage));
+    for (signer, node) in nodes.iter().enumerate() {
+        site.revoke(node, signer).unwrap_err();
+    }
+    store.fail(None);
+    nodes[1].sync().unwrap();
+
+    let (sender, warnings) = channel();
+    let _follower = nodes[0].follow_with(move |text| sender.send(text.to_owned()).unwrap());
+    wait_for("a warning", || {
+        warnings
+            .try_iter()
+            .find(|text| text.contains("ada has to repeat"))
+    });
+    assert!(site.revoke(&nodes[0], 0).unwrap().is_stopped());
+}
+
+#[test]
 fn polling_continues_after_a_read_has_panicked() {
     let (mut site, store) = found();
     let reader = site.open("bo");

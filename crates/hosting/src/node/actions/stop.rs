@@ -69,6 +69,7 @@ impl Node {
     /// # Errors
     /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
     /// With the code `stop.undelivered`, the approval counts here, and is kept until a sync can give it to the database.
+    /// Repeat the call until it succeeds, because members who can't see each other's votes each open their own.
     /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`].
     pub fn stop(
         &self,
@@ -120,8 +121,8 @@ impl Node {
         Ok((committed, outcome))
     }
 
-    /// Gives the host's ledger or the database what it lacks of `votes`. A repeated command has nothing left to sign, but still has to
-    /// deliver what was signed before.
+    /// Gives the host's ledger or the database what it lacks of `votes`. A repeated command has nothing left to sign, but
+    /// still has to deliver what was signed before.
     ///
     /// # Errors
     /// If neither the database nor a peer has the stop, so that it has not left this machine.
@@ -157,7 +158,7 @@ impl Node {
         let hint = if Replication::of(self).doubts_clock() {
             "if this machine's clock is right, run `althing host confirm-time` or call `Node::confirm_time`; otherwise correct it, and repeat the stop"
         } else {
-            "repeat this command until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it"
+            "repeat the stop until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it"
         };
         Err(undelivered(failure, hint))
     }

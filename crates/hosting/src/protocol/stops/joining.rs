@@ -1,8 +1,10 @@
 //! What `stop` signs: which stops are left to decide, and which open votes it joins so that approvals are not split.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use super::judged::grants_since;
+use crate::protocol::statements::open_stops;
 use althing::guards::is_leftover;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
@@ -169,6 +171,15 @@ pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> V
     let open = state.proposals.open();
     open.filter(|vote| is_awaited(vote) && is_covered(vote, member, state))
         .collect()
+}
+
+/// The members who have to repeat a stop, because their approvals are split between its twins.
+pub(crate) fn split_approvers(state: &State, now: Timestamp) -> BTreeSet<NodeId> {
+    let electors = open_stops(state).flat_map(|vote| &vote.electorate);
+    let voters = electors.filter(|(_, elector)| elector.vote.is_some());
+    let mut members: BTreeSet<NodeId> = voters.map(|(id, _)| *id).collect();
+    members.retain(|member| !unsigned_twins(state, *member, now).is_empty());
+    members
 }
 
 /// Returns whether the member's latest ballot on a twin of `vote` is an approval that also covers `vote`.
