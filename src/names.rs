@@ -184,7 +184,8 @@ impl SubjectName {
 
     fn unknown(&self, state: &State, kind: GrantKind, what: &str) -> NameError {
         let subject = self.subject(kind);
-        let advice = match suggestion(state, &subject) {
+        // The name is refused anyway, so a more distant guess does no harm.
+        let advice = match nearest(state, &subject, 2) {
             Some(near) => format!("did you mean {near}?"),
             None => format!("if the name is right, write it in full, such as {subject}"),
         };
@@ -291,13 +292,17 @@ fn local_name(subject: &Subject) -> &str {
 /// or without a publisher's prefix, or up to two typos away.
 #[must_use]
 pub fn suggestion(state: &State, subject: &Subject) -> Option<Subject> {
+    nearest(state, subject, 4)
+}
+
+fn nearest(state: &State, subject: &Subject, letters_per_typo: usize) -> Option<Subject> {
     let mut kinds = GrantKind::ALL.iter();
     if kinds.any(|kind| !state.grants.of(*kind, subject).is_empty()) {
         return None;
     }
 
     let typed = local_name(subject);
-    let max_typos = (typed.len() / 4).min(2);
+    let max_typos = (typed.len() / letters_per_typo).min(2);
     let is_suffix = |long: &str, short: &str| {
         long.split_once('/')
             .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(short))

@@ -44,7 +44,11 @@ class Member(Runner):
         self.public_key = self.directory / "keys" / f"{name}.pub.json"
 
     def propose(self, *proposal):
-        return self.run("propose", *proposal, "--title", "Test", "--approve")["proposal_id"]
+        proposed = self.run("propose", *proposal, "--title", "Test", "--approve")
+        # Approving a revoked grant again takes a vote.
+        if not proposed.get("decision"):
+            self.run("vote", proposed["proposal_id"], "approve")
+        return proposed["proposal_id"]
 
     @contextmanager
     def serving(self, *options):

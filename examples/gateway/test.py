@@ -24,8 +24,9 @@ def althing(*arguments: str) -> dict:
 
 
 def decide(*proposal: str) -> None:
-    proposed = althing("propose", *proposal, "--title", "Refills", "--approve", "--as", "clinic")
-    althing("vote", proposed["proposal_id"], "approve", "--as", "university")
+    proposed = althing("propose", *proposal, "--title", "Refills", "--as", "clinic")
+    for member in ("clinic", "university"):
+        althing("vote", proposed["proposal_id"], "approve", "--as", member)
 
 
 class Gateways(unittest.IsolatedAsyncioTestCase):

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{FileList, ModelContents, ModelFiles, proposed};
 use crate::rules::State;
 use crate::rules::action::Action;
+use crate::rules::ended_grant::EndedGrant;
 use crate::rules::kind::GrantKind;
 use crate::values::artifact_scope::ARTIFACT;
 use crate::values::digest::Digest;
@@ -49,6 +50,10 @@ impl ApprovedFiles {
             if outside.iter().any(|key| key.as_str() == ARTIFACT) {
                 candidates.push((id, outside.len()));
             }
+        }
+        // A grant that has ended hides those for other scopes too.
+        if EndedGrant::find(&state.grants, kind, subject, context, at).is_some() {
+            candidates.retain(|(_, obstacles)| *obstacles == 1);
         }
         let fewest_obstacles = candidates.iter().map(|(_, obstacles)| *obstacles).min();
         candidates.retain(|(_, obstacles)| Some(*obstacles) == fewest_obstacles);

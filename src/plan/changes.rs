@@ -34,10 +34,23 @@ pub struct Consequences {
     pub changes: Vec<GrantChange>,
     /// The grants of its subject that go on allowing as they would have.
     pub unchanged: Vec<GrantChange>,
+    /// The other open votes on its subject, oldest first. A stop forecasts nothing, so it has none.
+    pub open_votes: Vec<VoteForecast>,
     /// The open votes that it ends.
     pub superseded: Vec<ProposalId>,
     /// The code of the refusal, if the decision could no longer be carried out.
     pub failure: Option<String>,
+}
+
+/// How another open vote ends after a decision, if nobody signs anything else.
+#[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct VoteForecast {
+    /// The vote.
+    pub proposal: ProposalId,
+    /// When it passes; `None` if it does not.
+    pub passes_at: Option<Timestamp>,
 }
 
 /// When one grant allows, with and without a decision.
@@ -159,6 +172,7 @@ impl Consequences {
             waits: waits_until.is_some(),
             changes: Vec::new(),
             unchanged: Vec::new(),
+            open_votes: forecasts(&with, action, &others),
             superseded: superseded.map(|other| other.id).collect(),
             failure: end.and_then(|end| end.failure.clone()),
         };
@@ -202,6 +216,33 @@ impl Consequences {
         }
         found
     }
+}
+
+/// How those of `votes` that share a subject with `action` have ended in `future`.
+fn forecasts(future: &State, action: &Action, votes: &BTreeSet<ProposalId>) -> Vec<VoteForecast> {
+    if action.matter() == Matter::Order {
+        return Vec::new();
+    }
+    let subjects = future.subjects_in(action);
+    let mut votes = Vec::from_iter(votes.iter().filter_map(|id| future.proposals.get(*id)));
+    votes.retain(|vote| {
+        let other = &vote.content.action;
+        other.subject() == action.subject()
+            || future
+                .subjects_in(other)
+                .iter()
+                .any(|it| subjects.contains(it))
+    });
+    votes.sort_by_key(|vote| vote.entry);
+
+    let forecast = |vote: &ProposalState| VoteForecast {
+        proposal: vote.id,
+        passes_at: match (vote.status, &vote.ended) {
+            (ProposalStatus::Passed, Some(end)) => Some(end.at),
+            _ => None,
+        },
+    };
+    votes.into_iter().map(forecast).collect()
 }
 
 fn earliest_decision(state: &State, vote: &ProposalState, now: Timestamp) -> Timestamp {

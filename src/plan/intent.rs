@@ -12,6 +12,9 @@ pub struct Intent {
     #[doc(hidden)]
     pub wish: Wish,
     pub(super) skips_repeat: bool,
+    /// True if a person confirms the plan, at a prompt or on a page. Even a repeat is then a decision.
+    #[doc(hidden)]
+    pub is_confirmed: bool,
     /// True if the statement goes to a file. It then has no extras, and the rules judge it when it is submitted.
     #[doc(hidden)]
     pub is_for_file: bool,
@@ -54,6 +57,7 @@ impl From<Wish> for Intent {
         Self {
             wish,
             skips_repeat: false,
+            is_confirmed: false,
             is_for_file: false,
         }
     }
@@ -100,7 +104,8 @@ impl Intent {
     /// Signs nothing that has been said already, so that a request is safe to retry.
     ///
     /// A proposal then joins an identical open vote, and is not made again while an identical one that has passed is in
-    /// force.
+    /// force. Its approval is left out if the member has voted on that open vote, has rejected an identical proposal, or
+    /// if an identical grant was revoked or replaced by other terms. Use [`vote`](Self::vote) to approve it anyway.
     #[must_use]
     pub const fn unless_repeated(mut self) -> Self {
         self.skips_repeat = true;

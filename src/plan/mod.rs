@@ -16,6 +16,8 @@ pub mod outgrown;
 mod past;
 mod planner;
 mod prospect;
+#[doc(hidden)]
+pub mod renewal;
 mod reversal;
 mod wider;
 
@@ -34,7 +36,7 @@ use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
-pub use changes::{Consequences, GrantChange};
+pub use changes::{Consequences, GrantChange, VoteForecast};
 #[doc(hidden)]
 pub use future::Future;
 pub use intent::Intent;
@@ -203,6 +205,10 @@ pub enum Caution {
     Undoes(ProposalId),
     /// The revocation lacks approvals, but those that it has would be enough to freeze this subject.
     CouldFreeze(Subject),
+    /// The plan leaves out the approval, because the member has rejected this identical proposal, or abstains on it.
+    VotedOtherwise(ProposalId),
+    /// The plan leaves out the approval, because this identical proposal's grant was revoked or replaced by other terms.
+    GrantEnded(ProposalId),
 }
 
 impl PlanStep {

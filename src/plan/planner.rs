@@ -228,7 +228,7 @@ impl<'a> Planner<'a> {
         &mut self,
         plan: &mut Plan,
         draft: &ProposalDraft,
-        approval: Option<&Prose>,
+        mut approval: Option<&Prose>,
     ) -> Result<ProposalId, PlanError> {
         // A file has to hold the statement that was asked for.
         if plan.intent.skips_repeat && !plan.intent.is_for_file {
@@ -237,7 +237,15 @@ impl<'a> Planner<'a> {
                 plan.steps.push(self.step_on(id)?);
                 return Ok(id);
             }
-            if let Some(id) = self.open_repeat(draft, approval.is_some()) {
+
+            let open = self.open_repeat(draft, approval.is_some());
+            if approval.is_some()
+                && let Some(caution) = self.reason_to_withhold(&plan.intent, &draft.action, open)
+            {
+                plan.cautions.push(caution);
+                approval = None;
+            }
+            if let Some(id) = open {
                 plan.cautions.push(Caution::Repeat(id));
                 return self.join(plan, id, approval);
             }
@@ -268,9 +276,8 @@ impl<'a> Planner<'a> {
             let vote = state.proposals.get(id);
             vote.is_some_and(|vote| state.has_approved(vote, self.member))
         });
-        // A repeat without a reason must not erase the one that the member gave before.
         if let Some(reason) = approval
-            && !(has_approved && reason.as_str().is_empty())
+            && !has_approved
         {
             return self.vote(plan, id, Decision::Approve, reason);
         }
@@ -294,7 +301,7 @@ impl<'a> Planner<'a> {
             plan.cautions.push(Caution::RepeatedBallot(id));
         }
 
-        if is_repeat && plan.intent.skips_repeat {
+        if is_repeat && plan.intent.skips_repeat && !plan.intent.is_for_file {
             plan.steps.push(self.step_on(id)?);
         } else {
             self.check_ballot(id, decision)?;

@@ -268,8 +268,33 @@ impl Scope {
         values
     }
 
+    /// Returns whether it names every value and limit of `wanted`. Allowing a value by leaving its key out is not enough.
+    pub(crate) fn lists(&self, wanted: &Self) -> bool {
+        wanted
+            .0
+            .iter()
+            .all(|(key, wanted)| match (self.0.get(key), wanted) {
+                (Some(ScopeDimension::Values(own)), ScopeDimension::Values(wanted)) => {
+                    wanted.is_subset(own)
+                }
+                (own, _) => own == Some(wanted),
+            })
+    }
+
+    /// This scope, with each key of `changes` set to its values there.
+    pub(crate) fn with_changes(&self, changes: &Self) -> Result<Self, ParseScopeError> {
+        let mut changed = self.clone();
+        changed.0.extend(changes.0.clone());
+        if changed.0.len() > Self::MAX_KEYS {
+            return Err(ParseScopeError::TooManyKeys);
+        }
+        Ok(changed)
+    }
+
     /// The values that it lists for a key.
-    pub(crate) fn values_of(&self, key: &str) -> BTreeSet<&str> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn values_of(&self, key: &str) -> BTreeSet<&str> {
         match self.dimensions().find(|(other, _)| other.as_str() == key) {
             Some((_, ScopeDimension::Values(values))) => {
                 values.iter().map(String::as_str).collect()

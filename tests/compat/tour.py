@@ -55,6 +55,9 @@ QUESTIONS = {
 
 def decide(machine, what):
     proposal = machine.run(f"propose {what} --title Title --approve --as ada")
+    # Approving a revoked grant again takes a vote.
+    if proposal["status"] == "open" and not proposal.get("decision"):
+        proposal = machine.run(f"vote {proposal['proposal_id']} approve --as ada")
     if proposal["status"] == "open":
         assert machine.run(f"vote {proposal['proposal_id']} approve --as bea")["status"] == "passed"
     return proposal["proposal_id"]

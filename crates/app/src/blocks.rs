@@ -9,6 +9,7 @@ use crate::Access;
 use althing::authorization::{Authorizer, Block, Installation};
 use althing::names::NameError;
 use althing::records::{EventKind, RecordEvent, RecordsError};
+use althing::side_files::{LEASES, TOKENS};
 use althing::storage::LockTimeout;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_views::model::standing::has_block;
@@ -44,6 +45,12 @@ pub struct BlockChange {
 
 impl View for BlockChange {
     const SCHEMA: &'static str = "althing.block/1";
+}
+
+/// Whether a block here may stop anything: a process has held a lease here, or a client has a token to ask. A program
+/// that only checks leaves no trace, so `false` is no proof. This reads no ledger, because a block must not wait.
+pub fn has_known_users(dir: &Path) -> bool {
+    LEASES.exists(dir) || TOKENS.exists(dir)
 }
 
 impl BlockChange {

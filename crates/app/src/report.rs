@@ -53,7 +53,9 @@ pub fn assemble<'a>(
     let mut unenforced = situation.unenforced_by(&decisions, None);
     unenforced.extend(situation.unenforced_without_stop(|at| period.contains(at)));
 
+    let outcomes = stops.into_iter().map(|stop| (stop.proposal, stop.members));
     Ok(Report {
+        outcomes: (!situation.is_export()).then(|| outcomes.collect()),
         authorizer,
         unenforced,
         unenforced_now: situation.unenforced(None),
@@ -61,9 +63,5 @@ pub fn assemble<'a>(
         period,
         uses,
         integrity,
-        outcomes: stops
-            .into_iter()
-            .map(|stop| (stop.proposal, stop.members))
-            .collect(),
     })
 }

@@ -9,9 +9,10 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::invitations::Invitations;
-use althing::authorization::Authorizer;
+use althing::authorization::{Authorizer, Role};
 use althing::ledger::Moment;
 use althing::records::UseCounts;
+use althing::side_files::CONFIRMATIONS;
 use althing::{State, Subject, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::ledger_dir;
@@ -104,6 +105,11 @@ impl<'a> Situation<'a> {
     pub fn with_damaged_records(mut self) -> Self {
         self.records = OnceCell::from(Err(io::ErrorKind::InvalidData.into()));
         self
+    }
+
+    /// Whether this is a copy of the ledger alone, without the members' confirmations of stops.
+    pub fn is_export(&self) -> bool {
+        self.authorizer.health().role() == Role::Copy && !CONFIRMATIONS.exists(self.dir())
     }
 
     pub fn dir(&self) -> &'a Path {

@@ -20,12 +20,12 @@ use crate::mail::{MailFailure, MailLog};
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
-use althing::authorization::{Block, DroppedDecision, Health, Permission, Role};
+use althing::authorization::{Block, DroppedDecision, Health, Permission, Role, Standings};
 use althing::records::{
     Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
 use althing::rules::state::ProposalState;
-use althing::{NodeId, Subject};
+use althing::{NodeId, ProposalId, Subject};
 use althing_hosting::internal::{
     ConfirmedStop, EnforcementPoints, OtherMachine, Replication, WaitingWrapper,
 };
@@ -138,6 +138,7 @@ impl<'a> Status<'a> {
         let confirmations = match &situation.subject {
             // This installation receives no confirmations, so every member would wrongly appear silent.
             _ if !points.receives_confirmations(authorizer.state()) => Vec::new(),
+            _ if situation.is_export() => Vec::new(),
             Some(subject) => points.recent_stops_of(authorizer, subject),
             None => points.recent_stops(authorizer),
         };
@@ -184,8 +185,52 @@ impl<'a> Status<'a> {
                 .situation
                 .authorizer
                 .standing(wrapper.kind, &wrapper.subject);
-            standing.permission != Permission::Denied
+            let is_revoked = self
+                .confirmations
+                .iter()
+                .any(|stop| waits_after(wrapper, stop.proposal));
+            standing.permission != Permission::Denied && !is_revoked
         })
+    }
+
+    /// The wrappers that wait for a new grant since this revocation of their own.
+    pub fn waiting_after(&self, revocation: ProposalId) -> impl Iterator<Item = &WaitingWrapper> {
+        self.own
+            .waiting
+            .iter()
+            .filter(move |it| waits_after(it, revocation))
+    }
+
+    /// Whether an open vote would only revoke what is revoked already.
+    pub fn revokes_nothing(&self, vote: &ProposalState) -> bool {
+        let state = &self.situation.state;
+        let (Some((kind, terms)), None) = (vote.content.action.revokes(), &vote.ended) else {
+            return false;
+        };
+        let is_revoked = |id| {
+            let end = state.grants.get(id).and_then(|grant| grant.ended);
+            end.is_some_and(|(by, _)| state.grants.get(by).is_none())
+        };
+        if let Some(id) = terms.grant_id {
+            return is_revoked(id);
+        }
+
+        // It would also end a grant that passes before it does.
+        let mut proposed = state
+            .proposals
+            .open()
+            .filter_map(|it| it.content.action.grants());
+        let standings = Standings::of(state);
+        !proposed.any(|(_, other)| other.subject == terms.subject)
+            && standings
+                .live_grants(kind, &terms.subject, state.at)
+                .count()
+                == 0
+            && state
+                .grants
+                .of(kind, &terms.subject)
+                .last()
+                .is_some_and(|id| is_revoked(*id))
     }
 
     /// Whether a pending stop is ahead of the ledger's record of `vote`, so that the ledger's tally would mislead.
@@ -268,6 +313,11 @@ impl<'a> OwnFacts<'a> {
         }
         facts
     }
+}
+
+fn waits_after(wrapper: &WaitingWrapper, revocation: ProposalId) -> bool {
+    let revoked_by = wrapper.ended_grant.and_then(|ended| ended.revoked_by);
+    revoked_by == Some(revocation) && wrapper.approved_files.is_none()
 }
 
 fn overdue_anchor(situation: &Situation<'_>, account: &Completeness) -> Option<RecordGap> {

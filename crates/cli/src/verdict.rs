@@ -83,6 +83,14 @@ impl<'a> Verdict<'a> {
         if decision.is_blocked() {
             return format!("{may_not}: it is blocked on this installation.");
         }
+        if let (Some(ended), None) = (&decision.ended_grant, decision.local_denial) {
+            return format!(
+                "{may_not}: grant {}, which covered this, {} on {}.",
+                self.id(ended.grant),
+                answers::how_it_ended(ended),
+                layout::time(ended.at)
+            );
+        }
         if !self.shortfalls.is_empty() {
             return self.outside_all_grants(&may_not);
         }
@@ -149,7 +157,20 @@ impl<'a> Verdict<'a> {
                 _ => answers::denied_here(&self.name(), *denial, decision.reason),
             };
         }
-        if let Some(closest) = self.shortfalls.first() {
+        // After an upgrade, it helps more to say what the grant's successor needs.
+        let closest = self.shortfalls.first();
+        let closest_id = closest.map_or(decision.grant, |it| Some(it.grant));
+        if let Some(ended) = &decision.ended_grant
+            && ended.replaced_by != closest_id
+            && self.files.approved.is_none()
+        {
+            return format!(
+                "grant {} {}",
+                self.id(ended.grant),
+                answers::how_it_ended(ended)
+            );
+        }
+        if let Some(closest) = closest {
             return format!("grant {} {}", self.id(closest.grant), closest.needs());
         }
 

@@ -35,6 +35,9 @@ class Ledger:
 
     def grant(self, *terms: str) -> None:
         proposal = self.cli.run("propose", *terms, "--title", "A grant", "--approve", "--as", "clinic")
+        # Approving a revoked grant again takes a vote.
+        if not proposal.get("decision"):
+            self.cli.run("vote", proposal["proposal_id"], "approve", "--as", "clinic")
         self.cli.run("vote", proposal["proposal_id"], "approve", "--as", "university")
 
     def records(self, *which: str) -> list[dict]:

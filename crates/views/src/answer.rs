@@ -11,6 +11,7 @@ use crate::wording::vocabulary::Vocabulary;
 use crate::{SettledState, View};
 use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
 use althing::names::is_stopped_without_grant;
+use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::values::time::{Seconds, Timestamp};
 use althing::{Digest, GrantKind};
@@ -34,6 +35,9 @@ pub struct AnswerView<V = CheckView> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schemars(default)]
     pub name_stopped: bool,
+    /// The grant that covered a denied request and has ended. Left out unless `grant` is for another scope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ended_grant: Option<EndedGrant>,
     /// The age that freshness limits are compared with. Left out if the installation can't have missed a decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staleness_seconds: Option<Seconds>,
@@ -80,10 +84,12 @@ impl AnswerView {
         let name_stopped = (kind, view.reason) == (GrantKind::Model, CheckReason::NoGrant)
             && (is_stopped_without_grant(authorizer.state(), subject)
                 || blocks.any(|block| block.digest == Digest::of(subject.as_str().as_bytes())));
+        let answered = Question::new(kind, subject, context);
         let health = authorizer.health();
         Self {
             view,
             name_stopped,
+            ended_grant: answers::ended_grant(&state, answered, answer.verdict()),
             staleness_seconds: authorizer.staleness_at(answer.at()),
             override_until: health.override_until(),
             warning: health.warning(),
@@ -97,7 +103,9 @@ impl AnswerView {
     #[must_use]
     pub fn historical(state: &SettledState<'_>, question: Question<'_>) -> Self {
         let (kind, verdict) = question.in_history(state, state.at);
+        let answered = Question::new(kind, question.subject, question.context);
         Self {
+            ended_grant: answers::ended_grant(state, answered, &verdict),
             view: CheckView::of_verdict(state, kind, question.subject, question.context, verdict),
             host_age_seconds: None,
             local_denial: None,
@@ -118,6 +126,7 @@ impl AnswerView {
             local_denial: self.local_denial,
             overridden: self.overridden,
             name_stopped: self.name_stopped,
+            ended_grant: self.ended_grant,
             staleness_seconds: self.staleness_seconds,
             override_until: self.override_until,
             warning: self.warning,

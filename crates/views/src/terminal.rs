@@ -12,5 +12,5 @@ mod votes;
 
 pub use effect::{Detail, changes, effect, effect_of};
 pub use files::all_files;
-pub use plan::{Needs, plan};
+pub use plan::{Needs, afterwards, plan};
 pub use votes::{open_vote, passes_now};

@@ -3,6 +3,7 @@
 //! They are plain text, which the terminal and the pages each escape. Keeping them here lets every interface say the
 //! same thing.
 
+pub mod afterwards;
 pub mod answers;
 mod changes;
 pub mod completeness;
@@ -23,6 +24,7 @@ pub(crate) mod policy;
 pub mod progress;
 pub mod reasons;
 pub mod refusals;
+pub mod renewals;
 pub(crate) mod reversals;
 pub mod rules;
 pub(crate) mod shared_model;

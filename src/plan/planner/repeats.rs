@@ -1,14 +1,15 @@
 //! Finds the vote that a proposal repeats, so that proposing is safe to retry and approvals are not split.
 
 use super::Planner;
-use crate::authorization::Standings;
+use crate::authorization::{Authorizer, Standings};
 use crate::guards::{is_defeated, is_outgrown};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_abandoned;
-use crate::plan::{ADDED_TERM, crossing};
+use crate::plan::renewal::successors;
+use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::kind::Decision;
-use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::rules::state::{Elector, ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, ProposalId};
 
 impl Planner<'_> {
@@ -66,26 +67,79 @@ impl Planner<'_> {
         }
     }
 
-    /// Whether a grant, or its latest renewal, allows now or later.
-    fn still_allows(&self, mut id: GrantId) -> bool {
-        let grants = &self.ledger.grants;
-        let Some(first) = grants.get(id) else {
-            return false;
-        };
-        while let Some((by, _)) = grants.get(id).and_then(|grant| grant.ended)
-            && let Some(next) = grants.get(by)
-            && next.terms.subject == first.terms.subject
-            && next.terms.scope == first.terms.scope
+    /// Why a repeated proposal must not be approved: that would overturn what people have decided since. `open` is the
+    /// vote that it joins.
+    pub(super) fn reason_to_withhold(
+        &self,
+        intent: &Intent,
+        action: &Action,
+        open: Option<ProposalId>,
+    ) -> Option<Caution> {
+        if action.is_stop() {
+            return None;
+        }
+        if let Some(vote) = open.and_then(|id| self.signed.proposals.get(id))
+            && let Some(elector) = vote.electorate.get(&self.member)
+            && let Some(cast) = elector.last_vote()
         {
-            id = by;
+            let differs = elector.rejects() || cast.ballot.content().decision != Decision::Approve;
+            return differs.then_some(Caution::VotedOtherwise(vote.id));
+        }
+        if intent.is_confirmed {
+            return None;
         }
 
+        // The latest vote that passed overrules whatever came before it.
+        let identical = Vec::from_iter(self.signed.proposals.identical(action));
+        for vote in identical.into_iter().rev() {
+            if vote
+                .electorate
+                .get(&self.member)
+                .is_some_and(Elector::rejects)
+            {
+                return Some(Caution::VotedOtherwise(vote.id));
+            }
+            if vote.status == ProposalStatus::Passed {
+                return self
+                    .was_ended(vote.id)
+                    .then_some(Caution::GrantEnded(vote.id));
+            }
+        }
+        None
+    }
+
+    /// The last of a grant's renewals with the same scope, or the grant itself.
+    fn last_renewal(&self, id: GrantId) -> GrantId {
+        let scope = |id| self.ledger.grants.get(id).map(|grant| &grant.terms.scope);
+        let renewals = successors(&self.ledger, id).take_while(|next| scope(*next) == scope(id));
+        renewals.last().unwrap_or(id)
+    }
+
+    /// The open votes that would revoke a grant, including those that only wait for the host.
+    fn open_revocations(&self, id: GrantId) -> impl Iterator<Item = &ProposalState> {
+        let grant = self.ledger.grants.get(id).into_iter();
+        let open = grant.flat_map(|it| self.signed.proposals.open_about(it.terms.subject.as_str()));
+        open.filter(move |vote| {
+            let revoked = vote.content.action.revokes();
+            revoked.is_some_and(|(_, terms)| terms.grant_id.is_none_or(|only| only == id))
+        })
+    }
+
+    /// Whether a grant, or its latest renewal, was revoked or replaced by other terms.
+    fn was_ended(&self, id: GrantId) -> bool {
+        let id = self.last_renewal(id);
+        let standing = Standings::of(&self.ledger).grant(id, self.now.max(self.ledger.now));
+        let pending = self.local.map(Authorizer::pending).unwrap_or_default();
+        let is_complete = |vote: &ProposalState| pending.iter().any(|it| it.proposal == vote.id);
+        standing.is_some_and(|it| it.ended_by.is_some())
+            || self.open_revocations(id).any(is_complete)
+    }
+
+    /// Whether a grant, or its latest renewal, allows now or later.
+    fn still_allows(&self, id: GrantId) -> bool {
+        let id = self.last_renewal(id);
         // A revocation that waits for the host may have ended it already.
-        let mut open = self
-            .signed
-            .proposals
-            .open_about(first.terms.subject.as_str());
-        let is_contested = open.any(|vote| vote.content.action.revokes().is_some());
+        let is_contested = self.open_revocations(id).next().is_some();
         !is_contested && !Standings::of(&self.ledger).periods(id, self.now).is_empty()
     }
 

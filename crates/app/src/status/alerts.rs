@@ -167,14 +167,15 @@ impl Status<'_> {
         !self.alerts().is_empty()
     }
 
-    /// Whether a notice is about a vote that can't pass, and that nobody has to propose again.
+    /// Whether a notice is about a vote that nobody has to vote on or propose again, or an expiry that is far off.
     fn is_moot(&self, notice: &Notice) -> bool {
         let Situation { state, names, .. } = self.situation;
         match (notice.topic, state.proposals.get(notice.proposal_id)) {
+            (_, Some(vote)) if self.revokes_nothing(vote) => true,
             (Topic::Vote, Some(vote)) => is_outgrown(state, vote),
             (Topic::Objection, Some(vote)) => is_dormant(state, vote),
             (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
-            _ => false,
+            _ => notice.is_early,
         }
     }
 

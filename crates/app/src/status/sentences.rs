@@ -11,7 +11,7 @@ use althing_hosting::{SentStatement, StopProgress, StopState};
 use althing_views::layout::{shell_word, time};
 use althing_views::uses::plural_uses;
 use althing_views::wording::names::Names;
-use althing_views::wording::{members, owners, words};
+use althing_views::wording::{answers, members, owners, words};
 
 impl Alert<'_> {
     pub fn label(self) -> &'static str {
@@ -228,6 +228,13 @@ fn waiting_wrapper(wrapper: &WaitingWrapper, names: &Names<'_>) -> String {
 /// Why a wrapper waits, as a clause that can follow "because". It is not escaped.
 #[must_use]
 pub fn cause_of_wait(wrapper: &WaitingWrapper) -> String {
+    if let (Some(ended), None) = (&wrapper.ended_grant, wrapper.approved_files) {
+        return format!(
+            "its grant {} {}",
+            ended.grant.short(),
+            answers::how_it_ended(ended)
+        );
+    }
     let Some(keys) = words::joined(wrapper.outside.iter().cloned(), "and") else {
         return format!(
             "its last attempt ended with `{}`; its log says more",

@@ -175,7 +175,23 @@ pub fn read_token(path: &Path) -> Result<Zeroizing<String>, CliError> {
     let text = text.map_err(|error| {
         CliError::file(path, &error).hint("expected a UTF-8 text file that holds the token")
     });
-    text.map(Zeroizing::new)
+    token_in(&Zeroizing::new(text?), &path.display().to_string())
+}
+
+/// Finds the token in a text, which may be the whole output of `token create`. `source` names the text in an error.
+pub fn token_in(text: &str, source: &str) -> Result<Zeroizing<String>, CliError> {
+    let text = text.trim_start_matches('\u{feff}').trim();
+    let words = text.split(|letter: char| letter.is_whitespace() || letter == '"');
+    let token = match Vec::from_iter(words.filter(|word| word.starts_with("althing_")))[..] {
+        [only] => only,
+        _ => text,
+    };
+    // No request can be sent with such a header, which would look like an outage.
+    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        let message = format!("{source}: expected one token, as `althing token create` prints it");
+        return Err(CliError::usage("usage", message));
+    }
+    Ok(Zeroizing::new(token.to_owned()))
 }
 
 fn explain(error: CopyError) -> CliError {

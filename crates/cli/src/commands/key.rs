@@ -408,15 +408,28 @@ pub fn claimed(
     }
 
     let text = read_text(path)?;
-    serde_json::from_str(&text).map_err(|error| {
+    let claim: ClaimedKey = serde_json::from_str(&text).map_err(|error| {
         let problem = match PublicKeyExport::read(text.as_bytes()) {
             Ok(_) => "this is only a public key, which its owner has not claimed for this group"
                 .to_owned(),
             Err(_) => format!("expected a claimed key: {error}"),
         };
         let message = format!("{}: {problem}", path.display());
-        CliError::usage("key.claim", message).hint(hint)
-    })
+        CliError::usage("key.claim", message).hint(&hint)
+    })?;
+
+    if let Some(node) = node
+        && claim.keys.node != node
+    {
+        let member = state.members.name_of(node);
+        let message = format!(
+            "{}: this claim was not made with --for {member}",
+            path.display()
+        );
+        let error = CliError::new(ExitReason::NoAuthority, codes::MEMBER_UNKNOWN, message);
+        return Err(error.hint(hint));
+    }
+    Ok(claim)
 }
 
 /// Returns the user's public key with this name, for an argument that does not name a file.

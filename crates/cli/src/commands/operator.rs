@@ -82,12 +82,17 @@ struct BlockReport {
     /// The name as the operator typed it, because a block must work without a ledger to look it up in.
     #[serde(skip)]
     name: String,
+    #[serde(skip)]
+    has_known_users: bool,
 }
 
 impl BlockReport {
-    fn new(change: BlockChange, name: &SubjectName) -> Self {
-        let name = name.to_string();
-        Self { change, name }
+    fn new(change: BlockChange, name: &SubjectName, session: &CliSession) -> Self {
+        Self {
+            change,
+            name: name.to_string(),
+            has_known_users: blocks::has_known_users(session.ledger_dir()),
+        }
     }
 }
 
@@ -106,9 +111,12 @@ impl CommandReport for BlockReport {
             self.name
         ));
         if self.change.blocked {
+            if !self.has_known_users {
+                text.warning("Nothing is known to run here. If it is served elsewhere, run this command there.");
+            }
             let name = layout::shell_word(&self.name);
             text.line(format!(
-                "To stop it for the whole group: althing stop {name} --reason TEXT"
+                "To stop it for the whole group, where your key is: althing stop {name} --reason TEXT"
             ));
             text.line(format!("To allow it here again: althing unblock {name}"));
         }
@@ -287,7 +295,7 @@ pub fn block(
         session.warn(warning);
     }
 
-    output.report(&BlockReport::new(change, &args.subject));
+    output.report(&BlockReport::new(change, &args.subject, session));
     Ok(ExitReason::Ok)
 }
 
@@ -308,6 +316,7 @@ pub fn unblock(
         output.report(&BlockReport::new(
             operator.set_block(&subject, false)?,
             name,
+            session,
         ));
     }
     Ok(ExitReason::Ok)

@@ -72,10 +72,11 @@ pub enum ProposeCommand {
         "  althing propose revoke-delegation helper --title 'Ward 7 is closed' --as clinic"
     ))]
     RevokeDelegation(Proposed<RevocationArgs>),
-    /// Renew, upgrade or roll back a grant, and keep its limits.
+    /// Renew, upgrade or roll back a grant, or change one of its limits.
     #[command(after_long_help = help!(
         "  althing propose renew triage --approve --as clinic
-  althing propose renew triage --artifact ./triage-1.3 --approve
+  althing propose renew triage --where environment=prod --artifact ./triage-1.3 --approve
+  althing propose renew porter --scope max_amount=50 --approve
   althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'"
     ))]
     Renew(RenewalArgs),
@@ -256,10 +257,11 @@ impl Desk<'_> {
         signing.run(self.session, self.output, &|state| {
             let draft = draft(state)?;
             let is_stop = draft.action.is_stop();
-            let intent = match approve {
+            let mut intent = match approve {
                 true => Intent::propose_and_approve(draft, Prose::default()),
                 false => Intent::propose(draft),
             };
+            intent.is_confirmed = self.session.may_ask() && self.session.has_shown();
             // A stop is proposed even if it repeats an older one, which may not cover the latest grant. Approving the
             // new stop also approves its duplicates.
             Ok(if is_stop {

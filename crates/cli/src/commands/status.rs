@@ -12,7 +12,7 @@ use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
 use althing::SubjectName;
-use althing::authorization::PinnedHead;
+use althing::authorization::{Fault, PinnedHead};
 use althing::keys::StoredSecret;
 use althing::rules::State;
 use althing::values::id::NodeId;
@@ -24,6 +24,11 @@ use althing_server::tokens::TokenFile;
 use althing_views::layout::{self, escaped};
 use althing_views::wording::vocabulary::Vocabulary;
 use group::{SeenHead, StatusReport};
+
+const NO_VOTING_KEY: &str = "You can't vote here, because no member's voting key is on this machine. Sign where your key \
+    is. If it is lost, make a new one, and run `althing key claim NAME --for MEMBER`.";
+
+const EXPORT: &str = "This is an export. It holds no confirmations of stops, and members sign on their own machines.";
 
 /// Arguments of `status`.
 #[derive(Debug, Args)]
@@ -130,8 +135,7 @@ pub fn run(
             && !EnforcementPoints::of(node).has_run_models(),
         unenforced: situation.unenforced_decisions(&status.confirmations),
         has_looked: since.is_some(),
-        // With --as, the status works without a readable key directory.
-        lacks_voting_key: lacks_voting_key(authorizer.state(), session).unwrap_or(false),
+        machine_note: machine_note(&status, session),
         unsigned_stops: Vec::from_iter(
             member
                 .into_iter()
@@ -194,14 +198,32 @@ fn voters_here(state: &State, session: &CliSession) -> Result<Vec<NodeId>, CliEr
     Ok(voters)
 }
 
+/// Says why the suggested commands that sign can't be run on this machine.
+fn machine_note(status: &Status<'_>, session: &CliSession) -> Option<&'static str> {
+    if status.situation.is_export() {
+        return Some(EXPORT);
+    }
+    // A removed member still has its key, so advice about a lost key would mislead.
+    if status.health.state() == Fault::Removed.name() {
+        return None;
+    }
+    // With --as, the status works without a readable key directory.
+    lacks_voting_key(status, session)
+        .unwrap_or(false)
+        .then_some(NO_VOTING_KEY)
+}
+
 /// Whether to tell the user that no voting key is here. A server has none on purpose, so this matters only while a vote
-/// is open, or if there is a member's signing journal or some other key.
-fn lacks_voting_key(state: &State, session: &CliSession) -> Result<bool, CliError> {
+/// is open or suggested, or if there is a member's signing journal or some other key.
+fn lacks_voting_key(status: &Status<'_>, session: &CliSession) -> Result<bool, CliError> {
+    let state = status.situation.authorizer.state();
     if !voters_here(state, session)?.is_empty() {
         return Ok(false);
     }
     let keys = session.keys();
     let mut voting_keys = state.members.iter().filter_map(|(_, it)| it.voting_key());
     let has_signed_here = voting_keys.any(|key| keys.journal_path(key).exists());
-    Ok(has_signed_here || !keys.list()?.is_empty() || state.proposals.open().next().is_some())
+    let needs_vote =
+        state.proposals.open().next().is_some() || status.notices.iter().any(|it| !it.is_early);
+    Ok(has_signed_here || !keys.list()?.is_empty() || needs_vote)
 }

@@ -18,6 +18,7 @@ use althing::plan::{Intent, Wish};
 use althing::rules::action::FreezeTarget;
 use althing::values::label::Prose;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
+use althing_app::blocks::has_known_users;
 use althing_app::situation::Situation;
 use althing_app::status::Alert;
 use althing_hosting::StopRequest;
@@ -104,7 +105,7 @@ impl CommandReport for StopReport {
 }
 
 /// Whether the subject is stopped, and what to do next.
-fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>) -> Text {
+fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>, has_users: bool) -> Text {
     let (name, argument) = match (&outcome.subject, state) {
         (FreezeTarget::Everything, _) => ("Everything".to_owned(), layout::shell_word("*")),
         (FreezeTarget::Subject(subject), Some(state)) => (
@@ -157,13 +158,14 @@ fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>) -> Text {
                 layout::time(deadline)
             ));
         }
-        text.line(match outcome.subject {
-            FreezeTarget::Everything => {
-                "To stop a model on this installation now: althing block NAME".to_owned()
-            }
-            FreezeTarget::Subject(_) => {
-                format!("To stop it on this installation now: althing block {argument}")
-            }
+        let (what, argument) = match outcome.subject {
+            FreezeTarget::Everything => ("a model", "NAME"),
+            FreezeTarget::Subject(_) => ("it", argument.as_str()),
+        };
+        text.line(if has_users {
+            format!("To stop {what} on this installation now: althing block {argument}")
+        } else {
+            format!("To stop {what} now, run this where it is served: althing block {argument}")
         });
     }
 
@@ -225,7 +227,10 @@ pub fn run(
         return planning::dry_run(&key_name, &intent, session, output);
     };
 
-    let plan = planning::agree(&key, &intent, session)?;
+    let plan = planning::agree(&key, &intent, session).map_err(|mut error| {
+        error.message = format!("nothing was stopped: {}", error.message);
+        error
+    })?;
 
     let mut is_stopped = false;
     let committed = session.commit(&mut key, &plan.plan)?;
@@ -241,7 +246,12 @@ pub fn run(
         // The stop has already been sent, so don't fail if the ledger can't be read. The report then has less detail.
         let node = session.unsynced_node().ok();
         let state = node.and_then(|node| Plans::of(node).known_votes(session.now()).ok());
-        let text = result(&outcome, stop.revoke, state.as_ref());
+        let text = result(
+            &outcome,
+            stop.revoke,
+            state.as_ref(),
+            has_known_users(session.ledger_dir()),
+        );
         output.report(&StopReport {
             outcome,
             plan,

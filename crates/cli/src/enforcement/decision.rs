@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer};
 
 use althing::authorization::LocalDenial;
+use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, GrantKind, Seconds, Subject, Timestamp};
 use althing_views::answer::AnswerView;
@@ -17,6 +18,7 @@ pub struct Decision {
     pub allowed: bool,
     pub sentence: String,
     pub grant: Option<GrantId>,
+    pub ended_grant: Option<EndedGrant>,
     pub obligations: BTreeMap<String, u64>,
     pub outside: BTreeSet<String>,
     pub as_of_seq: u64,
@@ -98,6 +100,7 @@ impl From<&CheckView> for Decision {
             allowed: view.allowed,
             sentence: view.sentence.clone(),
             grant: view.grant,
+            ended_grant: None,
             obligations: obligations
                 .map(|(key, limit)| (key.to_string(), *limit))
                 .collect(),
@@ -122,6 +125,7 @@ impl From<&AnswerView> for Decision {
     fn from(answer: &AnswerView) -> Self {
         Self {
             local_denial: answer.local_denial,
+            ended_grant: answer.ended_grant,
             host_age_seconds: answer.host_age_seconds,
             overridden: answer.overridden,
             staleness_seconds: answer.staleness_seconds,

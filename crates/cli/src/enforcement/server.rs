@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::warnings::warn;
-use crate::commands::join::read_token;
+use crate::commands::join::{read_token, token_in};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
@@ -73,7 +73,10 @@ impl Server {
                 return Err(CliError::usage("usage", message));
             }
             Some(path) => Some(read_token(path)?),
-            None => env::var("ALTHING_TOKEN").ok().map(Zeroizing::new),
+            None => match env::var("ALTHING_TOKEN") {
+                Ok(text) => Some(token_in(&Zeroizing::new(text), "ALTHING_TOKEN")?),
+                Err(_) => None,
+            },
         };
 
         let name = Digest::of(url.trim_end_matches('/').as_bytes()).to_string();
@@ -94,12 +97,9 @@ impl Server {
         // Opening a pipe again would wait for ever.
         let file = self.token_file.as_deref().filter(|path| path.is_file());
         if let Some(read) = file.and_then(|path| read_token(path).ok()) {
-            *known = Some(read)
-                .filter(|read| !read.trim().is_empty())
-                .or(known.take());
+            *known = Some(read).filter(|read| !read.is_empty()).or(known.take());
         }
-        let token = known.as_ref()?.trim_start_matches('\u{feff}').trim();
-        (!token.is_empty()).then(|| Zeroizing::new(token.to_owned()))
+        known.clone().filter(|token| !token.is_empty())
     }
 
     fn authorized<T>(&self, send: impl FnOnce(Option<(&str, &str)>) -> T) -> T {

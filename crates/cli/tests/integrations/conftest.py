@@ -44,7 +44,11 @@ class Machine(Runner):
         self.run("key", "new", name)
 
     def propose(self, *proposal):
-        return self.run("propose", *proposal, "--title", "Test", "--approve")["proposal_id"]
+        proposed = self.run("propose", *proposal, "--title", "Test", "--approve")
+        # Approving a revoked grant again takes a vote.
+        if not proposed.get("decision"):
+            self.run("vote", proposed["proposal_id"], "approve")
+        return proposed["proposal_id"]
 
     def token(self, scope):
         return self.run("token", "create", scope, "--scope", scope)["secret"]

@@ -100,7 +100,8 @@ def names_for_scribe(client):
 
 def everything_answers_once_approved_again(reader, client):
     """Shows that the later refusals are Althing's."""
-    reader.run("althing propose authorize-model scribe --title Again --approve --as clinic --no-input")
+    reader.run("althing propose authorize-model scribe --title Again --as clinic --no-input")
+    reader.run("althing vote scribe approve --as clinic --no-input")
     reader.run("althing vote scribe approve --as lab --no-input")
     for name, (path, body) in product(names_for_scribe(client), ROUTES):
         # LiteLLM's provider `ollama_chat` has no embeddings.

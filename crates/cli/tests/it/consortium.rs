@@ -249,6 +249,10 @@ impl Year {
         );
         let id = proposed["proposal_id"].as_str().unwrap().to_owned();
         let mut status = proposed["status"].clone();
+        // Approving a revoked grant again takes a vote.
+        if proposed["decision"].is_null() {
+            status = self.json(by[0], &format!("vote {id} approve"))["status"].take();
+        }
         self.decisions.set(self.decisions.get() + 1);
         for voter in &by[1..] {
             let waiting = self.ok(voter, "status");

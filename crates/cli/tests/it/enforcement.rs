@@ -39,10 +39,13 @@ impl Group {
 
     fn decide(&self, proposal: &str) -> String {
         let report = self.run(&format!("propose {proposal} --title T --approve --json"));
-        report.exits(0).json()["proposal_id"]
-            .as_str()
-            .unwrap()
-            .to_owned()
+        let report = report.exits(0).json();
+        let id = report["proposal_id"].as_str().unwrap().to_owned();
+        // Approving a revoked grant again takes a vote.
+        if report["decision"].is_null() {
+            self.run(&format!("vote {id} approve")).exits(0);
+        }
+        id
     }
 
     fn start(&self, line: &str) -> Running {

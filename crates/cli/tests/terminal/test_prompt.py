@@ -30,9 +30,9 @@ class Prompt(unittest.TestCase):
     def althing(self, line):
         return Runner(**self.place).run(*line.split())
 
-    def start_vote(self):
+    def start_vote(self, line="vote fraud approve --as bea"):
         streams = dict.fromkeys(["stdin", "stdout", "stderr"], self.terminal)
-        vote = subprocess.Popen([ALTHING, "vote", "fraud", "approve", "--as", "bea"], **streams, **self.place)
+        vote = subprocess.Popen([ALTHING, *line.split()], **streams, **self.place)
         self.addCleanup(vote.kill)
         return vote
 
@@ -74,3 +74,14 @@ class Prompt(unittest.TestCase):
 
         self.assertEqual(vote.wait(60), 0)
         self.assertEqual(self.althing("proposal show fraud")["status"], "passed")
+
+    def test_a_revoked_release_is_approved_if_that_is_confirmed(self):
+        self.althing("vote fraud approve --as bea")
+        self.althing("propose revoke-model fraud --title Test --approve --as ada")
+        self.althing("vote fraud approve --as bea")
+        vote = self.start_vote("propose authorize-model fraud --title Test --approve --as ada")
+        self.read_until(b"Sign this?")
+        os.write(self.keyboard, b"y\n")
+
+        self.assertEqual(vote.wait(60), 0)
+        self.assertEqual(self.althing("vote fraud approve --as bea")["status"], "passed")

@@ -70,7 +70,7 @@ impl PostedIntent {
                 uses.check_up_to_date(&draft, now)
                     .map_err(|problem| HttpError::conflict("draft.outdated", problem))?;
                 let draft = *draft;
-                Intent::from(Wish::Propose { draft, approval }).unless_repeated()
+                confirmed(Wish::Propose { draft, approval }.into())
             }
             Self::Vote {
                 proposal,
@@ -89,6 +89,12 @@ impl PostedIntent {
             Self::IdenticalStops => Wish::IdenticalStops.into(),
         })
     }
+}
+
+/// An intent that a person signs on a page, and that is safe to send twice.
+pub(super) fn confirmed(mut intent: Intent) -> Intent {
+    intent.is_confirmed = true;
+    intent.unless_repeated()
 }
 
 /// A draft, with what a browser needs to turn it into a statement.
@@ -205,7 +211,7 @@ impl PageSource<'_> {
 
         let mut refusal = "no member can submit a proposal".to_owned();
         for (member, intent) in attempts {
-            match plans_for(self.asker).prepare_one(member, &intent.unless_repeated()) {
+            match plans_for(self.asker).prepare_one(member, &confirmed(intent)) {
                 Ok(plan) => return Ok(plan),
                 Err(error) => refusal = with_hint(&error),
             }

@@ -147,5 +147,6 @@ pub(super) async fn open(
         true => Intent::propose_and_approve(draft, Default::default()),
         false => Intent::propose(draft),
     };
+    let intent = super::planning::confirmed(intent);
     Ok(submit::sign(asker, intent).await?.path())
 }

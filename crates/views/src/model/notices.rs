@@ -138,6 +138,9 @@ pub struct Notice {
     /// Whether it is about a review whose day has passed.
     #[serde(skip)]
     pub(crate) is_overdue: bool,
+    /// Whether it is about the expiry of a grant that is too new to need attention.
+    #[serde(skip)]
+    pub is_early: bool,
     /// The members whom it concerns, if not all.
     #[serde(skip)]
     pub(crate) audience: Option<Vec<NodeId>>,
@@ -165,6 +168,7 @@ impl Notice {
             remedies: Vec::new(),
             label,
             is_overdue: false,
+            is_early: false,
             audience: None,
             since: match event.is_past {
                 true => event.at,

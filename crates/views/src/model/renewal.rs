@@ -1,63 +1,12 @@
 //! A renewal adds a term to the end of an approval, so that renewing early loses no time.
 
 use chrono::{DateTime, Months};
-use serde::Deserialize as _;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::ADDED_TERM;
-use althing::{Action, Grant, GrantId, GrantTerms, Seconds, State, Timestamp};
-
-/// The term that a proposal adds, if it is a renewal that extends an approval.
-pub(crate) fn added_term(parameters: &Map<String, Value>) -> Option<Seconds> {
-    Seconds::deserialize(parameters.get(ADDED_TERM)?).ok()
-}
-
-/// How long a grant was approved or last renewed for; `None` if it has no end.
-pub fn term(state: &State, mut id: GrantId) -> Option<Seconds> {
-    loop {
-        let grant = state.grants.get(id)?;
-        let end = grant.expires_at?;
-        if let Some(term) = added_term(&state.proposals.get(id)?.content.parameters) {
-            return Some(term);
-        }
-
-        // A change of facts or a review replaces a grant but keeps its expiry, so use the replaced grant's term. The
-        // loop ends, because a grant can replace only earlier grants.
-        let has_same_end = |old: &&GrantId| {
-            state
-                .grants
-                .get(**old)
-                .is_some_and(|old| old.expires_at == Some(end))
-        };
-        match grant.terms.replaces.iter().find(has_same_end) {
-            Some(old) => id = *old,
-            None => return own_term(&grant.terms, grant.granted_at, grant.expires_at),
-        }
-    }
-}
-
-/// How long a grant lasts from its start. A term that follows from dates is rounded to whole days, or to minutes if it
-/// is shorter than a day.
-pub(crate) fn own_term(
-    terms: &GrantTerms,
-    granted_at: Timestamp,
-    expires_at: Option<Timestamp>,
-) -> Option<Seconds> {
-    let later_start = terms.not_before.filter(|start| *start > granted_at);
-    if later_start.is_none() && terms.duration_seconds.is_some() {
-        return terms.duration_seconds;
-    }
-
-    let start = later_start.unwrap_or(granted_at).as_micros();
-    let micros = expires_at?.as_micros().saturating_sub(start);
-    let seconds = micros / 1_000_000;
-    let day = Seconds::DAY.get();
-    if seconds < day {
-        return Seconds::new((seconds / 60).max(1) * 60);
-    }
-    Seconds::new((seconds + day / 2) / day * day)
-}
+pub(crate) use althing::plan::renewal::{added_term, own_term, term};
+use althing::{Action, Grant, GrantId, Seconds, State, Timestamp};
 
 /// Whether half of a grant's term has passed.
 pub(crate) fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {

@@ -173,6 +173,8 @@ impl Notifier<'_> {
             notice.detail = self.renewal_advice(event);
             if event.at <= self.end_of_vote(event.proposal, LAST_CALL) {
                 notice.key += " soon";
+            } else {
+                notice.is_early = !is_half_over(self.state, id, self.now);
             }
         }
 

@@ -67,7 +67,10 @@ impl Notifier<'_> {
                 return self.outlasting(event, reversal.vote);
             }
             Some(reversal) => self.reversal_headline(*reversal, event),
-            None => self.revoked_headline(self.revived_system(vote)?),
+            None => match self.revived_system(vote) {
+                Some(subject) => self.revoked_headline(subject),
+                None => self.overtaken_headline(event)?,
+            },
         };
 
         let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
@@ -119,6 +122,29 @@ impl Notifier<'_> {
                 "Vote {id} {verb} allow {what}, {when}, although vote {other} is going to replace it"
             )
         }
+    }
+
+    /// For a vote that is going to pass, although another decision has replaced the grant that it replaces.
+    fn overtaken_headline(&self, event: &Event<'_>) -> Option<String> {
+        let vote = event.proposal;
+        let grants = &self.state.grants;
+        let (_, terms) = vote.content.action.grants()?;
+        let mut ends = terms
+            .replaces
+            .iter()
+            .filter_map(|id| grants.get(*id)?.ended);
+        let (newer, _) = ends.find(|(by, _)| grants.get(*by).is_some())?;
+        if !passes(self.state, vote) {
+            return None;
+        }
+        Some(format!(
+            "Vote {} will allow {}, on {}, although {} {} has overtaken it",
+            vote.id.short(),
+            allowed(self.names, vote),
+            self.names.moment(event.at),
+            self.names.grant_noun(),
+            newer.short()
+        ))
     }
 
     fn revoked_headline(&self, subject: &Subject) -> String {

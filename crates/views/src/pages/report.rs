@@ -73,8 +73,8 @@ pub struct Report<'a> {
     pub uses: Option<UseCounts>,
     /// `None` if the reader may not see the records.
     pub integrity: Option<Integrity>,
-    /// What the members have confirmed of each stop in the period.
-    pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
+    /// What the members have confirmed of each stop in the period; `None` in an export.
+    pub outcomes: Option<BTreeMap<ProposalId, GroupOutcome>>,
     /// The uses that ended in the period, where no software is known to enforce the ending.
     pub unenforced: Vec<StoppedUse>,
     /// The unenforced stops that are still in force, from any period.
@@ -154,7 +154,7 @@ impl Report<'_> {
 
                 h3 { "Stops and other endings" }
                 (listed("Stops and other endings", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
-                @if self.names.may_have_software() && !self.outcomes.is_empty() {
+                @if self.names.may_have_software() && self.outcomes.as_ref().is_some_and(|all| !all.is_empty()) {
                     p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                     p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }
                 }
@@ -194,7 +194,7 @@ impl Report<'_> {
             .filter(|(_, vote)| has_failed(self.authorizer.state(), vote));
         let failed = Vec::from_iter(failed.map(|(_, vote)| self.names.vote(vote)));
 
-        let unconfirmed = self.outcomes.iter().filter(|(stop, outcome)| {
+        let unconfirmed = self.outcomes.iter().flatten().filter(|(stop, outcome)| {
             lacks_confirmation(
                 outcome,
                 self.unenforced.iter().any(|one| one.decision == **stop),
@@ -207,7 +207,7 @@ impl Report<'_> {
                 dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
-                dt { "Stops not confirmed by all" } dd { (unconfirmed.count()) }
+                dt { "Stops not confirmed by all" } dd { @if self.outcomes.is_some() { (unconfirmed.count()) } @else { "Unknown: an export holds no confirmations" } }
                 dt { "Not enforced, and not switched off" } dd { (systems.iter().filter(|row| row.may_be_running).count()) }
                 dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
                 dt { "Reviews overdue" } dd { (systems.iter().filter(|row| row.is_overdue(last)).count()) }
@@ -371,7 +371,8 @@ impl Report<'_> {
     /// The members' confirmations of a stop, and the stopped uses that no software is known to enforce.
     fn enforcement(&self, stop: &ProposalState) -> Markup {
         let by_hand = Vec::from_iter(self.unenforced.iter().filter(|one| one.decision == stop.id));
-        let confirmed = self.outcomes.get(&stop.id).and_then(|outcome| {
+        let outcome = self.outcomes.as_ref().and_then(|all| all.get(&stop.id));
+        let confirmed = outcome.and_then(|outcome| {
             members::confirmations_beside(&self.names, outcome, !by_hand.is_empty())
         });
 

@@ -4,7 +4,7 @@ use crate::layout::{self, Column, Table, escaped};
 use crate::model::conditions::{conditions_with, has_conditions};
 use crate::model::standing::end_through_parent;
 use crate::model::system_uses::UseIndex;
-use crate::wording::words::UNDER_CONDITIONS;
+use crate::wording::words::{UNDER_CONDITIONS, allows_any_tool};
 use althing::guards::is_misfiled;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::PreviewedChange;
@@ -122,6 +122,9 @@ fn limits(
         "" if is_full => parts.push("everywhere".to_owned()),
         "" => {}
         limits => parts.push(limits.to_owned()),
+    }
+    if is_full && allows_any_tool(kind, terms) {
+        parts.push("any tool".to_owned());
     }
     match layout::files(&terms.scope).as_str() {
         "" if is_full && kind == GrantKind::Model => parts.push("any files".to_owned()),

@@ -2,7 +2,8 @@
 
 use super::files::first_files;
 use super::{Detail, changes, effect, effect_of, quotes};
-use crate::layout::{self, Text, bold, dim, escaped, green, red};
+use crate::layout::{self, Column, Table, Text, bold, dim, escaped, green, red, yellow};
+use crate::wording::afterwards::Afterwards;
 use crate::wording::names::Names;
 use crate::wording::objections::earlier_objections;
 use crate::wording::plan::{WordedPlan, other_vote};
@@ -36,7 +37,7 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text
     for extra in &worded.also_signs {
         text.line(escaped(extra));
     }
-    text.append(other_votes(plan, state, names));
+    text.append(other_votes(&worded, state, names));
 
     for warning in &worded.warnings {
         text.warning(escaped(warning));
@@ -56,6 +57,7 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
         (None, _) if matches!(plan.intent.wish, Wish::Propose { .. }) => {
             "This has already been proposed:"
         }
+        (None, _) if matches!(plan.intent.wish, Wish::Vote { .. }) => "You have voted on this:",
         (None, _) => "You have already approved this:",
         (Some(StatementDraft::Proposal { .. }), None) => "You propose this:",
         (Some(StatementDraft::Proposal { .. }), Some(_)) => "You propose and approve this:",
@@ -104,7 +106,7 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
     text
 }
 
-/// What the signature does to the vote, and the grants that gain or lose if it passes.
+/// What the signature does to the vote, and what holds if it passes.
 fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
     let plan = &worded.plan;
     let steps = Vec::from_iter(plan.steps.iter().map(|step| plan.effective(step)));
@@ -114,36 +116,56 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
         step.consequences.is_some() && matches!(step.prospect, Prospect::NeedsMore { .. })
     });
 
-    let mut text = Text::new();
+    let mut sentences = Vec::new();
     if is_enough {
-        text.line("Your vote is enough to pass it at the deadline, but not now.");
+        sentences.push("Your vote is enough to pass it at the deadline, but not now.");
     } else if needs == Needs::Shown || !only_lacks_approvals {
-        for verdict in &worded.verdict {
-            text.line(escaped(verdict));
-        }
+        sentences.extend(worded.verdict.iter().map(String::as_str));
     }
 
-    if !decides && !is_enough {
-        // If the only change is the new grant itself, listing it would repeat the terms.
-        let repeats_terms =
-            worded.changes.len() == 1 && steps.iter().all(|step| step.action.grants().is_some());
-        if worded.changes.is_empty() || repeats_terms {
-            return text;
-        }
+    // If the only row is the new grant itself, listing it would repeat the terms.
+    let rows = &worded.afterwards.rows;
+    let repeats_terms = !decides && !is_enough && rows.iter().all(|row| row.id.is_none());
+    let mut list = Text::new();
+    if !rows.is_empty() && !repeats_terms {
         let mut consequences = steps.iter().flat_map(|step| &step.consequences);
-        if consequences.any(|found| found.waits) {
-            text.line("If it passes at the deadline:");
+        sentences.push(if decides || is_enough {
+            "Afterwards:"
+        } else if consequences.any(|found| found.waits) {
+            "If it passes at the deadline:"
         } else {
-            text.line("If it passes:");
-        }
+            "If it passes:"
+        });
+        list = afterwards(&worded.afterwards);
     }
-    for change in &worded.changes {
-        let (sign, summary) = match change.split_at_checked(2) {
-            Some(("+ ", summary)) => (green("+") + " ", summary),
-            Some(("- ", summary)) => (red("-") + " ", summary),
-            _ => (String::new(), change.as_str()),
+
+    let mut text = Text::new();
+    if !sentences.is_empty() {
+        text.line(escaped(&sentences.join(" "))).indented(list);
+    }
+    text
+}
+
+/// What holds after a decision, as a table.
+pub fn afterwards(list: &Afterwards) -> Text {
+    let mut table = Table::new([Column::fixed(""), Column::wrapped(""), Column::wrapped("")]);
+    for row in &list.rows {
+        let mark = match row.mark {
+            Some('+') => green("+"),
+            Some('-') => red("-"),
+            Some(_) => yellow("!"),
+            None => String::new(),
         };
-        text.hanging(format!("  {sign}"), Text::of(escaped(summary)));
+        table.row([mark, escaped(&row.what), escaped(&row.outcome)]);
+    }
+
+    let mut text = Text::new();
+    text.table(table);
+    if list.omitted > 0 {
+        text.line(format!(
+            "and {} more; see `althing grants` and `althing proposal list`",
+            list.omitted
+        ));
     }
     text
 }
@@ -156,7 +178,8 @@ fn tips_the_vote(step: &PlanStep, state: &State) -> bool {
 }
 
 /// Lists the other open votes that the warnings and the extra signatures mention only by id.
-fn other_votes(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
+fn other_votes(worded: &WordedPlan, state: &State, names: &Names<'_>) -> Text {
+    let plan = &worded.plan;
     let mut ids = Vec::from_iter(plan.cautions.iter().filter_map(other_vote));
     for extra in &plan.extras {
         if let (Purpose::FreezeMeanwhile, Some(vote)) = (extra.purpose, &extra.step.vote) {
@@ -172,6 +195,10 @@ fn other_votes(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
     let mut text = Text::new();
     let votes = ids.into_iter().filter_map(|id| state.proposals.get(id));
     for vote in votes.filter(|vote| vote.ended.is_none()) {
+        // A row says all about a grant, but not why someone wants a stop.
+        if worded.afterwards.row_of(vote.id).is_some() && !vote.content.action.is_stop() {
+            continue;
+        }
         if text.is_empty() {
             text.line("Other open votes:");
         }

@@ -9,6 +9,7 @@ use crate::model::standing::open_grant_votes;
 use crate::text;
 use althing::authorization::{Answer, LocalDenial, Question};
 use althing::rules::action::FreezeTarget;
+use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::{Context, Digest, GrantId, GrantKind, Subject, Timestamp, Verdict};
@@ -53,12 +54,58 @@ pub fn with_advice(
     found: &Verdict,
 ) -> String {
     let subject = question.subject;
-    let mut sentences = vec![verdict(vocabulary, question.kind, subject, found)];
-    sentences.extend(advice(state, vocabulary, subject, question.context, found));
+    let advice = advice(state, vocabulary, subject, question.context, found);
+    let mut sentences = Vec::new();
+    if let Some(ended) = ended_grant(state, question, found) {
+        sentences.push(format!(
+            "{} is denied: {} {}, which covered this, {} on {}.",
+            vocabulary.system(subject.as_str()),
+            vocabulary.grant(),
+            ended.grant.short(),
+            how_it_ended(&ended),
+            vocabulary.time(ended.at)
+        ));
+        if found.reason == CheckReason::OutOfScope {
+            sentences.push(format!(
+                "Its newest {} has other limits.",
+                vocabulary.grant()
+            ));
+            sentences.extend(advice);
+        }
+    } else {
+        sentences.push(verdict(vocabulary, question.kind, subject, found));
+        sentences.extend(advice);
+    }
     if found.reason != CheckReason::Frozen && state.grants.is_frozen(subject, state.at) {
         sentences.push(frozen(state, vocabulary, subject));
     }
     sentences.join(" ")
+}
+
+/// The grant that explains a denial better than the verdict's own.
+pub(crate) fn ended_grant(
+    state: &SettledState<'_>,
+    question: Question<'_>,
+    found: &Verdict,
+) -> Option<EndedGrant> {
+    if found.is_allowed() {
+        return None;
+    }
+    EndedGrant::find(
+        &state.grants,
+        question.kind,
+        question.subject,
+        question.context,
+        state.at,
+    )
+}
+
+pub const fn how_it_ended(ended: &EndedGrant) -> &'static str {
+    match (ended.revoked_by, ended.replaced_by) {
+        (Some(_), _) => "was revoked",
+        (_, Some(_)) => "was replaced",
+        _ => "expired",
+    }
 }
 
 pub(crate) fn frozen_until(

@@ -13,7 +13,7 @@ use althing::plan::{Consequences, GrantChange};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, GrantKind, ProposalId, State, Timestamp};
+use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalId, State, Timestamp};
 
 fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
@@ -25,10 +25,14 @@ fn last_end(periods: &[Period]) -> Option<Timestamp> {
 }
 
 /// Whether a decision takes time away from a grant, rather than adding some.
-pub(super) fn is_loss(change: &GrantChange) -> bool {
+fn is_loss(change: &GrantChange) -> bool {
     let starts = change.before.iter().map(|period| period.from);
     let mut instants = starts.chain(change.after.iter().filter_map(|period| period.until));
     instants.any(|at| allows(&change.before, at) && !allows(&change.after, at))
+}
+
+pub(super) fn sign(change: &GrantChange) -> char {
+    if is_loss(change) { '-' } else { '+' }
 }
 
 /// Whether `new` allows everything that `old` did, immediately after the decision at `at`.
@@ -38,34 +42,36 @@ fn takes_over(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
         && covers(&new.terms.scope, &old.terms.scope)
 }
 
-fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
+pub(super) fn grant_name(
+    names: &Names<'_>,
+    kind: GrantKind,
+    terms: &GrantTerms,
+    id: Option<GrantId>,
+) -> String {
     if names.is_for_terminal() {
-        return names.terminal_grant(&change.terms);
+        return names.terminal_grant(terms);
     }
-    let subject = &change.terms.subject;
-    let own = change
-        .grant
-        .or(change.terms.replaces.first().copied())
-        .filter(|id| {
-            names
-                .use_of_grant(*id)
-                .is_some_and(|own| own.subject == *subject)
-        });
+    let subject = &terms.subject;
+    let own = id.or(terms.replaces.first().copied()).filter(|id| {
+        names
+            .use_of_grant(*id)
+            .is_some_and(|own| own.subject == *subject)
+    });
     let system = match own {
         Some(grant) => names.grant(grant),
-        None if names.is_unambiguous(change.kind, subject) => names.system(subject.as_str()),
+        None if names.is_unambiguous(kind, subject) => names.system(subject.as_str()),
         // The terms alone don't say whether this is a different use, so don't give it an existing use's name.
         None => short_name(subject.as_str()).to_owned(),
     };
-    match change.terms.scope.is_unrestricted() {
+    match terms.scope.is_unrestricted() {
         true => system,
-        false => format!("{system} {}", words::limits(&change.terms.scope)),
+        false => format!("{system} {}", words::limits(&terms.scope)),
     }
 }
 
-/// Summarizes one change, as in "fraud where version is 2.0: ends now". Times that depend on the decision are shown as
+/// Says what becomes of one grant, as in "ends now". Times that depend on the decision are shown as
 /// dates only if `decides_now` is set or the vote waits for its deadline.
-pub(super) fn summary(
+pub(super) fn outcome(
     state: &State,
     names: &Names<'_>,
     action: &Action,
@@ -76,7 +82,7 @@ pub(super) fn summary(
     let decided_at = found.decided_at;
     let noun = names.grant_noun();
     if let Some(effect) = through_other_vote(state, names, action, change, decided_at) {
-        return format!("{}: {effect}", grant_name(names, change));
+        return effect;
     }
 
     let when = if decides_now {
@@ -108,7 +114,7 @@ pub(super) fn summary(
         (None, _) => "with no end date".to_owned(),
     };
 
-    let effect = match (change.after.first(), action) {
+    match (change.after.first(), action) {
         (None, _) if change.grant.is_none() => "allows nothing".to_owned(),
         (None, Action::EmergencyFreeze { .. }) => format!("frozen until its {noun} expires"),
         (None, _)
@@ -123,7 +129,18 @@ pub(super) fn summary(
             };
             format!("the old {noun}, which {term}, is replaced {when}")
         }
-        (None, _) => format!("ends {when}"),
+        (None, _) => {
+            let mut others = found.unchanged.iter();
+            let other =
+                others.find(|it| it.kind == change.kind && takes_over(it, change, decided_at));
+            match other.and_then(|other| other.grant) {
+                Some(other) => format!(
+                    "one {noun} ends {when}, but {} still allows it",
+                    other.short()
+                ),
+                None => format!("ends {when}"),
+            }
+        }
         // A terminal shows the freeze's length directly above.
         (Some(_), Action::EmergencyFreeze { .. }) if !decides_now && names.is_for_terminal() => {
             "frozen".to_owned()
@@ -146,8 +163,7 @@ pub(super) fn summary(
             format!("allowed from {}, {end}", names.moment(first.from))
         }
         (Some(_), _) => format!("allowed {end}"),
-    };
-    format!("{}: {effect}", grant_name(names, change))
+    }
 }
 
 /// A difference that arises because the decision changes the outcome of another open vote.
@@ -338,16 +354,13 @@ fn interruption(
     };
     Some(if new.terms.subject != old.terms.subject {
         format!("{system} loses the replaced {noun} {when}, and stops where it relies on it.")
+    } else if is_other_version && names.is_for_terminal() {
+        // A terminal lists the grants instead. A page's card has no such list.
+        return None;
     } else if is_other_version && let Some(renewal) = open_renewal(state, old) {
         format!(
             "The running version of {system} stops {when}, unless vote {} passes too.",
             renewal.short()
-        )
-    } else if is_other_version && names.is_for_terminal() {
-        format!(
-            "The running version stops {when}. To overlap the two versions, propose the new one as a \
-             separate grant, and revoke {} later.",
-            old.grant?.short()
         )
     } else if is_other_version {
         format!(

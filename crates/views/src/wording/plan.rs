@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::afterwards::{Afterwards, SHOWN_CHANGES};
 use super::margin::Margin;
 use super::model_files;
 use super::names::Names;
@@ -13,11 +14,10 @@ use crate::layout;
 use crate::text::plural;
 use crate::wording::objections::earlier_objections;
 use althing::authorization::{Standings, VoteBrief};
-use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
+use althing::plan::{
+    Caution, Consequences, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft,
+};
 use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
-
-/// The most changes to put into words, since freezing everything changes every grant. The plan's data lists them all.
-const SHOWN_CHANGES: usize = 12;
 
 /// A plan's data, with its sentences.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -30,6 +30,8 @@ pub struct WordedPlan {
     pub verdict: Vec<String>,
     /// One line for each grant that gains (`+`) or loses (`-`) if the vote passes.
     pub changes: Vec<String>,
+    /// Those changes, the grants that stay, and the other open votes on the subject.
+    pub afterwards: Afterwards,
     /// What else is signed.
     pub also_signs: Vec<String>,
     /// What the signer should know first, in sentences.
@@ -49,6 +51,7 @@ impl WordedPlan {
             background: Vec::new(),
             verdict: Vec::new(),
             changes: Vec::new(),
+            afterwards: Afterwards::default(),
             also_signs: Vec::new(),
             warnings: Vec::new(),
             hints: Vec::new(),
@@ -58,8 +61,16 @@ impl WordedPlan {
             worded.add_background(step, state, names);
             let margin = Margin::after(state, plan, step);
             worded.verdict.extend(verdict(step, &margin, names));
-            worded.add_changes(step, state, names);
-            worded.add_warnings(step, &margin, state, names);
+            let Some(mut found) = step.consequences.clone() else {
+                continue;
+            };
+            // A stop can have one step for each kind of grant. The grants that this step leaves unchanged are ended by
+            // the other steps, so don't say that they stay in force.
+            if plan.steps.len() > 1 {
+                found.unchanged.clear();
+            }
+            worded.add_changes(step, &found, state, names);
+            worded.add_warnings(step, found, &margin, state, names);
         }
         worded.verdict.dedup();
 
@@ -69,7 +80,42 @@ impl WordedPlan {
         for caution in &plan.cautions {
             worded.add_caution(caution, state, names);
         }
+        worded.add_rival_votes(plan, state, names);
         worded
+    }
+
+    /// Points out the other votes on grants that are going to pass, or that would defeat this decision.
+    fn add_rival_votes(&mut self, plan: &Plan, state: &State, names: &Names<'_>) {
+        let consequences = plan.steps.iter().flat_map(|step| &step.consequences);
+        for forecast in consequences.flat_map(|found| &found.open_votes) {
+            let id = forecast.proposal;
+            let has_caution = plan.cautions.iter().any(|it| other_vote(it) == Some(id));
+            let Some(vote) = state.proposals.get(id) else {
+                continue;
+            };
+            if vote.content.action.grants().is_none()
+                || !(has_caution || forecast.passes_at.is_some())
+            {
+                continue;
+            }
+
+            // A page folds the list away, and --quiet leaves it out.
+            let has_warning = self.other_votes.iter().any(|(other, _)| *other == id);
+            if let Some(row) = self.afterwards.row_of(id)
+                && !has_warning
+                && !names.is_for_terminal()
+            {
+                let warning = format!("{}: {}.", row.what, row.outcome);
+                self.other_votes.push((id, warning.clone()));
+                self.warnings.push(warning);
+            }
+            if state.has_approved(vote, plan.member) {
+                let id = layout::id(state, id);
+                self.hints.push(format!(
+                    "To take back your approval of {id}: althing vote {id} reject --reason TEXT"
+                ));
+            }
+        }
     }
 
     fn add_background(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
@@ -106,15 +152,23 @@ impl WordedPlan {
         }
     }
 
-    fn add_changes(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
-        let Some(found) = &step.consequences else {
-            return;
-        };
+    fn add_changes(
+        &mut self,
+        step: &PlanStep,
+        found: &Consequences,
+        state: &State,
+        names: &Names<'_>,
+    ) {
         let decides_now = step.prospect == Prospect::DecidesNow;
+        self.afterwards
+            .add(names, &step.action, found, decides_now, self.plan.at);
         for change in found.changes.iter().take(SHOWN_CHANGES) {
-            let sign = if changes::is_loss(change) { '-' } else { '+' };
-            let summary = changes::summary(state, names, &step.action, change, found, decides_now);
-            self.changes.push(format!("{sign} {summary}"));
+            self.changes.push(format!(
+                "{} {}: {}",
+                changes::sign(change),
+                changes::grant_name(names, change.kind, &change.terms, change.grant),
+                changes::outcome(state, names, &step.action, change, found, decides_now)
+            ));
         }
         if found.changes.len() > SHOWN_CHANGES {
             self.changes.push(format!(
@@ -127,16 +181,21 @@ impl WordedPlan {
         }
     }
 
-    fn add_warnings(&mut self, step: &PlanStep, margin: &Margin, state: &State, names: &Names<'_>) {
-        let Some(mut found) = step.consequences.clone() else {
-            return;
-        };
+    fn add_warnings(
+        &mut self,
+        step: &PlanStep,
+        mut found: Consequences,
+        margin: &Margin,
+        state: &State,
+        names: &Names<'_>,
+    ) {
         let action = &step.action;
         let now = self.plan.at;
-        // A stop can have one step for each kind of grant. The grants that this step leaves unchanged are ended by the
-        // other steps, so don't warn that they stay in force.
-        if self.plan.steps.len() > 1 {
-            found.unchanged.clear();
+        // The list shows the grants that a revocation leaves. Only one of another kind is a surprise.
+        if let Some((kind, _)) = action.revokes()
+            && names.is_for_terminal()
+        {
+            found.unchanged.retain(|grant| grant.kind != kind);
         }
 
         // The preview's only warning for a stop is that the subject has no grants. It is omitted below if a grant has
@@ -273,13 +332,9 @@ impl WordedPlan {
                 "An identical proposal, {}, has passed and is in force, so no vote is opened. To vote again, give this one another title.",
                 id.short()
             ),
-            Caution::Wider(wider) => {
-                if !wider.is_rejected_by_member {
-                    let id = wider.proposal.short();
-                    self.hints.push(format!("If {id} is a mistake: althing vote {id} reject --reason TEXT"));
-                }
-                warnings::wider_vote(state, names, wider)
-            }
+            Caution::VotedOtherwise(id) => format!("This adds no approval, because you voted otherwise on the identical proposal {}. To approve it after all, use `althing vote`.", id.short()),
+            Caution::GrantEnded(id) => format!("This adds no approval, because the group has revoked or replaced the identical grant {}. To allow it again, use `althing vote`.", id.short()),
+            Caution::Wider(wider) => warnings::wider_vote(state, names, wider),
             Caution::Repeat(id) => format!("An identical proposal, {}, is already open.", id.short()),
             Caution::RepeatedBallot(_) => "You have already cast this vote.".to_owned(),
             Caution::ProposedAgain(id) => {
@@ -302,14 +357,16 @@ impl WordedPlan {
             }
             Caution::UndoneBy(id) => {
                 let Some(other) = state.proposals.get(*id) else { return };
+                let Some(warning) = reversals::undone_by(state, names, other) else { return };
                 if other.ended.is_none() {
                     self.hints.push(format!("To object to the other vote: althing vote {} reject", id.short()));
                 }
-                reversals::undone_by(state, names, other)
+                warning
             }
             Caution::Undoes(id) => {
                 let Some(other) = state.proposals.get(*id) else { return };
-                reversals::undoes(state, names, other)
+                let Some(warning) = reversals::undoes(state, names, other) else { return };
+                warning
             }
             Caution::CouldFreeze(subject) => {
                 self.hints.push(format!("To freeze it, each of you runs: {}", reversals::freeze_command(state, subject)));

@@ -6,35 +6,30 @@ use crate::layout;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, State, Subject};
 
-/// Warns the signer of a plan that the vote `other` undoes, or may undo, the plan's decision.
-pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
+/// Warns the signer of a plan that the vote `other` undoes, or may undo, the plan's decision. An open vote on a grant
+/// needs no sentence, here or in [`undoes`], because the plan lists it.
+pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> Option<String> {
     let vote = other_vote(state, names, other.id);
-    match (other.content.action.grants(), &other.ended) {
+    Some(match (other.content.action.grants(), &other.ended) {
         (Some(_), Some(_)) => format!(
             "Vote {vote} has passed meanwhile, and goes on allowing what this replaces. To end that too, revoke the {} {}.",
             names.grant_noun(),
             other.id.short()
         ),
-        (Some(_), None) => {
-            format!("Vote {vote} stays open. If it passes, it allows what this replaces.")
-        }
+        (Some(_), None) => return None,
         (None, _) => format!(
             "Vote {vote} also changes {}, and stays open. If it passes, it overwrites this.",
             changed(names, other)
         ),
-    }
+    })
 }
 
 /// Warns the signer of a plan that the plan's decision undoes, or may undo, the vote `other`.
-pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
+pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) -> Option<String> {
     let vote = other_vote(state, names, other.id);
-    match (other.content.action.grants(), &other.ended) {
+    Some(match (other.content.action.grants(), &other.ended) {
         (Some(_), Some(_)) => format!("This allows again what vote {vote} has replaced."),
-        (Some(_), None) => {
-            format!(
-                "This allows what vote {vote} would replace, and goes on allowing it if that passes."
-            )
-        }
+        (Some(_), None) => return None,
         (None, Some(_)) => format!(
             "Vote {vote} has changed {} since this was proposed. This overwrites that change.",
             changed(names, other)
@@ -43,7 +38,7 @@ pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) ->
             "Vote {vote} also changes {}. If it passes first, this overwrites it.",
             changed(names, other)
         ),
-    }
+    })
 }
 
 /// Names what a vote on the members or the policy changes, such as "the keys of bea" or "the policy".

@@ -165,7 +165,7 @@ fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
     if names.is_for_terminal() {
         let id = grant.short();
         format!(
-            "run `althing propose renew {id}` instead, with --artifact or --version for an upgrade."
+            "run `althing propose renew {id}` instead, with --artifact, --version or --scope for what changes."
         )
     } else {
         "renew it instead.".to_owned()

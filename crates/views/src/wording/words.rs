@@ -407,6 +407,11 @@ pub(crate) fn extent(scope: &Scope, has_conditions: bool) -> String {
     }
 }
 
+/// Whether an agent's grant names no tool, and so allows them all.
+pub(crate) fn allows_any_tool(kind: GrantKind, terms: &GrantTerms) -> bool {
+    kind != GrantKind::Model && terms.scope.values_of("tool").is_empty()
+}
+
 /// "everywhere", or "where environment is prod".
 pub fn limits(scope: &Scope) -> String {
     match conditions_of(scope).as_str() {

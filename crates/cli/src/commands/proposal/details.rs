@@ -2,7 +2,7 @@
 
 use althing::authorization::{Authorizer, VoteBrief};
 use althing::model_files::ProposedFiles;
-use althing::plan::past_of;
+use althing::plan::{Consequences, past_of};
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
 use althing::{Decision, NodeId, State};
@@ -11,6 +11,7 @@ use althing_views::layout::{self, Column, Table, Text, bold, escaped, fields, pl
 use althing_views::model::outcome::Outcome;
 use althing_views::proposals::ProposalView;
 use althing_views::terminal::{self, Detail, quotes};
+use althing_views::wording::afterwards::Afterwards;
 use althing_views::wording::names::Names;
 use althing_views::wording::words::capitalized;
 use althing_views::wording::{consequences, model_files, progress};
@@ -187,6 +188,13 @@ fn warnings(
     let mut text = Text::new();
     let mut sentences = Vec::from_iter(consequences::of_failure(state, names, vote, state.at));
     if vote.ended.is_none() {
+        let found = Consequences::of_vote(state, vote, local, state.at);
+        let mut list = Afterwards::default();
+        list.add(names, action, &found, false, state.at);
+        if action.grants().is_some() && list.rows.len() > 1 {
+            text.line("If it passes:")
+                .indented(terminal::afterwards(&list));
+        }
         for earlier in past_of(state, action) {
             text.append(quotes::past(names, action, &earlier));
         }

@@ -6,7 +6,6 @@ use clap::Args;
 
 use super::files::{ARTIFACT, NamedFiles};
 use crate::error::CliError;
-use crate::options::each_pair;
 use crate::resolve;
 use althing::names::NameError;
 use althing::rules::State;
@@ -73,28 +72,41 @@ impl GrantArgs {
             fresh_within: self.fresh_within,
             not_before: self.not_before,
             replaces: replaces.collect::<Result<BTreeSet<_>, _>>()?,
-            scope: self.scope(state, files)?,
+            scope: scope_of(state, &self.scope, &self.version, files)?,
             subject: self.subject.subject(kind),
         })
     }
+}
 
-    fn scope(&self, state: &State, files: &NamedFiles) -> Result<Scope, CliError> {
-        let mut scope = Scope::unrestricted();
-        let versions = self.version.iter().map(|it| format!("version={it}"));
-        let mut pairs: Vec<String> = versions.collect();
-        for option in &self.scope {
-            let invalid =
-                |problem| CliError::usage("proposal.scope", format!("--scope {option}: {problem}"));
-            let typed = input::pairs(option).map_err(invalid)?;
-            pairs.extend(typed.iter().map(|(key, value)| format!("{key}={value}")));
-        }
-
-        files.add_to_scope(state, &mut scope)?;
-        each_pair("proposal.scope", "--scope", &pairs, |key, value| {
-            scope.allow(key, value)
-        })?;
-        Ok(scope)
+/// The scope that `--scope`, `--version` and `--artifact` describe.
+pub(super) fn scope_of(
+    state: &State,
+    limits: &[String],
+    versions: &[String],
+    files: &NamedFiles,
+) -> Result<Scope, CliError> {
+    let mut scope = typed_scope("--scope", limits)?;
+    for version in versions {
+        let added = scope.allow("version", version);
+        added.map_err(|error| CliError::usage("proposal.scope", error.to_string()))?;
     }
+    files.add_to_scope(state, &mut scope)?;
+    Ok(scope)
+}
+
+/// Reads the `KEY=VALUE` arguments of an option.
+pub(super) fn typed_scope(option: &str, arguments: &[String]) -> Result<Scope, CliError> {
+    let mut scope = Scope::unrestricted();
+    for argument in arguments {
+        let invalid =
+            |problem| CliError::usage("proposal.scope", format!("{option} {argument}: {problem}"));
+        for (key, value) in input::pairs(argument).map_err(invalid)? {
+            scope
+                .allow(&key, value)
+                .map_err(|error| invalid(error.to_string()))?;
+        }
+    }
+    Ok(scope)
 }
 
 /// A part of a grant, passed on.

@@ -19,15 +19,11 @@ use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
-use althing_views::stops::StopReport;
 use althing_views::terminal::{self, Detail};
 use althing_views::wording::progress::last_renewal;
 
 /// Decisions need no action, so fewer of them are printed.
 const SHOWN_DECISIONS: usize = 5;
-
-const NO_VOTING_KEY: &str = "You can't vote here, because no member's voting key is on this machine. If yours is lost, \
-    make a new one, and run `althing key claim NAME --for MEMBER`.";
 
 const OPEN_VOTES: &str = Topic::Vote.heading();
 const FROZEN: &str = Topic::Frozen.heading();
@@ -48,9 +44,9 @@ pub(super) struct StatusReport<'a> {
     /// Whether the reader is a member who has never run a model or a server here, and so needs no replica warnings.
     #[serde(skip)]
     pub(super) only_votes: bool,
-    /// Whether the reader may want to vote, and has no member's voting key.
+    /// Why nobody can sign here, if the reader may want to.
     #[serde(skip)]
-    pub(super) lacks_voting_key: bool,
+    pub(super) machine_note: Option<&'static str>,
     /// Stops that the member has not approved, although it has approved an identical stop.
     #[serde(skip)]
     pub(super) unsigned_stops: Vec<ProposalId>,
@@ -78,9 +74,8 @@ impl CommandReport for StatusReport<'_> {
             text.line(format!("Cluster at height {height}: {quorum}"));
         }
 
-        // A removed member still has its key, so advice about a lost key would mislead.
-        if self.lacks_voting_key && self.status.health.state() != Fault::Removed.name() {
-            text.line(NO_VOTING_KEY);
+        if let Some(note) = self.machine_note {
+            text.line(note);
         }
 
         let alerts = self.status.alerts();
@@ -92,6 +87,7 @@ impl CommandReport for StatusReport<'_> {
         }
 
         let mut stops = Stops::new(state, names, &self.status.confirmations, &self.unenforced);
+        stops.drop_old(self.status);
         if self.only_votes {
             stops.for_voter();
         }
@@ -103,7 +99,7 @@ impl CommandReport for StatusReport<'_> {
             .append(running_here(&self.document.leases, SHOWN_ITEMS, None));
         text.gap().append(self.enforcement());
         text.gap()
-            .append(items::refused(state, &self.document.refused));
+            .append(items::refused(state, &self.document.refused, Detail::Brief));
         text.to_string()
     }
 }
@@ -209,7 +205,13 @@ impl StatusReport<'_> {
             });
             stops.unrecorded(pending, &self.not_reached)
         };
-        let mut lists = vec![("Revoked", unrecorded(false)), (FROZEN, unrecorded(true))];
+        let mut revoked = unrecorded(false);
+        let frozen = unrecorded(true);
+        revoked.append(stops.revoked_grants(self.status));
+        let mut lists = vec![("Revoked", revoked), (FROZEN, frozen)];
+
+        let early = self.status.notices.iter().filter(|notice| notice.is_early);
+        let early = BTreeSet::from_iter(early.map(|notice| notice.proposal_id));
 
         for mut section in self.document.sections() {
             let mut warnings = self.warning_notices();
@@ -218,8 +220,15 @@ impl StatusReport<'_> {
             }
             section.items.retain(|item| {
                 let vote = items::proposal_of(state, item);
-                !vote.is_some_and(|vote| self.status.is_outdated(vote))
+                !vote.is_some_and(|vote| {
+                    self.status.is_outdated(vote)
+                        || self.status.revokes_nothing(vote)
+                        || (section.title == EXPIRING && early.contains(&vote.id))
+                })
             });
+            if section.items.is_empty() {
+                continue;
+            }
             let (title, body) = self.section(&section, stops);
             match lists.iter_mut().find(|(heading, _)| *heading == title) {
                 Some((_, list)) => {
@@ -348,17 +357,16 @@ impl StatusReport<'_> {
 
     /// What this installation's records say of the subjects that are stopped.
     fn enforcement(&self) -> Text {
-        // Skip an uneventful stop if the members' confirmations already show it.
-        let is_confirmed = |stop: &StopReport| {
-            let mut confirmations = self.status.confirmations.iter();
-            confirmations
-                .any(|it| it.subject.covers(&stop.subject) && it.cause.name() == stop.cause)
-        };
+        let now = self.status.situation.state.at;
         let mut lines = Text::new();
         for stop in &self.document.stops {
-            let is_uneventful =
-                stop.denied == 0 && stop.unstopped == 0 && stop.declared_at.is_none();
-            if !(is_uneventful && is_confirmed(stop)) {
+            // Skip a stop that is over, and an uneventful one that the members' confirmations already show.
+            let mut confirmations = self.status.confirmations.iter();
+            let confirmed = confirmations
+                .find(|it| it.subject.covers(&stop.subject) && it.cause.name() == stop.cause);
+            let is_uneventful = stop.denied == 0 && stop.declared_at.is_none();
+            let is_known = confirmed.is_some_and(|it| is_uneventful || items::is_over(it, now));
+            if stop.unstopped > 0 || !is_known {
                 let name = layout::name(&self.status.situation.state, &stop.subject);
                 lines.line(format!("{name}: {stop}"));
             }

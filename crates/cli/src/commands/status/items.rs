@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use althing::authorization::{Block, VoteBrief};
 use althing::receipts::confirmation::Outcome;
 use althing::rules::state::ProposalState;
-use althing::{Action, NodeId, ProposalId, State, Timestamp};
-use althing_app::status::{Alert, PendingStop, RefusalView};
+use althing::{Action, Grant, NodeId, ProposalId, Seconds, State, Timestamp};
+use althing_app::status::{Alert, PendingStop, RefusalView, Status};
 use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
+use althing_views::model::refusals::Remedy;
 use althing_views::model::switch_off::leaves_only_other_uses;
 use althing_views::status::{StatusItem, StatusSubject};
 use althing_views::terminal::{Detail, quotes};
@@ -21,6 +22,13 @@ use althing_views::wording::words::{capitalized, joined};
 
 /// The most items that are printed under one heading.
 pub(super) const SHOWN_ITEMS: usize = 20;
+
+/// Whether a stop is a day old, and nobody's confirmation is missing.
+pub(super) fn is_over(stop: &ConfirmedStop, now: Timestamp) -> bool {
+    !stop.members.needs_attention()
+        && stop.on_databases.is_empty()
+        && stop.decided_at.saturating_add(Seconds::DAY) <= now
+}
 
 /// An id at the start of an item.
 pub(super) fn id_label(state: &State, id: ProposalId) -> String {
@@ -143,8 +151,8 @@ fn pending(stop: &PendingStop, names: &Names<'_>) -> String {
     )
 }
 
-/// Lists the recently refused requests under a heading.
-pub(super) fn refused(state: &State, all: &[RefusalView]) -> Text {
+/// Lists the recently refused requests under a heading. Only the full list drafts proposals for them.
+pub(super) fn refused(state: &State, all: &[RefusalView], detail: Detail) -> Text {
     const SHOWN: usize = 5;
 
     let mut list = Text::new();
@@ -159,7 +167,10 @@ pub(super) fn refused(state: &State, all: &[RefusalView]) -> Text {
         for remark in refusals::remarks(state, refusal, layout::time) {
             advice.line(remark);
         }
-        if let Some(command) = command {
+        let is_draft = matches!(refusal.remedy, Remedy::Propose(_));
+        if let Some(command) = command
+            && (detail == Detail::Full || !is_draft)
+        {
             advice.verbatim(command);
         }
         list.indented(advice);
@@ -255,6 +266,52 @@ impl<'a> Stops<'a> {
         text
     }
 
+    /// Leaves out the stops that [are over](is_over), unless a wrapper still waits because of one.
+    pub(super) fn drop_old(&mut self, status: &Status<'_>) {
+        let now = self.state.at;
+        self.unshown.retain(|stop| {
+            !is_over(stop, now) || status.waiting_after(stop.proposal).next().is_some()
+        });
+    }
+
+    /// The recorded revocations of a single grant, in the form of [`freeze`].
+    pub(super) fn revoked_grants(&mut self, status: &Status<'_>) -> Text {
+        let Self { state, names, .. } = *self;
+        let revoked = self
+            .unshown
+            .iter()
+            .filter(|stop| stop.recorded)
+            .filter_map(|stop| self.revoked_grant(stop));
+
+        let mut text = Text::new();
+        for (vote, grant) in Vec::from_iter(revoked.take(SHOWN_ITEMS)) {
+            let mut line = layout::grant(state, &grant.terms) + ".";
+            let machines =
+                BTreeSet::from_iter(status.waiting_after(vote.id).map(|it| escaped(&it.machine)));
+            if let Some(machines) = joined(machines.into_iter(), "and") {
+                line += &format!(" Its wrapper on {machines} waits for a new grant.");
+            }
+
+            let subject = vote.content.action.subject();
+            let mut item = Text::of(line);
+            item.append(quotes::debate(
+                names,
+                subject,
+                &VoteBrief::of(vote),
+                Detail::Brief,
+            ));
+            item.append(self.take(vote.id));
+            text.hanging(id_label(state, vote.id), item);
+        }
+        text
+    }
+
+    fn revoked_grant(&self, stop: &ConfirmedStop) -> Option<(&'a ProposalState, &'a Grant)> {
+        let vote = self.state.proposals.get(stop.proposal)?;
+        let (_, terms) = vote.content.action.revokes()?;
+        Some((vote, self.state.grants.get(terms.grant_id?)?))
+    }
+
     /// Lists the stops that have not been shown yet, under a heading.
     pub(super) fn rest(mut self) -> Text {
         // The list is truncated, so put the stops that have not taken effect everywhere first.
@@ -288,20 +345,33 @@ impl<'a> Stops<'a> {
             false if self.is_for_voter => for_voter(stop),
             false => stop.clauses(),
         };
-        if clauses.is_empty() {
-            return Text::new();
+        let revoked = self.revoked_grant(stop);
+        let mut text = Text::new();
+        if !clauses.is_empty() {
+            let sentences = clauses.iter().map(|clause| capitalized(clause) + ".");
+            text.line(escaped(&Vec::from_iter(sentences).join(" ")));
+        } else if revoked.is_none() {
+            return text;
         }
-        let sentences = clauses.iter().map(|clause| capitalized(clause) + ".");
-        let mut text = Text::of(escaped(&Vec::from_iter(sentences).join(" ")));
 
-        if !stop.remaining_grants.is_empty() {
-            let grants = stop.remaining_grants.iter();
+        let mut remaining = Vec::new();
+        for id in &stop.remaining_grants {
+            match (state.grants.get(*id), revoked) {
+                (Some(other), Some((_, revoked)))
+                    if !other.terms.scope.overlaps(&revoked.terms.scope) =>
+                {
+                    text.line(layout::scope(&other.terms.scope) + " is not affected.");
+                }
+                _ => remaining.push(*id),
+            }
+        }
+        if !remaining.is_empty() {
+            let grants = remaining.iter();
             let grants = Vec::from_iter(grants.map(|id| layout::id(state, *id))).join(", ");
-            let what =
-                match leaves_only_other_uses(state, names, stop.proposal, &stop.remaining_grants) {
-                    true => "Another use of it",
-                    false => "It",
-                };
+            let what = match leaves_only_other_uses(state, names, stop.proposal, &remaining) {
+                true => "Another use of it",
+                false => "It",
+            };
             text.line(format!(
                 "{what} is allowed now within the scope of grant {grants}."
             ));

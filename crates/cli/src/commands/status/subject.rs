@@ -45,6 +45,7 @@ pub(super) fn run(
         leases,
         status: status.of_subject(kind, subject),
         group: status,
+        machine_note: super::machine_note(status, session),
         state,
         names,
     })?;
@@ -63,6 +64,8 @@ struct SubjectReport<'a> {
     names: &'a Names<'a>,
     #[serde(skip)]
     leases: Vec<OpenLease>,
+    #[serde(skip)]
+    machine_note: Option<&'static str>,
 }
 
 impl CommandReport for SubjectReport<'_> {
@@ -75,8 +78,12 @@ impl CommandReport for SubjectReport<'_> {
             state,
             names,
             leases,
+            machine_note,
         } = self;
         let mut text = Text::of(bold(&self.headline()));
+        if let Some(note) = *machine_note {
+            text.line(note);
+        }
 
         text.gap();
         for alert in &status.alerts {
@@ -106,6 +113,10 @@ impl CommandReport for SubjectReport<'_> {
                 freezes.hanging(items::id_label(state, vote.id), item);
             }
         }
+        let revoked = stops.revoked_grants(group);
+        if !revoked.is_empty() {
+            text.heading("Revoked").indented(revoked);
+        }
         if !freezes.is_empty() {
             text.heading("Frozen").indented(freezes);
         }
@@ -129,7 +140,8 @@ impl CommandReport for SubjectReport<'_> {
         }
 
         text.gap().append(stops.rest());
-        text.gap().append(items::refused(state, &status.refused));
+        text.gap()
+            .append(items::refused(state, &status.refused, Detail::Full));
         text.to_string()
     }
 }

@@ -9,6 +9,7 @@ use crate::error::{CliError, ErrorLayout};
 use crate::exit::ExitReason;
 use crate::verdict::{Verdict, hint_to_state};
 use althing::model_files::Mismatch;
+use althing::rules::ended_grant::EndedGrant;
 use althing::{Digest, Seconds};
 use althing_views::layout::{self, escaped};
 use althing_views::wording::model_files::changed_files;
@@ -24,6 +25,7 @@ pub(super) struct Obstacle {
     pub cause: String,
     /// The keys of the context that the closest grant does not cover.
     pub outside: BTreeSet<String>,
+    pub ended_grant: Option<EndedGrant>,
     /// The digests of the denied files, and of those that are approved instead.
     pub digests: (Option<Digest>, Option<Digest>),
 }
@@ -60,6 +62,7 @@ impl Obstacle {
             digests,
             cause: decision.cause().to_owned(),
             outside: decision.outside.clone(),
+            ended_grant: decision.ended_grant,
         }
     }
 
@@ -77,6 +80,7 @@ impl Obstacle {
         Self {
             cause: decision.cause().to_owned(),
             outside: decision.outside.clone(),
+            ended_grant: decision.ended_grant,
             ..Self::new(error, verdict.reason())
         }
     }
@@ -120,6 +124,7 @@ impl Obstacle {
         Self {
             cause: error.code.to_string(),
             outside: BTreeSet::new(),
+            ended_grant: None,
             error,
             reason,
             files: None,

@@ -31,6 +31,7 @@ impl<'a> WaitReporter<'a> {
             && last.subject == subject
             && last.cause == obstacle.cause
             && last.outside == obstacle.outside
+            && last.ended_grant == obstacle.ended_grant
             && (last.files, last.approved_files) == obstacle.digests
             && at.elapsed() < WaitingWrapper::RENEWAL
         {
@@ -47,6 +48,7 @@ impl<'a> WaitReporter<'a> {
             outside: obstacle.outside.clone(),
             files,
             approved_files,
+            ended_grant: obstacle.ended_grant,
             since: now,
             renewed_at: now,
             has_ended: false,

@@ -65,6 +65,10 @@ pub fn decide(place: &Place, action: &str) {
     let line = format!("propose {action} --title Test --approve --as ada --wait 60 --json");
     let proposed = run_now(place, &line).exits(0).json();
     let id = proposed["proposal_id"].as_str().unwrap();
+    // Approving a revoked grant again takes a vote.
+    if proposed["decision"].is_null() {
+        run_now(place, &format!("vote {id} approve --as ada --wait 60")).exits(0);
+    }
     run_now(place, &format!("vote {id} approve --as bea --wait 60")).exits(0);
 }
 

@@ -87,7 +87,16 @@ fn the_suggested_command_is_safe_to_paste_and_allows_what_was_refused() {
 
     for refusal in refused(&place) {
         let command = refusal["command"].as_str().unwrap();
-        assert!(text.contains(&format!("{command}\n")), "{command}");
+        assert!(!text.contains(command), "{command}");
+        let mut status = place.command("status");
+        let own = status
+            .arg(refusal["subject"].as_str().unwrap())
+            .output()
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&own.stdout).contains(&format!("{command}\n")),
+            "{own:?}"
+        );
         let id = paste(&place, command);
         let commands = Value::from(refused(&place)).to_string();
         assert!(commands.contains(&format!("althing proposal show {}", &id[..8])));

@@ -60,10 +60,17 @@ fn an_upgrade_is_not_said_to_stop_a_version_that_an_open_vote_renews() {
     let place = founded();
     let (upgrade, _) = waiting(&place, "renew triage --version 2");
     let shown = || place.ok(&format!("proposal show {upgrade}")).stdout;
-    assert!(shown().says("stops at the deciding vote."), "{}", shown());
+    assert!(
+        shown().says("version=1 ends at the decision"),
+        "{}",
+        shown()
+    );
 
     let (renewal, _) = waiting(&place, "renew triage");
-    let caveat = format!("unless vote {} passes too", &renewal[..8]);
+    let caveat = format!(
+        "version=1 allowed in 7 days, when the open vote {} passes",
+        &renewal[..8]
+    );
     assert!(shown().says(&caveat), "{}", shown());
 }
 

@@ -1,6 +1,8 @@
 //! What was shown is what happens, through every interface.
 
+mod advice;
 mod deadlines;
+mod environments;
 mod interfaces;
 mod members;
 mod properties;

@@ -102,3 +102,66 @@ fn a_renewal_lasts_whole_days_and_is_proposed_once() {
     assert_eq!(next["title"], "Renewal: Test");
     assert_eq!(next["action"]["replaces"], json!([renewal["proposal_id"]]));
 }
+
+#[test]
+fn a_rerun_approves_again_only_after_an_expiry() {
+    let release = "authorize-model triage --version 1 --duration 30d";
+    for (decisions, approves) in [
+        (&["revoke-model triage"][..], false),
+        (&["renew triage", "renew triage --version 2"], false),
+        (&["renew triage"], true),
+        (&["revoke-model triage", release], true),
+    ] {
+        let place = Place::founded();
+        place.pass(release);
+        for decision in decisions {
+            place.pass(decision);
+        }
+        place.wait_days(31);
+        for member in ["ada", "bea"] {
+            let report = place.json(&format!(
+                "propose {release} --title Again --approve --as {member}"
+            ));
+            assert_eq!(report["status"], "open");
+            assert_eq!(report["decision"] == "approve", approves, "{decisions:?}");
+        }
+    }
+}
+
+#[test]
+fn a_rerun_changes_no_ballot_and_a_repeated_vote_signs_nothing() {
+    for (member, decision) in [("bea", "reject"), ("bea", "abstain"), ("ada", "reject")] {
+        let place = Place::founded();
+        let id = place.propose("authorize-model triage --approve");
+        let vote = format!("vote {id} {decision} --as {member}");
+        assert_eq!(place.json(&vote)["recorded"], true);
+        for title in ["Test", "Other"] {
+            let report = place.json(&format!(
+                "propose authorize-model triage --title {title} --approve --as {member}"
+            ));
+            assert_ne!(report["decision"], "approve");
+        }
+        assert_eq!(place.json(&vote)["recorded"], false);
+        assert_eq!(
+            place.json(&format!("{vote} --reason New"))["recorded"],
+            true
+        );
+        place.ok(&format!("{vote} --reason New --out ballot.json"));
+        assert!(place.path("ballot.json").exists());
+    }
+}
+
+#[test]
+fn an_upgrade_without_a_title_is_proposed_once_and_a_rollback_is_approved() {
+    let place = Place::founded();
+    place.file("v1", "1");
+    place.file("v2", "2");
+    place.pass("authorize-model triage --artifact v1 --duration 30d");
+    for files in ["v2", "v1"] {
+        let line = format!("propose renew triage --artifact {files} --approve --as ada");
+        let first = place.json(&line);
+        assert_eq!(first["decision"], "approve");
+        approve(&place, &first);
+        assert_eq!(place.json(&line)["proposal_id"], first["proposal_id"]);
+    }
+}

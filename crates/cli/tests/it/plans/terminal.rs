@@ -42,11 +42,11 @@ fn the_deciding_voter_sees_the_objection_the_past_and_the_freeze_in_text_and_in_
     }
     for (in_text, in_json) in [
         (
-            "- fraud, version=1: ends now",
+            "- version=1 ends now",
             "- fraud where version is 1: ends now",
         ),
         (
-            "+ fraud, version=2: allowed from 2020-05-07",
+            "+ version=2 allowed from 2020-05-07",
             "+ fraud where version is 2: allowed from 7 May 2020",
         ),
         (
@@ -158,7 +158,7 @@ fn a_plan_knows_that_an_identical_stop_completes_the_revocation() {
     let stop = "stop fraud --revoke --reason Agreed --as dan";
     let shown = place.ok(&format!("{stop} --dry-run")).stdout;
     assert!(
-        shown.contains("Your vote decides it.") && shown.contains("- fraud: ends now"),
+        shown.contains("Your vote decides it.") && shown.says("- fraud ends now"),
         "{shown}"
     );
     place.ok(stop);
@@ -226,7 +226,7 @@ fn a_freeze_does_not_claim_to_end_a_grant_that_expires_meanwhile() {
         .ok("stop fraud --reason Test --dry-run --as dan")
         .stdout;
     assert!(
-        shown.says("- fraud: frozen until its grant expires"),
+        shown.says("- fraud frozen until its grant expires"),
         "{shown}"
     );
 }

@@ -4,13 +4,14 @@
 //!    the time that its plan assumes, and each grant in that plan ends when the plan says.
 //! 2. If one vote undoes another, a plan says so before the last of their ballots is signed, and so does the status.
 //! 3. A command that reads gives the same answer before and after the due events are written.
+//! 4. If nobody signs again, whatever the subject may do later is in the plan of the last ballot, as data and in words.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use althing::Timestamp;
 use althing::authorization::Standings;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
+use althing::{Context, GrantKind, Seconds, Timestamp};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
@@ -32,6 +33,9 @@ enum Kind {
     Policies,
     Roles,
     Delegation,
+    Hotfix,
+    Rollback,
+    SecondGrant,
 }
 
 /// A proposal, and what happens before the next one.
@@ -43,7 +47,7 @@ struct Motion {
 }
 
 impl Kind {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 10] = [
         Self::RenewalAfterUpgrade,
         Self::RenewalBeforeUpgrade,
         Self::Admission,
@@ -51,6 +55,9 @@ impl Kind {
         Self::Policies,
         Self::Roles,
         Self::Delegation,
+        Self::Hotfix,
+        Self::Rollback,
+        Self::SecondGrant,
     ];
 
     /// Each proposal, with its usual number of approvals and the days until the next.
@@ -71,6 +78,20 @@ impl Kind {
                 ("change-member elm --role chair --role doctor", 3, 0),
             ],
             Self::Delegation => vec![("delegation helper --parent porter", 3, 0)],
+            Self::Hotfix => vec![(upgrade, 3, 1), ("renew triage --version 3", 4, 0)],
+            Self::Rollback => vec![
+                ("authorize-model triage --version 2 --scope env=prod", 3, 1),
+                (
+                    "authorize-model triage --version 3 --scope env=staging --replaces triage",
+                    4,
+                    0,
+                ),
+            ],
+            Self::SecondGrant => vec![(
+                "authorize-model triage --version 2 --scope env=staging",
+                4,
+                0,
+            )],
         }
     }
 
@@ -202,6 +223,60 @@ fn check_dates(place: &Place, kind: Kind, vote: &Signed, passed_at: &str, found:
     }
 }
 
+/// Asks about every version in every environment on each later day, and looks for the allowing grant in the plan.
+fn check_future(place: &Place, kind: Kind, vote: &Signed, passed_at: &str, found: &mut Findings) {
+    let step = &vote.plan["steps"][0];
+    let Some(subject) = step["action"]["subject"].as_str() else {
+        return;
+    };
+    let subject = subject.parse().unwrap();
+    let lists = ["changes", "unchanged"].map(|list| step["consequences"][list].as_array().unwrap());
+    let words = json!(["changes", "afterwards", "warnings", "hints"].map(|part| &vote.plan[part]));
+    let view = LedgerView::open(&place.path("althing-ledger"), &MlDsaVerifier).unwrap();
+    let future = view.state.settled(Timestamp::MAX);
+
+    let mut allowed = BTreeMap::<String, Vec<String>>::new();
+    for version in ["1", "2", "3"] {
+        for env in ["prod", "staging"] {
+            let mut context = Context::default();
+            context.set("version", version).unwrap();
+            context.set("env", env).unwrap();
+            for day in 0..120 {
+                let at = passed_at
+                    .parse::<Timestamp>()
+                    .unwrap()
+                    .saturating_add(Seconds::days(day));
+                let verdict = future
+                    .grants
+                    .check(GrantKind::Model, &subject, &context, at);
+                if verdict.is_allowed() {
+                    allowed
+                        .entry(verdict.grant.unwrap().to_string())
+                        .or_default()
+                        .push(at.to_string());
+                }
+            }
+        }
+    }
+
+    for (grant, times) in allowed {
+        let listed = lists
+            .into_iter()
+            .flatten()
+            .filter(|it| it["grant"].as_str().unwrap_or(&vote.id) == grant);
+        let periods = Vec::from_iter(listed.flat_map(|it| it["after"].as_array().unwrap()));
+        let is_planned = times.iter().map(String::as_str).all(|at| {
+            periods.iter().any(|period| {
+                period["from"].as_str().unwrap() <= at
+                    && period["until"].as_str().is_none_or(|end| at < end)
+            })
+        });
+        found.check(4, kind, is_planned, format!("the data omits {grant}"));
+        let is_named = grant == vote.id || words.to_string().contains(&grant[..8]);
+        found.check(4, kind, is_named, format!("the words omit {grant}"));
+    }
+}
+
 /// An answer without what it says about the entries themselves.
 fn without_entries(mut answer: Value) -> Value {
     const ABOUT_ENTRIES: [&str; 8] = [
@@ -295,6 +370,7 @@ fn play(start: &Place, kind: Kind, history: &(Option<Motion>, Vec<Motion>), foun
     found.check(1, kind, is_promised == has_passed, outcome);
     if let Some(at) = passed_at(&json!(last.id)) {
         check_dates(&place, kind, last, at, found);
+        check_future(&place, kind, last, at, found);
     }
 
     let times = Vec::from_iter(signed.iter().map(|vote| passed_at(&json!(vote.id))));
@@ -362,4 +438,5 @@ fn what_is_said_about_a_waiting_vote_is_true() {
     assert_eq!(broken, BTreeSet::new());
     let reversals = found.0.keys().filter(|(rule, _)| *rule == 2);
     assert_eq!(reversals.count(), 4);
+    assert!(found.0.contains_key(&(4, Kind::Hotfix)));
 }

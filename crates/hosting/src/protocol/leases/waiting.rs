@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use althing::rules::ended_grant::EndedGrant;
 use althing::{Digest, GrantKind, Subject, Timestamp};
 
 /// An `althing run --resume` whose command is not running. It has no lease, which earlier releases would count as
@@ -28,6 +29,9 @@ pub struct WaitingWrapper {
     /// The digest of the newest files that the group allows instead, if the wrapper was told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_files: Option<Digest>,
+    /// The grant that covered it, if the closest grant is for another scope.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_grant: Option<EndedGrant>,
     /// When it began to wait.
     pub since: Timestamp,
     /// When it last said that it waits.

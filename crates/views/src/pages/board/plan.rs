@@ -8,10 +8,16 @@ use crate::pages::parts;
 use crate::text::escaped;
 use crate::wording::plan::WordedPlan;
 
-/// The collapsed row that lists the approvals that gain or lose if the proposal passes.
+/// The collapsed list of what holds if the proposal passes.
 pub fn changes(plan: &WordedPlan) -> Markup {
-    let lines = html! { @for change in &plan.changes { p { (escaped(change)) } } };
-    html! { @if !plan.changes.is_empty() { (parts::folded("What changes if it passes", &lines)) } }
+    let list = &plan.afterwards;
+    let lines = html! {
+        @for row in &list.rows {
+            p { @if let Some(mark) = row.mark { (mark) " " } (escaped(&row.what)) ": " (escaped(&row.outcome)) }
+        }
+        @if list.omitted > 0 { p { "and " (list.omitted) " more" } }
+    };
+    html! { @if !list.rows.is_empty() { (parts::folded("What changes if it passes", &lines)) } }
 }
 
 /// What else the reader's approval would do.

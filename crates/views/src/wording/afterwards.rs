@@ -1,0 +1,171 @@
+//! The list of what holds after a decision: each grant of its subject, and then each other open vote.
+
+use serde::Serialize;
+
+use super::changes;
+use super::names::Names;
+use super::words::{self, allows_any_tool};
+use crate::layout;
+use althing::plan::{Consequences, GrantChange, VoteForecast};
+use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
+
+/// The most rows that show neither a change nor a vote that passes.
+const SHOWN_OTHERS: usize = 5;
+
+/// The most changes to other subjects' grants, since freezing everything changes every grant.
+pub(super) const SHOWN_CHANGES: usize = 12;
+
+/// What holds if the vote passes and nobody signs anything else.
+#[derive(Debug, Clone, Default, Serialize, schemars::JsonSchema)]
+pub struct Afterwards {
+    /// The grants, and then the other open votes.
+    pub rows: Vec<AfterwardsRow>,
+    /// How many rows were left out. The steps' `consequences` have them all.
+    pub omitted: usize,
+}
+
+/// A grant or an open vote.
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
+pub struct AfterwardsRow {
+    /// `+` if a grant gains, `-` if it loses, `!` if a vote is going to pass, and otherwise `None`.
+    pub mark: Option<char>,
+    /// The grant or vote; `None` for the grant that the decision issues.
+    pub id: Option<ProposalId>,
+    /// What it is about.
+    pub what: String,
+    /// What becomes of it.
+    pub outcome: String,
+}
+
+impl Afterwards {
+    /// Adds the rows for one decision.
+    pub fn add(
+        &mut self,
+        names: &Names<'_>,
+        action: &Action,
+        found: &Consequences,
+        decides_now: bool,
+        now: Timestamp,
+    ) {
+        let state = names.state();
+        for (index, change) in found.changes.iter().enumerate() {
+            if index >= SHOWN_CHANGES && !is_own(action, &change.terms) {
+                self.omitted += 1;
+                continue;
+            }
+            self.rows.push(AfterwardsRow {
+                mark: Some(changes::sign(change)),
+                id: change.grant,
+                what: extent(names, action, change.kind, &change.terms, change.grant),
+                outcome: changes::outcome(state, names, action, change, found, decides_now),
+            });
+        }
+
+        let grants = found.unchanged.iter().rev();
+        let grants = grants.filter_map(|grant| unchanged_grant(names, action, grant, found));
+        let votes = found.open_votes.iter();
+        let votes = votes.filter_map(|vote| open_vote(names, action, vote, found, now));
+        for row in grants.chain(votes) {
+            let others = self.rows.iter().filter(|row| row.mark.is_none());
+            if row.mark.is_none() && others.count() >= SHOWN_OTHERS {
+                self.omitted += 1;
+            } else {
+                self.rows.push(row);
+            }
+        }
+    }
+
+    pub(crate) fn row_of(&self, id: ProposalId) -> Option<&AfterwardsRow> {
+        self.rows.iter().rfind(|row| row.id == Some(id))
+    }
+}
+
+fn is_own(action: &Action, terms: &GrantTerms) -> bool {
+    action.subject().as_deref() == Some(terms.subject.as_str())
+}
+
+/// What a grant allows. A terminal has the subject directly above, and leaves it out.
+fn extent(
+    names: &Names<'_>,
+    action: &Action,
+    kind: GrantKind,
+    terms: &GrantTerms,
+    id: Option<ProposalId>,
+) -> String {
+    let mut text =
+        if names.is_for_terminal() && is_own(action, terms) && !terms.scope.is_unrestricted() {
+            layout::scope(&terms.scope)
+        } else {
+            changes::grant_name(names, kind, terms, id)
+        };
+    if allows_any_tool(kind, terms) {
+        text += ", any tool";
+    }
+    text
+}
+
+/// `None` for the grant of an open vote, which gets that vote's row.
+fn unchanged_grant(
+    names: &Names<'_>,
+    action: &Action,
+    grant: &GrantChange,
+    found: &Consequences,
+) -> Option<AfterwardsRow> {
+    let id = grant.grant?;
+    names.state().grants.get(id)?;
+    let start = grant.after.first()?.from;
+    let outcome = if start > found.decided_at {
+        format!("allowed from {}", names.moment(start))
+    } else if grant.denials.is_empty() {
+        "stays allowed".to_owned()
+    } else {
+        "stays approved, but is denied here".to_owned()
+    };
+    Some(AfterwardsRow {
+        mark: None,
+        id: Some(id),
+        what: extent(names, action, grant.kind, &grant.terms, Some(id)),
+        outcome: format!("{outcome} ({} {})", names.grant_noun(), id.short()),
+    })
+}
+
+fn open_vote(
+    names: &Names<'_>,
+    action: &Action,
+    forecast: &VoteForecast,
+    found: &Consequences,
+    now: Timestamp,
+) -> Option<AfterwardsRow> {
+    let state = names.state();
+    let vote = state.proposals.get(forecast.proposal)?;
+    let what = match vote.content.action.grants() {
+        Some((kind, terms)) => extent(names, action, kind, terms, None),
+        None if names.is_for_terminal() => vote.content.action.kind().to_string(),
+        None => words::effect(state, names, vote),
+    };
+
+    let id = vote.id.short();
+    let mut grants = found.changes.iter().chain(&found.unchanged);
+    let grant = grants.find(|grant| grant.grant == Some(vote.id));
+    let start = grant.and_then(|grant| Some(grant.after.first()?.from));
+    let outcome = match (forecast.passes_at, start) {
+        (Some(at), Some(start)) if start > at.max(found.decided_at) => {
+            format!(
+                "allowed from {}, after the open vote {id} passes",
+                names.moment(start)
+            )
+        }
+        (Some(at), Some(_)) => format!(
+            "allowed {}, when the open vote {id} passes",
+            layout::distance(now, at)
+        ),
+        (Some(at), None) => format!("the open vote {id} passes {}", layout::distance(now, at)),
+        (None, _) => format!("the open vote {id} is not going to pass as it stands"),
+    };
+    Some(AfterwardsRow {
+        mark: forecast.passes_at.map(|_| '!'),
+        id: Some(vote.id),
+        what: what.trim_end_matches('.').to_owned(),
+        outcome,
+    })
+}

@@ -1,0 +1,45 @@
+//! The title of a renewal whose proposer gave none.
+
+use super::words::suggested_title;
+use crate::layout;
+use crate::model::renewal::is_half_over;
+use althing::plan::renewal::Renewal;
+use althing::values::label::Title;
+use althing::{GrantId, State};
+
+const PREFIX: &str = "Renewal: ";
+
+/// Says what changes, or else derives the title from that of the grant `old`, because lists use titles to tell a
+/// subject's grants apart.
+pub fn default_title(state: &State, renewal: &Renewal, old: GrantId) -> String {
+    let title = state.proposals.get(old).map(|it| it.content.title.as_str());
+    let own = title.filter(|title| suggested_title(renewal.subject.as_str(), title).is_none());
+
+    let change = title_of_change(state, renewal);
+    let keeps_scope = state.grants.get(old).is_some_and(|grant| {
+        let mut changes = renewal.changes.dimensions();
+        changes.all(|new| grant.terms.scope.dimensions().any(|old| old == new))
+    });
+    // A change that is run again after it has passed keeps its title, so that it is recognized as a repeat.
+    let is_rerun = own == Some(&change) && !is_half_over(state, old, state.now);
+    if !keeps_scope || is_rerun {
+        return change;
+    }
+
+    // Earlier releases gave every renewal the title "Renewal".
+    own.filter(|own| *own != "Renewal")
+        .map(|own| format!("{PREFIX}{}", own.trim_start_matches(PREFIX)))
+        .filter(|title| title.parse::<Title>().is_ok())
+        .unwrap_or_else(|| format!("Renew {:.240}", renewal.subject.as_str()))
+}
+
+fn title_of_change(state: &State, renewal: &Renewal) -> String {
+    let name = layout::name(state, &renewal.subject);
+    let versions = Vec::from_iter(renewal.changes.values_of("version"));
+    let new = if versions.is_empty() {
+        layout::scope(&renewal.changes)
+    } else {
+        format!("version {}", versions.join(" or "))
+    };
+    format!("Change {name:.120} to {new:.100}")
+}

@@ -1,0 +1,180 @@
+//! Chooses one of a subject's grants, and builds the action that renews or changes it.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize as _;
+use serde_json::{Map, Value};
+
+use super::ADDED_TERM;
+use crate::authorization::Standings;
+use crate::model_files::{ModelContents, ProposedFiles};
+use crate::rules::State;
+use crate::rules::action::{Action, GrantTerms};
+use crate::rules::grants::{CheckReason, Grant};
+use crate::rules::kind::GrantKind;
+use crate::values::id::{GrantId, Subject};
+use crate::values::scope::{ParseScopeError, Scope};
+use crate::values::time::{Seconds, Timestamp};
+
+/// A request to replace a grant. Whatever it leaves out stays as it is.
+#[derive(Debug, Clone)]
+pub struct Renewal {
+    pub subject: Subject,
+    pub grant: Option<GrantId>,
+    /// Values that the old grant must list. They are separate from `changes`, so that a request for production can't
+    /// take over staging's grant once production's is revoked.
+    pub selector: Scope,
+    /// The keys that get new values.
+    pub changes: Scope,
+    pub duration: Option<Seconds>,
+    pub expires: Option<Timestamp>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum RenewalError {
+    #[error("no such grant, or it was revoked or replaced")]
+    NoGrant,
+    #[error("several grants match")]
+    SeveralGrants(Vec<GrantId>),
+    #[error(transparent)]
+    Scope(#[from] ParseScopeError),
+}
+
+impl Renewal {
+    /// Returns the grant that is replaced, and the action that replaces it.
+    pub fn resolve(&self, state: &State) -> Result<(GrantId, Action), RenewalError> {
+        let (id, old) = self.old_grant(state)?;
+        let scope = old.terms.scope.with_changes(&self.changes)?;
+        Ok((id, self.action(state, id, old, scope)))
+    }
+
+    /// Expired grants are considered only if there is no current one, and revoked ones never.
+    fn old_grant<'a>(&self, state: &'a State) -> Result<(GrantId, &'a Grant), RenewalError> {
+        let standings = Standings::of(state);
+        let (expired, current): (Vec<_>, Vec<_>) = GrantKind::ALL
+            .iter()
+            .flat_map(|kind| state.grants.standing(*kind, &self.subject))
+            .filter(|id| self.grant.is_none_or(|chosen| chosen == *id))
+            .filter(|id| {
+                standings
+                    .grant(*id, state.now)
+                    .is_some_and(|it| it.ended_by.is_none())
+            })
+            .filter_map(|id| Some((id, state.grants.get(id)?)))
+            .filter(|(_, grant)| grant.terms.scope.lists(&self.selector))
+            .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
+
+        let candidates = if current.is_empty() { expired } else { current };
+        match candidates[..] {
+            [only] => Ok(only),
+            [] => Err(RenewalError::NoGrant),
+            _ => Err(RenewalError::SeveralGrants(
+                candidates.iter().map(|(id, _)| *id).collect(),
+            )),
+        }
+    }
+
+    fn action(&self, state: &State, id: GrantId, old: &Grant, scope: Scope) -> Action {
+        let lasted = term(state, id);
+        let not_before = old.terms.not_before.filter(|start| *start > state.now);
+        let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {
+            (None, None, None) => (lasted, None),
+            // The old grant has not started yet, so keep its end date. A duration counts from the decision, and could
+            // run out before the grant starts.
+            (None, None, Some(_)) => (None, old.expires_at),
+            (duration, end, _) => (duration, end),
+        };
+
+        let terms = GrantTerms {
+            duration_seconds,
+            expires_at,
+            not_before,
+            replaces: BTreeSet::from([id]),
+            scope,
+            ..old.terms.clone()
+        };
+        match (old.kind, old.parent) {
+            (_, Some(parent)) => Action::Delegation {
+                // A renewed delegation gets its parent's current grant.
+                parent: successors(state, parent).last().unwrap_or(parent),
+                terms,
+            },
+            (GrantKind::Model, None) => Action::AuthorizeModel(terms),
+            (_, None) => Action::AuthorizeAgent(terms),
+        }
+    }
+}
+
+/// A grant, and then each grant of the same subject that replaced the one before.
+pub(super) fn successors(state: &State, grant: GrantId) -> impl Iterator<Item = GrantId> {
+    std::iter::successors(Some(grant), |id| {
+        let old = state.grants.get(*id)?;
+        let (by, _) = old.ended?;
+        (state.grants.get(by)?.terms.subject == old.terms.subject).then_some(by)
+    })
+}
+
+/// Returns whether a grant's folder was proposed without its file list. An upgrade then omits the list too, because
+/// names can't be removed from the ledger later.
+#[must_use]
+pub fn hides_file_names(state: &State, grant: GrantId) -> bool {
+    state.proposals.get(grant).is_some_and(|vote| {
+        let known = ProposedFiles::of(state, &vote.content.action, &vote.content.parameters);
+        let mut models = known.files.iter();
+        models.any(|model| model.contents == ModelContents::UnlistedFolder)
+    })
+}
+
+/// The term that a proposal adds, if it is a renewal that extends an approval.
+#[must_use]
+pub fn added_term(parameters: &Map<String, Value>) -> Option<Seconds> {
+    Seconds::deserialize(parameters.get(ADDED_TERM)?).ok()
+}
+
+/// How long a grant was approved or last renewed for; `None` if it has no end.
+#[must_use]
+pub fn term(state: &State, mut id: GrantId) -> Option<Seconds> {
+    loop {
+        let grant = state.grants.get(id)?;
+        let end = grant.expires_at?;
+        if let Some(term) = added_term(&state.proposals.get(id)?.content.parameters) {
+            return Some(term);
+        }
+
+        // A change of facts or a review replaces a grant but keeps its expiry, so use the replaced grant's term. The
+        // loop ends, because a grant can replace only earlier grants.
+        let has_same_end = |old: &&GrantId| {
+            state
+                .grants
+                .get(**old)
+                .is_some_and(|old| old.expires_at == Some(end))
+        };
+        match grant.terms.replaces.iter().find(has_same_end) {
+            Some(old) => id = *old,
+            None => return own_term(&grant.terms, grant.granted_at, grant.expires_at),
+        }
+    }
+}
+
+/// How long a grant lasts from its start. A term that follows from dates is rounded to whole days, or to minutes if it
+/// is shorter than a day.
+#[must_use]
+pub fn own_term(
+    terms: &GrantTerms,
+    granted_at: Timestamp,
+    expires_at: Option<Timestamp>,
+) -> Option<Seconds> {
+    let later_start = terms.not_before.filter(|start| *start > granted_at);
+    if later_start.is_none() && terms.duration_seconds.is_some() {
+        return terms.duration_seconds;
+    }
+
+    let start = later_start.unwrap_or(granted_at).as_micros();
+    let micros = expires_at?.as_micros().saturating_sub(start);
+    let seconds = micros / 1_000_000;
+    let day = Seconds::DAY.get();
+    if seconds < day {
+        return Seconds::new((seconds / 60).max(1) * 60);
+    }
+    Seconds::new((seconds + day / 2) / day * day)
+}

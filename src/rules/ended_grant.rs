@@ -1,0 +1,63 @@
+//! The grant that once covered a denied request.
+//!
+//! A verdict prefers any live grant to one that has ended. So after a revocation in production it names staging's grant,
+//! which does not explain the denial.
+
+use serde::{Deserialize, Serialize};
+
+use super::grants::{CheckReason, Grants};
+use super::kind::GrantKind;
+use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::values::scope::Context;
+use crate::values::time::Timestamp;
+
+/// How many of a subject's latest grants are read, so that a denial does not get slower with its history.
+const SEARCHED: usize = 200;
+
+/// A grant that covered a request. It has expired, unless it was revoked or replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct EndedGrant {
+    /// The grant.
+    pub grant: GrantId,
+    /// When it ended.
+    pub at: Timestamp,
+    /// The decision that revoked it.
+    pub revoked_by: Option<ProposalId>,
+    /// The grant that replaced it.
+    pub replaced_by: Option<GrantId>,
+}
+
+impl EndedGrant {
+    /// The newest grant that covered `context`, if it has ended and the verdict names a grant for another scope.
+    #[must_use]
+    pub fn find(
+        grants: &Grants,
+        kind: GrantKind,
+        subject: &Subject,
+        context: &Context,
+        at: Timestamp,
+    ) -> Option<Self> {
+        let covers = |id| grants.lineage(id).all(|it| it.terms.scope.admits(context));
+        if covers(grants.check(kind, subject, context, at).grant?) {
+            return None;
+        }
+
+        let latest = grants.of(kind, subject).iter().rev().take(SEARCHED);
+        let (id, grant) = latest
+            .filter_map(|id| Some((*id, grants.get(*id)?)))
+            .find(|(id, grant)| grant.granted_at <= at && covers(*id))?;
+        let (decision, end) = match grant.state(at) {
+            CheckReason::Revoked => grant.ended.map(|(by, end)| (Some(by), end))?,
+            CheckReason::Expired => (None, grant.expires_at?),
+            _ => return None,
+        };
+        Some(Self {
+            grant: id,
+            at: end,
+            revoked_by: decision.filter(|by| grants.get(*by).is_none()),
+            replaced_by: decision.filter(|by| grants.get(*by).is_some()),
+        })
+    }
+}
