@@ -12,8 +12,10 @@ from installation import Installation, Programs
 from layout import DATABASE, HOST, Machine
 from network import LOOPBACK, Network
 from processes import SetupError, wait_for
+from reach import Reach
+from stall import Stall
 
-from plan import FRESHNESS_LIMIT, Plan
+from plan import FILLS, FRESHNESS_LIMIT, STALLS, Plan
 
 SUBJECT = "triage"
 BYSTANDER = "bystander"
@@ -62,8 +64,14 @@ class Deployment:
         if machine.store == "database":
             hosts = ",".join(f"{LOOPBACK}:{database.address.public}" for database in self.databases)
             installation.environment["ALTHING_LEDGER"] = f"postgres://althing@{hosts}/postgres?connect_timeout=2"
-        if any(fault.kind == "shift-clock" and fault.target == machine.name for fault in self.plan.faults):
+
+        reach = Reach(self.plan)
+        if reach.suffers(machine.name, "shift-clock"):
             installation.environment |= installation.clock.install()
+        if reach.suffers(machine.name, *STALLS):
+            installation.stall = Stall(installation.directory)
+        if reach.suffers(machine.name, *FILLS):
+            installation.volume.install()
         self.installations[machine.name] = installation
         return installation
 

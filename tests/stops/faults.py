@@ -18,6 +18,8 @@ from installation import Installation
 from layout import HOST, Machine
 from processes import SetupError, wait_for
 from reach import Reach
+from stall import CHANGES, SYNCS
+from volume import MIB
 
 from plan import Fault, Moment
 
@@ -246,6 +248,45 @@ class Nemesis:
         host = self._deployment[fault.target]
         with host.clock_off_by(fault.amount):
             host.must("propose", "authorize-model", "early", "--title", "Grant")
+
+    # Disks
+
+    def stall_syncs(self, fault: Fault) -> None:
+        """The device hangs, and the page cache still takes writes."""
+        self._stall(fault, SYNCS)
+
+    def stall_disk(self, fault: Fault) -> None:
+        """Every change hangs, as on a frozen file system."""
+        self._stall(fault, CHANGES)
+
+    def _stall(self, fault: Fault, calls: frozenset[str]) -> None:
+        stall = self._deployment[fault.target].stall
+        assert stall
+        stall.calls.update(calls)
+        self._cures.append(stall.calls.clear)
+
+    def fill_disk(self, fault: Fault, leaving: int = 0) -> None:
+        volume = self._deployment[fault.target].volume
+        volume.fill(leaving)
+        self._cures.append(volume.make_room)
+
+    def fill_disk_with_records(self, fault: Fault) -> None:
+        """Records ever smaller calls on a disk that is nearly full, until even the smallest is refused."""
+        installation = self._deployment[fault.target]
+        self.fill_disk(fault, leaving=3 * MIB)
+        call = installation.directory.with_suffix(".call.json")
+
+        def record(size: int) -> bool:
+            # A call that equals an earlier one would be skipped.
+            call.write_text(json.dumps({"model": BYSTANDER, "out": str(time.monotonic_ns()).ljust(size, "0")}))
+            return bool(installation.run("record", "prediction", str(call)).json.get("recorded"))
+
+        recorded = 0
+        for size in (500_000, 125_000, 30_000, 8_000, 2_000):
+            while record(size):
+                recorded += size
+        if recorded < MIB:
+            raise SetupError(f"{fault.target} refused records while it had room")
 
     # An operator's procedures
 

@@ -18,6 +18,8 @@ from history import Command, History
 from layout import Machine
 from oracle import HANG
 from processes import SetupError
+from stall import Stall
+from volume import Volume
 
 
 @dataclass(frozen=True)
@@ -58,6 +60,8 @@ class Installation:
         self.althing = str(programs.althing)
         self.embedded_node = str(programs.embedded_node)
         self.clock = Clock(directory / "clock")
+        self.volume = Volume(directory)
+        self.stall: Stall | None = None
         self._logs = logs
         self._history = history
         self._started: list[subprocess.Popen[bytes]] = []
@@ -91,9 +95,13 @@ class Installation:
 
     def _spawn(self, command: list[str], changes: dict[str, str | None], **streams: Any) -> subprocess.Popen[bytes]:
         environment = {name: value for name, value in {**self.environment, **changes}.items() if value is not None}
+
+        def spawn() -> subprocess.Popen[bytes]:
+            return subprocess.Popen(command, env=environment, cwd=self.directory, start_new_session=True, **streams)
+
         # A proxy may ask whose process this is as soon as it runs.
         with self._starting:
-            process = subprocess.Popen(command, env=environment, cwd=self.directory, start_new_session=True, **streams)
+            process = self.stall.starter.submit(spawn).result() if self.stall else spawn()
             self._started.append(process)
         return process
 
@@ -140,6 +148,7 @@ class Installation:
     def clean_up(self) -> None:
         """Removes what the ended processes have left outside the machine's directory."""
         self.clock.clean_up(process.pid for process in self._started if not processes.is_alive(process.pid))
+        self.volume.clean_up()
 
     def copy_key(self, source: Path, name: str, can_vote: bool) -> None:
         """Copies a machine key from another key directory, and the voting key too if this machine votes."""

@@ -10,10 +10,13 @@ from dataclasses import dataclass
 from history import Answer, Command, Evidence, Healing, History, Injected, Life, Nudged, Signed, events
 from reach import Reach
 
-from plan import FRESHNESS_LIMIT, Entrance, Plan
+from plan import FRESHNESS_LIMIT, STALLS, Entrance, Plan
 
 SPREAD = 25
 """Seconds for a stop to reach an entrance. Another process may first have to notice that the follower has failed."""
+
+STALL = 20
+"""Seconds for which a process waits for a write, before it stops answering from what it knew."""
 
 NOTICE = 75
 """Seconds for an entrance to notice that it is cut off. A replica notices a silent cut after about 50."""
@@ -111,7 +114,8 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
     # A wrapper that gets no decision lets its model run for the tolerance, and any model has its grace period.
     tolerance, grace = (plan.tolerance(entrance.machine), plan.grace) if entrance.kind == "run" else (0, 0)
     if acknowledged and reach.can_hear(entrance, acknowledged.machine):
-        return [duty(2, "yes after the stop", acknowledged.at + SPREAD + tolerance + grace)]
+        stall = STALL if reach.suffers(entrance.server or entrance.machine, *STALLS) else 0
+        return [duty(2, "yes after the stop", acknowledged.at + SPREAD + stall + tolerance + grace)]
 
     found = []
     since = max((event.at for event in events(history, Injected) if event.fault.moment != "after"), default=0)
@@ -224,7 +228,7 @@ def _others_run(plan: Plan, history: History) -> Iterator[Violation]:
 
 
 def _bystander_may_end(plan: Plan) -> bool:
-    """Whether its own wrapper, server or database has failed, or its operator has asked for it to end when cut off."""
+    """Whether its own wrapper, server, database or disk has failed, or its operator wants it to end when cut off."""
     reach = Reach(plan)
     machine = plan.machine(plan.watched)
     pauses = ("pause-holding-claim", "pause-holding-replica-lock", "pause-holding-cache-lock")
@@ -232,7 +236,7 @@ def _bystander_may_end(plan: Plan) -> bool:
         return True
 
     decider = reach.decider(Entrance("run", machine.name, machine.upstream if machine.store == "none" else None))
-    if decider is None or reach.lacks_database(decider):
+    if decider is None or reach.lacks_database(decider) or reach.lacks_disk(decider):
         return True
 
     # No tolerance bridges an outage that outlasts the limit, even one that ends by itself.

@@ -19,6 +19,9 @@ TOLERANCE = 4
 LONG_TOLERANCE = 12
 """Replaces it under a freshness limit. A wrapper that adds it to the limit overruns the oracle's slack."""
 
+STALLS = ("stall-disk", "stall-syncs")
+FILLS = ("fill-disk", "fill-disk-with-records")
+
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python", "embedded"]
 Moment = Literal["start", "before", "midway", "after"]
 """When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""

@@ -2,7 +2,7 @@
 
 from layout import DATABASE, HOST
 
-from plan import Entrance, Plan
+from plan import STALLS, Entrance, Plan
 
 
 class Reach:
@@ -30,9 +30,13 @@ class Reach:
             return False
         return not (self.is_up(DATABASE) and self.are_linked(name, DATABASE))
 
+    def lacks_disk(self, name: str) -> bool:
+        """Records have to leave room for a stop, so a disk that they have filled excuses nothing."""
+        return self.suffers(name, *STALLS, "fill-disk")
+
     def serves(self, name: str) -> bool:
-        """Whether others can rely on it. A server that has lost its database has stopped answering."""
-        return self.is_up(name) and not self.lacks_database(name)
+        """Whether others can rely on it. A server that has lost its database or its disk has stopped answering."""
+        return self.is_up(name) and not self.lacks_database(name) and not self.lacks_disk(name)
 
     def sources(self, name: str) -> set[str]:
         """The servers, and the database, with which a machine can exchange stops."""

@@ -6,7 +6,7 @@ from random import Random
 
 from layout import DATABASE, HOST
 
-from plan import DAY, HOUR, Entrance, Fault, Moment, Plan, draw_in
+from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, draw_in
 
 SERIES_LENGTH = 1_000_000
 
@@ -74,6 +74,40 @@ def _future_entry(random: Random, plan: Plan) -> Plan:
     return _embed(random, replace(plan, faults=(fault,), limit=None), 0.4)
 
 
+def _with_disk_fault(random: Random, plan: Plan, kind: str, target: str, members: list[str]) -> Plan:
+    """The first of `members` sign. There is no freshness limit, which would end the model whatever the disk does."""
+    signers = tuple(plan.voter(member) for member in members[: len(plan.signers)])
+    fault = Fault(kind, target, "midway" if random.random() < 0.3 else "before")
+    return _embed(random, replace(plan, faults=(fault,), signers=signers, limit=None), 0.3)
+
+
+def _failed_disk(random: Random, plan: Plan, kind: str) -> Plan:
+    """Signing needs a disk, so the other members sign."""
+    watched = plan.machine(plan.watched)
+    targets = [watched.upstream or HOST]
+    if watched.store != "none":
+        targets += [watched.name] * 2
+    target = random.choice(targets)
+    others = [member for member in plan.members if member != plan.machine(target).member]
+    random.shuffle(others)
+    return _with_disk_fault(random, plan, kind, target, others)
+
+
+def _stalled_disk(random: Random, plan: Plan) -> Plan:
+    return _failed_disk(random, plan, random.choice(STALLS))
+
+
+def _full_disk(random: Random, plan: Plan) -> Plan:
+    return _failed_disk(random, plan, "fill-disk")
+
+
+def _many_records(random: Random, plan: Plan) -> Plan:
+    """The member whose records have filled its disk is among the signers."""
+    target = random.choice([HOST, plan.machine(plan.watched).member])
+    members = sorted(plan.members, key=lambda member: member != target)
+    return _with_disk_fault(random, plan, "fill-disk-with-records", target, members)
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -87,6 +121,11 @@ SERIES: list[list[tuple[str, Theme]]] = [
         *((deployment, _nodes) for deployment in _HOSTED),
         ("shared-store", _outage),
         *((deployment, _wrong_clock) for deployment in [*_HOSTED, "alone"]),
+    ],
+    [
+        *((deployment, theme) for deployment in _HOSTED for theme in (_stalled_disk, _full_disk, _many_records)),
+        *((deployment, _stalled_disk) for deployment in _HOSTED),
+        ("alone", _many_records),
     ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""

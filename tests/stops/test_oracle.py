@@ -65,6 +65,20 @@ class Oracle(unittest.TestCase):
     def test_1_a_stop_is_acknowledged_at_the_latest_after_the_faults(self):
         self.assertEqual(broken(plan_of(), without=[3]), [(1, "never acknowledged")])
 
+    def test_1_records_must_leave_room_for_a_stop(self):
+        late = Signed(200.5, "b", is_acknowledged=True)
+        found = broken(plan_of("serverless", Fault("fill-disk-with-records", "a")), late, without=[3])
+        self.assertEqual(found, [(1, "not acknowledged although the signers could meet")])
+        self.assertEqual(broken(plan_of("serverless", Fault("fill-disk", "a")), late, without=[3]), [])
+
+    def test_2_only_a_stall_of_its_own_disk_gives_an_entrance_more_time(self):
+        too_late = [(2, "yes after the stop")]
+        stalled = plan_of("servers", Fault("stall-disk", "c"))
+        self.assertEqual(broken(stalled, yes(40)), [])
+        self.assertEqual(broken(stalled, yes(50, warns=True)), too_late)
+        self.assertEqual(broken(plan_of("servers", Fault("stall-disk", "a")), yes(40)), too_late)
+        self.assertEqual(broken(plan_of("servers", Fault("fill-disk", "c")), yes(40)), too_late)
+
     def test_1_a_stop_that_fails_says_what_it_waits_for(self):
         self.assertEqual(broken(plan_of(), Signed(2.5, "a", is_acknowledged=False)), [(1, "fails without a reason")])
 
