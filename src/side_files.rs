@@ -12,9 +12,13 @@ use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
 use crate::storage::files;
+use crate::storage::stalls::TimedWrite;
 
 /// The server that a replica follows. Its presence makes the directory a replica.
-pub const HOST: SideFile = SideFile::bare("host.json");
+pub const HOST: SideFile = SideFile::bare("host.json").advise(
+    "restore it from a backup, or write {\"url\":\"URL\"} into it, with the address of the server to follow. Without \
+     this file, the replica would hear of no more stops",
+);
 /// A cluster node's settings. Its presence makes the directory a cluster node.
 pub const CLUSTER: SideFile = SideFile::bare("cluster.toml");
 /// A cluster node's key directory, or a link to it.
@@ -22,27 +26,32 @@ pub const NODE_KEYS: SideFile = SideFile::bare("keys");
 /// The socket of a running cluster node.
 pub const NODE_SOCKET: SideFile = SideFile::bare("node.sock");
 /// The last checkpoint of the host or the cluster, with every signature that was seen.
-pub const CHECKPOINT: SideFile = SideFile::bare("checkpoint.txt");
+pub const CHECKPOINT: SideFile = SideFile::bare("checkpoint.txt").advise(REBUILT);
 /// The last checkpoint that a majority cosigned.
 pub const SETTLED: SideFile = SideFile::bare("settled.txt");
 /// The directory of the checkpoints that were cosigned after changes of members, for receipts.
 pub const KEPT_CHECKPOINTS: SideFile = SideFile::bare("checkpoints-v1");
 /// Signed statements that the ledger does not show yet.
-pub const OUTBOX: SideFile = SideFile::bare("outbox.json");
+pub const OUTBOX: SideFile = SideFile::bare("outbox.json")
+    .advise("move it aside, and sign again the statements that the ledger does not show");
 /// The term in which the outbox was filled. It is separate because old versions reject unknown fields.
-pub const OUTBOX_TERM: SideFile = SideFile::versioned("outbox-term.json");
+pub const OUTBOX_TERM: SideFile = SideFile::versioned("outbox-term.json").advise(REBUILT);
 /// When a reachable host was first offered each statement that it has not recorded.
-pub const OFFERED: SideFile = SideFile::versioned("offered.json");
+pub const OFFERED: SideFile = SideFile::versioned("offered.json").advise(REBUILT);
 /// Statements that a failover dropped, or that need a new signature.
-pub const DROPPED: SideFile = SideFile::versioned("dropped-statements.json");
+pub const DROPPED: SideFile = SideFile::versioned("dropped-statements.json")
+    .advise("move it aside, and sign again the statements that the ledger does not show");
 /// Freezes, revocations and their ballots that the ledger does not show.
-pub const PENDING_STOPS: SideFile = SideFile::versioned("pending-stops.json");
+pub const PENDING_STOPS: SideFile = SideFile::versioned("pending-stops.json").advise(
+    "repeat any stop that the ledger does not show. Complete stops still deny here, but signatures that reached no \
+     peer are lost",
+);
 /// The other members' addresses, and the elections to deliver.
 pub const PEERS: SideFile = SideFile::versioned("peers.json");
 /// The replicas that this server has heard from.
 pub const REPLICAS: SideFile = SideFile::versioned("replicas.json");
 /// When the host last heard from the other members' servers.
-pub const CONTACTS: SideFile = SideFile::versioned("contacts.json");
+pub const CONTACTS: SideFile = SideFile::versioned("contacts.json").advise(REBUILT);
 /// This member's own election.
 pub const CANDIDACY: SideFile = SideFile::bare("candidacy.json");
 /// The candidate that this member has signed for.
@@ -58,13 +67,19 @@ pub const LAST_SHARED: SideFile = SideFile::versioned("last-shared.json");
 /// Proof that the host signed two histories.
 pub const EVIDENCE: SideFile = SideFile::bare("evidence.json");
 /// A replica's read token.
-pub const HOST_TOKEN: SideFile = SideFile::versioned("host-token.json");
+pub const HOST_TOKEN: SideFile = SideFile::versioned("host-token.json")
+    .advise("store the token again with `althing join URL --token-file FILE`");
 /// When the host's clock was last trusted. It exists once a replica has confirmed it.
 pub const HOST_CLOCK: SideFile = SideFile::versioned("host-clock.json");
 /// The server's tokens.
-pub const TOKENS: SideFile = SideFile::bare("tokens.json");
+pub const TOKENS: SideFile = SideFile::bare("tokens.json").advise(
+    "restore it from a backup, and revoke again the tokens that were revoked since. Without this file, every token \
+     would be lost",
+);
 /// What each token is bound to.
-pub const TOKEN_BINDINGS: SideFile = SideFile::bare("token-bindings.json");
+pub const TOKEN_BINDINGS: SideFile = SideFile::bare("token-bindings.json").advise(
+    "restore it from a backup. Without this file, tokens would lose their members and operator permissions",
+);
 /// Open invitations.
 pub const INVITATIONS: SideFile = SideFile::flat("invitations.json");
 /// Proposals that a secretary has prepared.
@@ -94,7 +109,10 @@ pub const LEASES: SideFile = SideFile::bare("leases-v1");
 /// The directory of the members' confirmations of stops.
 pub const CONFIRMATIONS: SideFile = SideFile::bare("confirmations-v1");
 /// Which leases are recorded and confirmed, and whether confirmations are switched off.
-pub const CONFIRMING: SideFile = SideFile::versioned("confirming.json");
+pub const CONFIRMING: SideFile = SideFile::versioned("confirming.json").advise(
+    "restore it from a backup. Without this file, the installation would lose its identity in confirmations, its \
+     unrecorded events, and the setting that switches confirmations off",
+);
 /// Guards [`CONFIRMING`].
 pub const CONFIRMING_LOCK: SideFile = SideFile::bare("confirming.lock");
 /// Touched by the process that follows the host and confirms stops for all wrappers of this directory.
@@ -114,6 +132,11 @@ pub const SERVER_LOCK: SideFile = SideFile::bare("server.lock");
 /// The start of the name of a history that was set aside; the term follows.
 pub const OLD_HISTORY: &str = "ledger-of-term-";
 
+/// The advice for a damaged file whose content exists nowhere else.
+pub const RESTORE: &str = "restore it from a backup";
+/// The advice for a damaged file that Althing writes again by itself.
+pub const REBUILT: &str = "remove it, and it will be rebuilt";
+
 const VERSION: u32 = 1;
 const MAX_BYTES: u64 = 256 << 20;
 const MODE: u32 = 0o600;
@@ -123,11 +146,13 @@ const MODE: u32 = 0o600;
 pub struct SideFile {
     name: &'static str,
     versioning: Versioning,
+    /// What to do if it is damaged.
+    pub advice: &'static str,
 }
 
 /// Where a file records its format version.
 #[derive(Debug, Clone, Copy)]
-enum Versioning {
+pub(crate) enum Versioning {
     /// The file has no version, or its reader handles the version itself.
     Bare,
     /// In an [`Envelope`].
@@ -158,19 +183,28 @@ struct Versioned<'a> {
 }
 
 impl SideFile {
+    const fn new(name: &'static str, versioning: Versioning) -> Self {
+        Self {
+            name,
+            versioning,
+            advice: RESTORE,
+        }
+    }
+
     const fn bare(name: &'static str) -> Self {
-        let versioning = Versioning::Bare;
-        Self { name, versioning }
+        Self::new(name, Versioning::Bare)
     }
 
     const fn versioned(name: &'static str) -> Self {
-        let versioning = Versioning::Enveloped;
-        Self { name, versioning }
+        Self::new(name, Versioning::Enveloped)
     }
 
     const fn flat(name: &'static str) -> Self {
-        let versioning = Versioning::Flat;
-        Self { name, versioning }
+        Self::new(name, Versioning::Flat)
+    }
+
+    const fn advise(self, advice: &'static str) -> Self {
+        Self { advice, ..self }
     }
 
     /// Its name.
@@ -193,65 +227,80 @@ impl SideFile {
 
     /// Its text; `None` if it doesn't exist.
     pub fn read(self, dir: &Path) -> io::Result<Option<String>> {
-        files::read_if_there(&self.path(dir), MAX_BYTES)
+        read(&self.path(dir), MAX_BYTES, self.advice)
     }
 
     /// Replaces it atomically with `text`.
     pub fn write(self, dir: &Path, text: &str) -> io::Result<()> {
+        let _timed = TimedWrite::begin();
         files::replace(&self.path(dir), MODE, text.as_bytes())
     }
 
     /// Parses its JSON; `None` if it doesn't exist.
     pub fn load<T: DeserializeOwned>(self, dir: &Path) -> io::Result<Option<T>> {
-        let Some(text) = self.read(dir)?.map(Zeroizing::new) else {
-            return Ok(None);
-        };
-        match serde_json::from_str(self.content_of(&text, dir)?) {
-            Ok(content) => Ok(Some(content)),
-            Err(_) => Err(self.damaged(dir)),
-        }
-    }
-
-    /// Checks the version in the file's text, and returns the JSON of the content.
-    fn content_of<'a>(self, text: &'a str, dir: &Path) -> io::Result<&'a str> {
-        if matches!(self.versioning, Versioning::Bare) {
-            return Ok(text);
-        }
-        let file: Versioned<'a> = serde_json::from_str(text).map_err(|_| self.damaged(dir))?;
-        if file.version != VERSION {
-            return Err(self.invalid(dir, "a newer version wrote this file; upgrade Althing"));
-        }
-        match (self.versioning, file.content) {
-            (Versioning::Enveloped, Some(content)) => Ok(content.get()),
-            (Versioning::Enveloped, None) => Ok("null"),
-            (Versioning::Bare | Versioning::Flat, _) => Ok(text),
-        }
-    }
-
-    /// It leaves out the parser's message, which could quote a secret.
-    fn damaged(self, dir: &Path) -> io::Error {
-        let problem = "the file is damaged; restore it from a backup or remove it";
-        self.invalid(dir, problem)
-    }
-
-    fn invalid(self, dir: &Path, problem: &str) -> io::Error {
-        let message = format!("{}: {problem}", self.path(dir).display());
-        io::Error::new(io::ErrorKind::InvalidData, message)
+        load(&self.path(dir), self.versioning, self.advice)
     }
 
     /// Replaces it atomically with the JSON of `content`.
     pub fn store(self, dir: &Path, content: &(impl Serialize + ?Sized)) -> io::Result<()> {
-        let version = VERSION;
-        let text = match self.versioning {
-            Versioning::Bare => serde_json::to_string(content)?,
-            Versioning::Enveloped => serde_json::to_string(&Envelope { version, content })?,
-            Versioning::Flat => serde_json::to_string(&Flat { version, content })?,
-        };
-        self.write(dir, &Zeroizing::new(text))
+        self.write(dir, &encode(content, self.versioning)?)
     }
 
     /// Removes it, if it exists.
     pub fn remove(self, dir: &Path) -> io::Result<()> {
+        let _timed = TimedWrite::begin();
         files::remove_if_there(&self.path(dir))
     }
+}
+
+/// Reads up to `most` bytes of text; `None` if the file doesn't exist. An error names the file and a way out.
+pub fn read(path: &Path, most: u64, advice: &str) -> io::Result<Option<String>> {
+    files::read_if_there(path, most).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => damaged(path, advice),
+        _ => files::inaccessible(path, error),
+    })
+}
+
+pub(crate) fn load<T: DeserializeOwned>(
+    path: &Path,
+    versioning: Versioning,
+    advice: &str,
+) -> io::Result<Option<T>> {
+    let Some(text) = read(path, MAX_BYTES, advice)?.map(Zeroizing::new) else {
+        return Ok(None);
+    };
+    let malformed = |_| damaged(path, advice);
+
+    let mut content = text.as_str();
+    if !matches!(versioning, Versioning::Bare) {
+        let file: Versioned<'_> = serde_json::from_str(&text).map_err(malformed)?;
+        if file.version != VERSION {
+            let problem = "a newer version wrote this file; upgrade Althing";
+            return Err(invalid(path, problem));
+        }
+        if matches!(versioning, Versioning::Enveloped) {
+            content = file.content.map_or("null", RawValue::get);
+        }
+    }
+    serde_json::from_str(content).map(Some).map_err(malformed)
+}
+
+pub(crate) fn encode(content: impl Serialize, form: Versioning) -> io::Result<Zeroizing<String>> {
+    let version = VERSION;
+    Ok(Zeroizing::new(match form {
+        Versioning::Bare => serde_json::to_string(&content)?,
+        Versioning::Enveloped => serde_json::to_string(&Envelope { version, content })?,
+        Versioning::Flat => serde_json::to_string(&Flat { version, content })?,
+    }))
+}
+
+/// The error for a file that can't be parsed. It leaves out the parser's message, which could quote a secret.
+#[must_use]
+pub fn damaged(path: &Path, advice: &str) -> io::Error {
+    invalid(path, &format!("the file is damaged; {advice}"))
+}
+
+fn invalid(path: &Path, problem: &str) -> io::Error {
+    let message = format!("{}: {problem}", path.display());
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }

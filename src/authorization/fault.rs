@@ -3,6 +3,7 @@
 use super::Unavailable;
 use crate::codes;
 use crate::rules::State;
+use crate::storage::stalls;
 use crate::values::text::named_enum;
 
 named_enum! {
@@ -155,7 +156,9 @@ impl Fault {
             Self::UpgradeRequired => {
                 "install a newer version of Althing; the ledger needs no repair"
             }
-            Self::CannotStore => "free disk space, or make the ledger directory writable",
+            Self::CannotStore => {
+                "check that the disk responds and has free space, and that the ledger directory is writable"
+            }
             Self::MissingKey => {
                 "copy the new key's two files from `machines` in the key directory where it was created to `machines` in this server's; if they are lost, have another member run `althing host stand`"
             }
@@ -194,7 +197,26 @@ pub(super) struct ReportedFault {
     pub(super) detail: String,
 }
 
+impl Unavailable {
+    /// The error of a process whose disk has stalled; `None` while writes return.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_stalled_disk() -> Option<Self> {
+        stalls::is_stalled().then(|| ReportedFault::stalled_disk().to_error())
+    }
+}
+
 impl ReportedFault {
+    pub(super) fn stalled_disk() -> Self {
+        let seconds = stalls::LIMIT.as_secs();
+        Self {
+            fault: Fault::CannotStore,
+            term: 0,
+            size: 0,
+            detail: format!("a write to its disk has hung for over {seconds} seconds"),
+        }
+    }
+
     /// Returns whether the fault's cause may still exist. This is derived from the ledger, so a crash between catching
     /// up and clearing the fault does no harm.
     pub(super) fn applies_to(&self, state: &State) -> bool {

@@ -16,6 +16,7 @@ use super::Fault;
 use super::pending::PendingMarker;
 use crate::rules::action::FreezeTarget;
 use crate::storage::files;
+use crate::storage::stalls::TimedWrite;
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, ProposalId};
 use crate::values::time::Timestamp;
@@ -181,6 +182,7 @@ impl Marker {
 
     /// Creates the marker durably, with its note if there is room.
     pub(super) fn create(self, dir: &Path, note: &Note) -> io::Result<()> {
+        let _timed = TimedWrite::begin();
         let name = self.name();
         let path = dir.join(&name);
         match files::create_new(&path, MODE) {
@@ -232,6 +234,7 @@ impl Marker {
     }
 
     pub(super) fn remove(self, dir: &Path) -> io::Result<()> {
+        let _timed = TimedWrite::begin();
         let name = self.name();
         let path = dir.join(&name);
         // A read-only file system refuses to remove even a file that doesn't exist.

@@ -23,7 +23,7 @@ use crate::rules::State;
 use crate::rules::tree_head::TreeHead;
 use crate::side_files;
 use crate::storage::backend::Storage;
-use crate::storage::{LedgerFiles, files};
+use crate::storage::{LedgerFiles, files, stalls};
 use crate::values::digest::Digest;
 use crate::values::key::SignatureVerifier;
 use crate::values::time::{Seconds, Timestamp};
@@ -50,6 +50,7 @@ pub(crate) struct Snapshot {
     /// Computed on the first question that involves a delegation.
     pub(super) revoked_agents: OnceLock<RevokedAgents>,
     head: Head,
+    is_stalled: bool,
     /// The checkpoint's head and the Unix time of its signature, if that signature is valid.
     vouched: Option<(TreeHead, u64)>,
     pub(super) facts: Arc<Facts>,
@@ -250,7 +251,9 @@ impl Monitor {
         verifier: &dyn SignatureVerifier,
     ) -> Arc<Snapshot> {
         let mut known = self.known();
+        let is_stalled = stalls::is_stalled();
         if let Some(last) = &known.snapshot
+            && last.is_stalled == is_stalled
             && last.head == view.head
             && Arc::ptr_eq(&last.facts, facts)
         {
@@ -269,7 +272,7 @@ impl Monitor {
             role: facts.role,
             confirmed_at: None,
             signed_size: None,
-            faults: Vec::new(),
+            faults: Vec::from_iter(is_stalled.then(ReportedFault::stalled_disk)),
             rollback: known.verify_heads(view, files).err(),
             blocks: Vec::new(),
             lifted_blocks: BTreeMap::new(),
@@ -278,6 +281,7 @@ impl Monitor {
             max_staleness: known.max_staleness,
             revoked_agents: OnceLock::new(),
             head: view.head,
+            is_stalled,
             vouched,
             facts: Arc::clone(facts),
         };

@@ -8,9 +8,11 @@
 //! snapshots/<SHA-256 of the ledger directory's real path>/
 //! ```
 
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +20,7 @@ use super::HeadError;
 use crate::chain::line::{Head, Line};
 use crate::ledger_files::snapshot::SnapshotDir;
 use crate::storage::backend::Storage;
+use crate::storage::stalls::TimedWrite;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::id::LedgerId;
@@ -25,6 +28,26 @@ use crate::values::time::Timestamp;
 
 const MAX_BYTES: u64 = 4096;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The pins that this process has written, and not synced yet.
+static UNSYNCED: PinFiles = PinFiles(Mutex::new(BTreeSet::new()));
+/// The pins that this process has found empty, and not warned of yet.
+static EMPTIED: PinFiles = PinFiles(Mutex::new(BTreeSet::new()));
+
+struct PinFiles(Mutex<BTreeSet<PathBuf>>);
+
+impl PinFiles {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<PathBuf>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn take_under(&self, dir: &Path) -> BTreeSet<PathBuf> {
+        let mut files = self.lock();
+        let (taken, others) = files.iter().cloned().partition(|it| it.starts_with(dir));
+        *files = others;
+        taken
+    }
+}
 
 /// The last entry that was seen of a ledger.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -209,9 +232,34 @@ impl PinnedHeads {
         for file in [self.path_file(path), self.ledger_file(head.ledger)] {
             if load(&file)?.is_none_or(|known| (known.term, known.seq) < (head.term, head.seq)) {
                 store(&file, head).map_err(|error| failure("state.unwritable", &file, error))?;
+                UNSYNCED.lock().insert(file);
             }
         }
         Ok(())
+    }
+
+    /// Makes the heads that this process has pinned durable. It is a step of its own, so that no denial waits for it.
+    #[doc(hidden)]
+    pub fn sync(&self) -> Result<(), HeadError> {
+        for file in UNSYNCED.take_under(&self.dir) {
+            let _timed = TimedWrite::begin();
+            let synced = files::open(&file).and_then(|pin| pin.sync_all());
+            match synced.and_then(|()| files::sync_dir(files::parent_of(&file))) {
+                // The pin has been forgotten since.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                synced => synced.map_err(|error| failure("state.unwritable", &file, error))?,
+            }
+        }
+        Ok(())
+    }
+
+    /// A warning for each pin that was found empty since the last call.
+    #[doc(hidden)]
+    pub fn take_warnings(&self) -> impl Iterator<Item = String> + use<> {
+        EMPTIED.take_under(&self.dir).into_iter().map(|file| {
+let file = file.display();
+format!("the pinned head {file} was empty, as after a power cut, so it could not reveal a rollback")
+})
     }
 
     /// Removes the heads of a path and of a ledger, and the snapshot, after a deliberate rollback.
@@ -275,6 +323,14 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
         io::ErrorKind::InvalidData => failure("state.malformed", file, error),
         _ => failure("state.unreadable", file, error),
     })?;
+    // A power cut between the rename and the sync leaves a file without content, or with zeros in its place.
+    if text
+        .as_ref()
+        .is_some_and(|it| it.bytes().all(|byte| byte == 0))
+    {
+        EMPTIED.lock().insert(file.to_owned());
+        return Ok(None);
+    }
     // A pin from the first release belongs to a ledger that has to be migrated, and does not apply to the migrated
     // ledger.
     let text = text.filter(|text| !text.starts_with(r#"{"origin":"althing/v1/"#));
@@ -287,6 +343,7 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
     reason = "concurrent writers need distinct temporary names"
 )]
 fn store(file: &Path, head: &PinnedHead) -> io::Result<()> {
+    let _timed = TimedWrite::begin();
     files::create_state_dirs(files::parent_of(file))?;
     let text = serde_json::to_string(head)? + "\n";
     let temporary = file.with_extension(format!("{}.tmp", uuid::Uuid::new_v4()));

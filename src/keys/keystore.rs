@@ -317,22 +317,70 @@ impl KeyStore {
         Ok(())
     }
 
-    /// The keys by name. Reads the public files, and of private ones no more than the first line.
+    /// The keys by name, except those whose [public key](Self::public) is lost. One such key must not disable the others.
     ///
     /// # Errors
-    /// `key.malformed` if a public key file is malformed; `key.permissions` or `key.io`.
+    /// `key.permissions` or `key.io`.
     pub fn list(&self) -> Result<Vec<StoredKey>, KeyStoreError> {
-        self.names()?
-            .into_iter()
-            .map(|name| self.stored(name))
+        let mut keys = Vec::new();
+        for name in self.names()? {
+            let secret = secret_status(&self.secret_path(&name)?)?;
+            if let Ok(export) = self.public(&name) {
+                keys.push(StoredKey {
+                    name,
+                    export,
+                    secret,
+                });
+            }
+        }
+        Ok(keys)
+    }
+
+    /// The keys with a damaged file that [`list`](Self::list) does not fail for, each with its problem.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn damaged(&self) -> Vec<(String, KeyStoreError)> {
+        let problem = |name: &str| {
+            let path = self.secret_path(name).ok()?;
+            if secret_status(&path).ok()? == StoredSecret::Missing && path.exists() {
+                let problem = "the file holds no private key; restore it from a backup".to_owned();
+                return Some(KeyStoreError::Malformed { path, problem });
+            }
+            self.read_public(name).err()
+        };
+        let names = self.names().unwrap_or_default().into_iter();
+        names
+            .filter_map(|name| problem(&name).map(|error| (name, error)))
             .collect()
     }
 
-    /// The public key export of a key.
+    /// The public key export of a key. If its file is damaged, it is derived from a private key without a passphrase.
     ///
     /// # Errors
     /// `key.name`, `key.not-found`, `key.malformed`, `key.permissions`, `key.io`.
     pub fn public(&self, name: &str) -> Result<PublicKeyExport, KeyStoreError> {
+        self.read_public(name).or_else(|error| {
+            let key = self.load(name, || Ok(None)).map_err(|_| error)?;
+            self.export_of(name, &key)
+        })
+    }
+
+    /// What the public file of a loaded key should hold.
+    #[doc(hidden)]
+    pub fn export_of(
+        &self,
+        name: &str,
+        key: &SigningKey,
+    ) -> Result<PublicKeyExport, KeyStoreError> {
+        let mut export = PublicKeyExport::new(key.public_key(), name);
+        match self.machine_keys().public(name) {
+            Err(KeyStoreError::NotFound(_)) => {}
+            machine => export.machine_key = Some(machine?.key),
+        }
+        Ok(export)
+    }
+
+    fn read_public(&self, name: &str) -> Result<PublicKeyExport, KeyStoreError> {
         let path = self.public_path(name)?;
         private_files::check_key_dir(&files::resolve(&self.dir))?;
         let file = files::open(&files::resolve(&path))
@@ -340,9 +388,9 @@ impl KeyStore {
             .map_err(|error| not_found_error(name, error))?;
         PublicKeyExport::read(file).map_err(|error| match error {
             ExportError::Io(source) => KeyStoreError::Io { path, source },
-            error => KeyStoreError::Malformed {
+            _ => KeyStoreError::Malformed {
                 path,
-                problem: error.to_string(),
+                problem: format!("the file is damaged; restore it from a backup, or save the output of `althing key show {name} --keys {}` in it", self.dir.display()),
             },
         })
     }
@@ -358,16 +406,20 @@ impl KeyStore {
         name: &str,
         passphrase: impl FnOnce() -> io::Result<Option<Zeroizing<String>>>,
     ) -> Result<SigningKey, KeyStoreError> {
-        let export = self.public(name)?;
+        let export = match self.read_public(name) {
+            // A private key does not need its public file.
+            Err(error @ (KeyStoreError::Malformed { .. } | KeyStoreError::Io { .. })) => Err(error),
+            export => Ok(export?),
+        };
         if let Some(program) = self.read_signer(name)? {
-            return Ok(SigningKey::of_program(program, export.key));
+            return Ok(SigningKey::of_program(program, export?.key));
         }
 
         let path = self.secret_path(name)?;
         let file = private_files::open_key(&path).map_err(|error| not_found_error(name, error))?;
         let text = read_secret(file, &path)?;
         let key = decode(name, &path, PrivateKeyPem::parse(&text), passphrase)?;
-        if *key.public_key() != export.key {
+        if export.is_ok_and(|export| export.key != *key.public_key()) {
             return Err(KeyStoreError::Mismatch(name.to_owned()));
         }
         Ok(key)
@@ -410,19 +462,11 @@ impl KeyStore {
     /// As [`list`](Self::list).
     pub fn find_by_key(&self, key: &PublicKey) -> Result<Option<String>, KeyStoreError> {
         for name in self.names()? {
-            if self.public(&name)?.key == *key {
+            if self.public(&name).is_ok_and(|export| export.key == *key) {
                 return Ok(Some(name));
             }
         }
         Ok(None)
-    }
-
-    fn stored(&self, name: String) -> Result<StoredKey, KeyStoreError> {
-        Ok(StoredKey {
-            export: self.public(&name)?,
-            secret: secret_status(&self.secret_path(&name)?)?,
-            name,
-        })
     }
 
     /// Returns the sorted names of all keys that have a public key file. Other files are ignored.

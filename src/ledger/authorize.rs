@@ -27,7 +27,8 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// # Errors
     /// [`Unavailable`] if the ledger can't be read.
     pub fn authorizer(&self) -> Result<Authorizer, Unavailable> {
-        Ok(self.live().authorizer(LiveView::current)?)
+        let current = self.live().authorizer(LiveView::current);
+        current.map_err(|error| Unavailable::of_stalled_disk().unwrap_or_else(|| error.into()))
     }
 
     /// As [`authorizer`](Self::authorizer), if that needs no entries to be read. For callers that must not block.
@@ -103,7 +104,8 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         heads.advance(
             self.dir(),
             &PinnedHead::new(ledger, view.head, view.state.term, now),
-        )
+        )?;
+        heads.sync()
     }
 }
 

@@ -21,6 +21,7 @@ use super::{Ledger, LedgerError};
 use crate::authorization::{DatabaseProblem, Unavailable};
 use crate::storage::Upstream;
 use crate::storage::backend::Storage;
+use crate::storage::stalls::Receiving;
 use crate::values::time::Timestamp;
 
 /// The interval between two reads in the background.
@@ -63,6 +64,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> LiveView<S> {
     /// Fetches the database's new entries on behalf of all waiting callers. If another thread's read began after this
     /// call, its result is used instead.
     fn read_database(&self) -> ReadResult {
+        let _receiving = Receiving::begin();
         let Some(database) = self.cache.database.get() else {
             return Ok(());
         };

@@ -25,6 +25,7 @@ use crate::authorization::Monitor;
 use crate::chain::line::Head;
 use crate::rules::State;
 use crate::storage::backend::Storage;
+use crate::storage::stalls::{self, Receiving};
 use crate::storage::{Bookmark, FileStore, LedgerFiles, files};
 use crate::values::time::Timestamp;
 
@@ -148,6 +149,7 @@ impl<S: Storage> LiveView<S> {
     /// # Errors
     /// [`LedgerError`] if they can't be read, or break the rules.
     pub(super) fn read_on(&self) -> Result<(), LedgerError> {
+        let _receiving = Receiving::begin();
         let now = Instant::now();
         if let Some(last) = self.last().filter(|_| !self.holds_write_lock.load(SeqCst)) {
             match reading_pages(|| last.read_on(&self.files, self.options.verifier.as_ref()))
@@ -206,7 +208,8 @@ impl<S: Storage> LiveView<S> {
             if let Some(damage) = &*lock(&self.damage) {
                 return Err(Arc::clone(damage));
             }
-            if self.cache.is_behind() {
+            // A reader syncs an unacknowledged batch, so it would hang with the writer.
+            if self.cache.is_behind() || stalls::is_stalled() {
                 return Err(LedgerError::Behind.into());
             }
             self.read_for_all()?;

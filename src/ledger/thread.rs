@@ -20,6 +20,7 @@ use super::{LedgerError, LedgerView, LedgerWriter, SubmitResult, WriteTime};
 use crate::chain::entry::Entry;
 use crate::rules::{Command, due};
 use crate::storage::backend::Storage;
+use crate::storage::stalls::Receiving;
 use crate::storage::{EntryStore as _, FileStore, LockTimeout};
 use crate::values::time::Timestamp;
 
@@ -85,6 +86,7 @@ impl<S: Storage> WriterThread<S> {
     }
 
     fn run(&mut self, jobs: &Receiver<Job>) {
+        let _receiving = Receiving::begin();
         loop {
             match jobs.recv_timeout(POLL_INTERVAL) {
                 Ok(first) => {

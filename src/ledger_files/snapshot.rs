@@ -31,6 +31,7 @@ use crate::chain::verify::DatedHead;
 use crate::replay::ReplayResult;
 use crate::rules::State;
 use crate::rules::paging::paged::{PageRef, PageSource, read_page};
+use crate::storage::stalls::Receiving;
 use crate::storage::stamps::Stamps;
 use crate::storage::{LedgerFiles, files, ownership};
 use crate::values::digest::Digest;
@@ -145,6 +146,7 @@ impl SnapshotDir {
         ledger: &LedgerFiles,
         stamps: Stamps,
     ) -> io::Result<()> {
+        let _untimed = Receiving::suspend();
         let place = place_of(view, ledger)?;
         let _lock = self.lock()?;
         self.check_room(place.offset())?;
@@ -162,6 +164,7 @@ impl SnapshotDir {
         earlier: &PageFile,
         stamps: Stamps,
     ) -> io::Result<()> {
+        let _untimed = Receiving::suspend();
         let place = place_of(view, ledger)?;
         let _lock = self.lock()?;
         self.check_current(earlier)?;
@@ -177,6 +180,7 @@ impl SnapshotDir {
         pages: &PageFile,
         stamps: Stamps,
     ) -> io::Result<()> {
+        let _untimed = Receiving::suspend();
         let _lock = self.lock()?;
         self.check_current(pages)?;
         self.write_manifest(&Manifest { stamps, ..manifest })

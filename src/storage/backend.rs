@@ -6,6 +6,7 @@ use std::io::{self, Read, Seek};
 use std::path::Path;
 
 use super::lock::{HeldLock, LockError, LockTimeout, WriterLock};
+use super::stalls::TimedWrite;
 use crate::storage::files::{self, parent_of};
 
 /// The disk operations that a file ledger needs. Tests implement it to inject faults.
@@ -146,11 +147,11 @@ impl Storage for Disk {
     }
 
     fn open(&self, path: &Path) -> io::Result<File> {
-        files::open(path)
+        files::open(path).map_err(|error| files::inaccessible(path, error))
     }
 
     fn open_append(&self, path: &Path) -> io::Result<File> {
-        files::open_append(path)
+        files::open_append(path).map_err(|error| files::inaccessible(path, error))
     }
 
     fn create_new(&self, path: &Path) -> io::Result<File> {
@@ -176,15 +177,18 @@ impl Storage for Disk {
 
 impl StorageFile for File {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let _timed = TimedWrite::if_receiving();
         super::stamps::append(self, bytes)
     }
 
     fn sync(&mut self) -> io::Result<()> {
+        let _timed = TimedWrite::if_receiving();
         // Appending and cutting change the length, so syncing the data alone would save nothing.
         self.sync_all()
     }
 
     fn truncate(&mut self, bytes: u64) -> io::Result<()> {
+        let _timed = TimedWrite::if_receiving();
         self.set_len(bytes)
     }
 

@@ -17,6 +17,7 @@ use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, rena
 
 use super::hard_links::open_unshared;
 use super::ownership;
+use super::stalls::TimedWrite;
 use crate::codes;
 
 /// The maximum number of entries in a directory that [`list`] accepts.
@@ -43,6 +44,17 @@ pub fn code_or(otherwise: &'static str, error: &io::Error) -> &'static str {
         Some(inner) if inner.is::<Unexpected>() => codes::FILE_UNEXPECTED,
         _ => otherwise,
     }
+}
+
+/// Adds the path and a way out to an error of the operating system. This module's own errors have a path already.
+pub(crate) fn inaccessible(path: &Path, error: io::Error) -> io::Error {
+    let advice = match error.kind() {
+        _ if error.raw_os_error().is_none() => return error,
+        io::ErrorKind::PermissionDenied => "check its owner and permissions",
+        _ => "check the disk",
+    };
+    let message = format!("{}: {error}; {advice}", path.display());
+    io::Error::new(error.kind(), message)
 }
 
 fn unexpected(
@@ -178,10 +190,12 @@ pub(crate) fn open_in_place(path: &Path) -> io::Result<File> {
 ///
 /// A hard link is kept, because a copy would be a second lock. Do not write to a file that has one.
 pub fn open_lock(path: &Path, mode: u32) -> io::Result<File> {
-    open_with(path, OFlags::RDWR | OFlags::CREATE, mode)
+    let _timed = TimedWrite::if_receiving();
+    open_with(path, OFlags::RDWR | OFlags::CREATE, mode).map_err(|error| inaccessible(path, error))
 }
 
 fn open_to_write(path: &Path, flags: OFlags, mode: u32) -> io::Result<File> {
+    let _timed = TimedWrite::if_receiving();
     ownership::check_not_protected(path)?;
     open_unshared(path, || open_with(path, OFlags::RDWR | flags, mode))
 }
@@ -233,6 +247,7 @@ pub fn len(path: &Path) -> io::Result<u64> {
 /// # Errors
 /// If anything exists at `path`, or it can't be made.
 pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
+    let _timed = TimedWrite::if_receiving();
     let (dir, name) = place(path)?;
     let flags = OFlags::RDWR | OFlags::APPEND | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
     ownership::check_readable_by_owner(path, mode)?;
@@ -286,6 +301,7 @@ pub fn list(path: &Path) -> io::Result<Vec<String>> {
 /// # Errors
 /// If anything exists at `path`, or it can't be made.
 pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     let (dir, name) = place(path)?;
     ownership::check_readable_by_owner(path, mode)?;
     mkdirat(&dir, name, permissions(mode))?;
@@ -332,6 +348,7 @@ fn create_missing(path: &Path, create: impl Fn(&Path) -> io::Result<()>) -> io::
 /// # Errors
 /// If it can't be renamed.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     ownership::check_not_protected(from)?;
     let ((from_dir, from), (to_dir, to)) = (place(from)?, place(to)?);
     Ok(renameat(from_dir, from, to_dir, to)?)
@@ -342,6 +359,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// # Errors
 /// If it can't be written. The old content then remains.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     let (new, mut file) = create_temporary(path, mode)?;
     file.write_all(content)
         .and_then(|()| file.sync_all())
@@ -390,6 +408,7 @@ fn holds(file: &File, path: &Path) -> bool {
 /// # Errors
 /// If it can't be removed.
 pub fn remove(path: &Path) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     ownership::check_not_protected(path)?;
     let (dir, name) = place(path)?;
     Ok(unlinkat(dir, name, AtFlags::empty())?)
@@ -411,6 +430,7 @@ pub fn remove_if_there(path: &Path) -> io::Result<()> {
 /// # Errors
 /// If the directory can't be synced.
 pub fn sync_dir(path: &Path) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     File::from(open_dir(path)?).sync_all()
 }
 

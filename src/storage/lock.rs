@@ -7,6 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::backend::FILE_MODE;
+use super::stalls::TimedWrite;
 use crate::storage::{files, hard_links};
 
 /// How long to wait for another writer.
@@ -78,6 +79,7 @@ impl HeldLock for WriterLock {
     }
 
     fn leave_in_order(self) {
+        let _timed = TimedWrite::if_receiving();
         // If this fails, the next writer merely assumes a crash and makes a needless copy of the segment.
         let _ = self.file.set_len(0);
     }
@@ -148,6 +150,7 @@ fn queue_path(path: &Path) -> PathBuf {
 
 /// Overwrites the file without emptying it first, because an empty file means that the last holder finished cleanly.
 fn write_pid(file: &mut File) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     let number = format!("{}\n", std::process::id());
     file.rewind()?;
     file.write_all(number.as_bytes())?;

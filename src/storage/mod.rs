@@ -41,6 +41,8 @@ mod seals;
 mod settling;
 #[doc(hidden)]
 pub mod shared_volume;
+#[doc(hidden)]
+pub mod stalls;
 pub(crate) mod stamps;
 mod tail;
 pub mod upstream;

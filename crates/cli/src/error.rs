@@ -1,6 +1,7 @@
 //! Failures of commands: what was expected, what was found, where, and what to do about it.
 
 use std::error::Error;
+use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::ops::{Deref, DerefMut};
 use std::path::Path;
 
@@ -300,7 +301,9 @@ fn hint_of(code: &str) -> Option<&'static str> {
         codes::LEDGER_FULL => Some(
             "free some space and try again: nothing that was stored is lost, reads still work, and the next write cleans up",
         ),
-        codes::LEDGER_READ_ONLY => Some("the disk is mounted read-only; read commands still work"),
+        codes::LEDGER_READ_ONLY => Some(
+            "the disk is read-only, so no new decision can be stored here: check it for errors, and mount it writable",
+        ),
         codes::LEDGER_PERMISSION => {
             Some("check this user's file permissions; read commands need only read access")
         }
@@ -335,6 +338,8 @@ impl From<RecordsError> for CliError {
             }
             RecordsError::None(_) => Self::new(ExitReason::Failure, code, text)
                 .hint("create them with `althing record prediction`"),
+            RecordsError::Person(_) => Self::new(ExitReason::Failure, code, text)
+                .hint("check the disk, and the permissions of the records' files"),
             RecordsError::NoPersons(_) => Self::new(ExitReason::NoAuthority, code, text)
                 .hint("copy them from the directory where the records were written before"),
             _ => Self::new(ExitReason::Failure, code, text),
@@ -391,6 +396,16 @@ impl From<KeyStoreError> for CliError {
                 ExitReason::NoAuthority,
                 Some("type it on a terminal, or pass --passphrase-file FILE"),
             ),
+            _ if matches!(
+                error,
+                KeyStoreError::Io { .. } | KeyStoreError::Malformed { .. }
+            ) =>
+            {
+                (
+                    ExitReason::Failure,
+                    Some("check the file and its permissions, or restore it from a backup"),
+                )
+            }
             _ => (ExitReason::Failure, None),
         };
 
@@ -415,8 +430,12 @@ impl From<JournalError> for CliError {
             JournalError::Io { .. } if error.code() == codes::KEY_SIGNER => failure.hint(
                 "run the command again once the program works; its path and timeout are in the key's .signer.json file",
             ),
+            JournalError::Io { source, .. } if matches!(source.kind(), StorageFull | QuotaExceeded) => failure.hint(
+                "the disk is full: free some space, or sign with --journal DIR on another disk, and use that directory \
+                 from then on. `althing block` stops a model here without needing any space",
+            ),
             JournalError::Io { .. } => failure.hint(
-                "if the keys are read-only, name a writable, persistent directory with --journal DIR or ALTHING_JOURNAL",
+                "check the journal's permissions; if the keys are read-only, name a writable, persistent directory with --journal DIR or ALTHING_JOURNAL",
             ),
             JournalError::CheckpointSigned { .. } => failure.hint(
                 "signing conflicting checkpoints would be equivocation: find out which of the two ledgers was changed",

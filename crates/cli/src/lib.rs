@@ -168,7 +168,16 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         return Ok(exit);
     }
 
-    dispatch(args, session, output).map_err(|failure| session.with_ordinary_cause(failure))
+    if matches!(
+        args.command,
+        CliCommand::Key(_) | CliCommand::Serve(_) | CliCommand::Status(_) | CliCommand::Stop(_)
+    ) {
+        session.warn_of_damage();
+    }
+
+    let outcome = dispatch(args, session, output);
+    session.finish_pinning();
+    outcome.map_err(|failure| session.with_ordinary_cause(failure))
 }
 
 fn dispatch(

@@ -26,7 +26,7 @@ use crate::options::GlobalArgs;
 use crate::output::warning;
 use crate::state_directory::StateDirectory;
 use crate::upstream::{self, Urgency};
-use althing::keys::KeyStore;
+use althing::keys::{KeyStore, KeyStoreError, PublicKeyExport};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::records::RecordLog;
@@ -268,6 +268,10 @@ impl CliSession {
 
         let keys = self.keys.list()?;
         let mut names: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
+        // A key with a passphrase is not listed while its public file is damaged, but it can still sign.
+        let mut unlisted = self.keys.damaged();
+        unlisted.retain(|(name, _)| !names.contains(&name.as_str()));
+        names.extend(unlisted.iter().map(|(name, _)| name.as_str()));
         if names.len() > 1
             && let Ok(view) = self.view_for_lookups()
         {
@@ -318,6 +322,16 @@ impl CliSession {
 
         let (_, member) = members.named(name)?;
         self.keys.find_by_key(member.voting_key()?).ok()?
+    }
+
+    /// A key's public export. If its file is damaged, this may ask for the passphrase of the private key.
+    pub fn public_key(&self, name: &str) -> Result<PublicKeyExport, CliError> {
+        match self.keys.public(name) {
+            Err(KeyStoreError::Malformed { .. } | KeyStoreError::Io { .. }) => {
+                Ok(self.keys.export_of(name, &self.signer(name)?.key)?)
+            }
+            export => Ok(export?),
+        }
     }
 
     /// Loads a key from the user's key directory, and its journal.

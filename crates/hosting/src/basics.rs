@@ -21,9 +21,11 @@ impl Node {
     /// # Errors
     /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
     pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
-        let authorizer = self.authorizer()?;
+        let mut authorizer = self.authorizer()?;
         // Another process may have appended the entries that this answer depends on, so pin them before answering.
-        self.pin_if_new();
+        if self.has_head_to_pin() && !self.run_unless_stalled(Self::pin_if_new) {
+            authorizer = self.authorizer()?;
+        }
 
         let actor = reading_pages(|| name.actor(authorizer.state()));
         let (kind, subject) = actor.map_err(|lost| Unavailable::from(Arc::new(lost)))??;
@@ -36,6 +38,11 @@ impl Node {
     /// # Errors
     /// [`Unavailable`] if the ledger directory can't be listed.
     pub fn authorizer(&self) -> Result<Authorizer, Unavailable> {
+        if let Some(authorizer) = self.ledger().try_authorizer() {
+            return Ok(authorizer);
+        }
+        // Reading new entries syncs them. If it fails, the next read says why.
+        self.run_unless_stalled(|node| drop(node.ledger().view()));
         self.ledger().authorizer_or_last()
     }
 

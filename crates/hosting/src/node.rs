@@ -121,6 +121,7 @@ mod snapshot;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use crate::error::CopyError;
@@ -132,9 +133,10 @@ use crate::store::installation::pins::Pins;
 use crate::store::installation::restored;
 use crate::store::place::followed_host;
 use crate::transport::breaker::Breaker;
-use althing::authorization::{HeadError, Installation, Role};
+use althing::authorization::{HeadError, Installation, PinnedHeads, Role};
 use althing::ledger::LedgerView;
 use althing::side_files::CLUSTER;
+use althing::storage::stalls;
 use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 
 pub use actions::{
@@ -183,6 +185,8 @@ pub struct Node {
     /// True if the files are a cache of a database, and so must not be written directly.
     is_cache: bool,
     pins: Option<Mutex<Pins>>,
+    /// The directory of `pins`, for work that must not hold their mutex.
+    pub(crate) pinned_heads: Option<PinnedHeads>,
     snapshot: Mutex<snapshot::LastUpdate>,
     /// For subscriptions, which may outlive the caller's handle.
     this: OnceLock<Weak<Self>>,
@@ -223,12 +227,19 @@ impl Node {
         self.local().role()
     }
 
-    /// Verifies that the ledger continues the heads that were pinned for it, and pins the current one. Opening, syncing,
-    /// writing and [`authorize`](Self::authorize) do this too, but don't fail for it.
+    /// Verifies that the ledger continues the heads that were pinned for it, and durably pins the current one. Opening,
+    /// syncing, writing and [`authorize`](Self::authorize) pin too, but neither fail for it nor wait for an fsync.
     ///
     /// # Errors
     /// After a [rollback](HeadError::is_rollback), grants are unavailable until the ledger has caught up.
     pub fn pin(&self) -> Result<(), HeadError> {
+        self.pin_unsynced()?;
+        self.pinned_heads.iter().try_for_each(PinnedHeads::sync)
+    }
+
+    /// As [`pin`](Self::pin), for a caller that syncs the pins after it has answered.
+    #[doc(hidden)]
+    pub fn pin_unsynced(&self) -> Result<(), HeadError> {
         let Some(pins) = &self.pins else {
             return Ok(());
         };
@@ -250,9 +261,44 @@ impl Node {
         let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) else {
             return;
         };
-        if !self.options.is_offline {
-            lock(pins).advance_once(view.head, &self.ledger, self.dir());
+        if self.options.is_offline || stalls::is_stalled() {
+            return;
         }
+        lock(pins).advance_once(view.head, &self.ledger, self.dir());
+    }
+
+    pub(crate) fn has_head_to_pin(&self) -> bool {
+        let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) else {
+            return false;
+        };
+        // A thread that has the mutex is pinning already, and may hang on the disk.
+        !self.options.is_offline && pins.try_lock().is_ok_and(|pins| pins.is_new(view.head))
+    }
+
+    /// Runs `work` on another thread, so that the caller can still answer if the disk stalls. It then returns false.
+    pub(crate) fn run_unless_stalled(&self, work: fn(&Self)) -> bool {
+        if stalls::is_stalled() {
+            return false;
+        }
+        let node = self.this.get().cloned().unwrap_or_default();
+        let (running, ended) = channel::<()>();
+        let run = move || {
+            if let Some(node) = node.upgrade() {
+                work(&node);
+            }
+            drop(running);
+        };
+        if crate::threads::detach("disk", run).is_err() {
+            work(self);
+        }
+        while ended.recv_timeout(std::time::Duration::from_secs(1))
+            == Err(RecvTimeoutError::Timeout)
+        {
+            if stalls::is_stalled() {
+                return false;
+            }
+        }
+        true
     }
 
     /// Ends every stream of [`events`](Self::events) once it has delivered what is recorded, and records nothing more.
@@ -378,6 +424,8 @@ impl Drop for Node {
         if self.owns_ledger {
             self.ledger.join_threads();
         }
+        // Nobody is left to tell of a failure, and the pin stands unless the power fails.
+        let _ = self.pinned_heads.iter().try_for_each(PinnedHeads::sync);
         self.update_snapshot();
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Semaphore, oneshot, watch};
 use tokio::time::timeout;
 
@@ -211,6 +212,15 @@ impl Service {
     /// A [`HttpError`] if no such view is available. A stale view is never returned instead.
     pub(crate) async fn view(&self) -> Result<Arc<LedgerView>, HttpError> {
         self.catch_up_with_database().await;
+        self.view_of_files().await
+    }
+
+    /// The view for authentication, which is not async. It times out, because reading new entries may wait for the disk.
+    pub(crate) fn blocking_view(&self) -> Result<Arc<LedgerView>, HttpError> {
+        tokio::task::block_in_place(|| Handle::current().block_on(self.view_of_files()))
+    }
+
+    async fn view_of_files(&self) -> Result<Arc<LedgerView>, HttpError> {
         if self.ledger.is_current()
             && let Some(view) = self.ledger.last_view()
         {

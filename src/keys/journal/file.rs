@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 
 use crate::keys::first_release;
 use crate::keys::private_files;
+use crate::storage::stalls::TimedWrite;
 use crate::storage::{files, hard_links};
 use crate::values::key::Signature;
 
@@ -92,6 +93,7 @@ impl JournalFile {
             return Ok(());
         }
         self.read_new_lines()?;
+        let _timed = TimedWrite::begin();
         // The process that wrote these lines may have died before they were durable.
         self.cut_off()
             .and_then(|()| self.file.sync_data())
@@ -258,6 +260,7 @@ pub(super) fn next_line(reader: &mut impl BufRead, line: &mut Vec<u8>) -> io::Re
 /// Durably appends a line to a journal that ends at `end`. On failure, the journal is truncated to `end` again, and the
 /// caller must not release the signature, because a crash could make the journal forget it.
 pub(super) fn append_or_roll_back(mut file: &File, end: u64, line: &str) -> io::Result<()> {
+    let _timed = TimedWrite::begin();
     let written = file
         .write_all(line.as_bytes())
         .and_then(|()| file.sync_data());

@@ -111,7 +111,8 @@ fn the_list_is_sorted_and_complete() {
     assert_eq!(store.find_by_key(key(9).public_key()).unwrap(), None);
 
     fs::write(store.dir().join("b.pub.json"), "{}").unwrap();
-    assert_eq!(code(store.list()), "key.malformed");
+    assert_eq!(code(store.public("b")), "key.malformed");
+    assert_eq!(store.list().unwrap(), [list[0].clone(), list[2].clone()]);
 }
 
 #[test]
@@ -265,7 +266,8 @@ fn files_that_do_not_belong_together_are_refused() {
     for (secret, public, expected) in [
         ("original.pem", "bob.pub.json", "key.mismatch"),
         ("original.pem", "carol.pub.json", "key.mismatch"),
-        ("original.pem", "bob.pem", "key.malformed"),
+        // A private key stays usable without its public file.
+        ("original.pem", "bob.pem", "ok"),
         ("bob.pub.json", "bob.pub.json", "key.malformed"),
         ("bob.pem", "carol.pub.json", "key.mismatch"),
         // Both of Bob's files under another name are still Bob's key.

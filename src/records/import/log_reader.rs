@@ -238,7 +238,7 @@ impl<'a> LogReader<'a> {
         recent: &'a mut Option<Box<Repeats>>,
     ) -> Result<Self, RecordsError> {
         requests.begin_turn(written);
-        let settings = Settings::load(ledger)?;
+        let settings = Settings::load_for_writing(ledger)?;
         Ok(Self {
             ledger,
             written,

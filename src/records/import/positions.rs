@@ -112,7 +112,8 @@ pub(crate) fn prepare(path: &Path, value: String, head: &Head) -> Result<(), Rec
 }
 
 fn read(path: &Path) -> Result<Option<String>, RecordsError> {
-    let Some(Saved { committed, pending }) = disk::load(path)? else {
+    let advice = "restore it from a backup. Without this file, its log would be imported again";
+    let Some(Saved { committed, pending }) = disk::load(path, advice)? else {
         return Ok(None);
     };
     let Some((value, seq, hash)) = pending else {

@@ -10,6 +10,7 @@ use crate::records::privacy::erasures::keys_for_writing;
 use crate::records::privacy::persons::{PersonKey, PersonKeys};
 use crate::records::privacy::sealing::{OpenedRecord, Sealer};
 use crate::records::store::book::{RecordBook, records_dir};
+use crate::records::store::disk::check_reserve;
 use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
 use crate::records::store::settings::Settings;
@@ -92,7 +93,7 @@ struct PredictionBatch {
 
 impl PredictionBatch {
     fn begin(dir: &Path) -> Result<Self, RecordsError> {
-        let mut settings = Settings::load(dir)?;
+        let mut settings = Settings::load_for_writing(dir)?;
         if settings.erasable && !std::mem::replace(&mut settings.has_erasable, true) {
             settings.save(dir)?;
         }
@@ -155,7 +156,10 @@ impl PredictionBatch {
     fn write(mut self, book: &mut RecordBook, now: Timestamp) -> Result<(), RecordsError> {
         self.persons.sync()?;
         let lines = self.drafts.chain(&mut book.tip(), now)?;
-        lines.map_or(Ok(()), |lines| book.write(&lines))
+        lines.map_or(Ok(()), |lines| {
+            check_reserve(&book.dir, lines.bytes().len())?;
+            book.write(&lines)
+        })
     }
 }
 

@@ -55,7 +55,7 @@ pub(crate) fn erase(
     event.write(book, now)?;
     let settings = Settings {
         last_erasure: keys.applied(),
-        ..Settings::load(ledger)?
+        ..Settings::load_for_writing(ledger)?
     };
     settings.save(ledger)?;
     Ok(stones.iter().any(|stone| stone.slot != PersonKey::NO_SLOT))

@@ -25,7 +25,7 @@ const SHOWN: usize = 20;
 
 pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
     // Read the records first. A key is written before its records, so every key that they use is then in the file.
-    let settings = Settings::load(ledger)?;
+    let settings = Settings::stored(ledger)?.map_or_else(|| Settings::unless_lost(ledger), Ok)?;
     let KeyUses { slots, events } = KeyUses::read(ledger, &settings)?;
     let mut keys = match PersonKeys::open(ledger, false) {
         Err(RecordsError::NoPersons(_)) if !slots.is_empty() => {

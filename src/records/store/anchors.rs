@@ -16,6 +16,7 @@ use crate::chain::lines::LineReader;
 use crate::records::{RecordsError, VerifiedRecords};
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
+use crate::side_files::RESTORE;
 use crate::storage::LedgerReader;
 use crate::values::digest::Digest;
 
@@ -39,7 +40,7 @@ impl AnchorMemory {
     /// Returns an empty memory if the file is lost, which weakens verification only for callers that don't name the
     /// member.
     pub(crate) fn load(ledger: &Path) -> Self {
-        disk::load(&records_dir(ledger).join(FILE))
+        disk::load(&records_dir(ledger).join(FILE), RESTORE)
             .ok()
             .flatten()
             .unwrap_or_default()

@@ -21,7 +21,7 @@ pub(crate) fn records_dir(ledger: &Path) -> PathBuf {
 
 /// One member's record files, open for writing. A write lock lets only one process append at a time.
 pub(crate) struct RecordBook {
-    dir: PathBuf,
+    pub(crate) dir: PathBuf,
     store: FileStore<PrivateDisk>,
     wait: LockTimeout,
 }

@@ -2,56 +2,55 @@
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use rustix::fs::statvfs;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use crate::records::RecordsError;
+use crate::side_files::{self, Versioning};
 use crate::storage::backend::{Disk, Storage};
 use crate::storage::lock::LockError;
 use crate::storage::{AppendError, LockTimeout, files};
 
 pub(crate) const FILE_MODE: u32 = 0o640;
 pub(crate) const DIR_MODE: u32 = 0o750;
-const VERSION: u32 = 1;
+const MAX_RESERVE: u64 = 16 << 20;
 pub(crate) const MAX_BYTES: u64 = 64 << 20;
 
-#[derive(Serialize, Deserialize)]
-struct Versioned<T> {
-    version: u32,
-    content: T,
-}
-
-/// Reads a versioned side file, if it exists.
-pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RecordsError> {
-    let read = || -> io::Result<_> {
-        let path =
-            files::resolve(files::parent_of(path)).join(path.file_name().unwrap_or_default());
-        let Some(text) = files::read_if_there(&path, MAX_BYTES)? else {
-            return Ok(None);
-        };
-        let file: Versioned<&serde_json::value::RawValue> = serde_json::from_str(&text)?;
-        if file.version != VERSION {
-            return Err(io::Error::other(
-                "written by a newer version of Althing; upgrade this one",
-            ));
-        }
-        Ok(Some(serde_json::from_str(file.content.get())?))
-    };
-    read().map_err(failed(path))
+/// Reads a versioned side file, if it exists. `advice` says what to do if it is damaged.
+pub(crate) fn load<T: DeserializeOwned>(
+    path: &Path,
+    advice: &str,
+) -> Result<Option<T>, RecordsError> {
+    let loaded = side_files::load(&in_real_dir(path), Versioning::Enveloped, advice);
+    Ok(loaded.map_err(AppendError::Io)?)
 }
 
 /// Replaces a versioned side file atomically and durably.
 pub(crate) fn save(path: &Path, content: &impl Serialize) -> Result<(), RecordsError> {
-    let text = serde_json::to_vec(&Versioned {
-        version: VERSION,
-        content,
-    })
-    .map_err(io::Error::from);
-    let real = files::resolve(files::parent_of(path)).join(path.file_name().unwrap_or_default());
-    text.and_then(|text| files::replace(&real, FILE_MODE, &text))
+    side_files::encode(content, Versioning::Enveloped)
+        .and_then(|text| files::replace(&in_real_dir(path), FILE_MODE, text.as_bytes()))
         .map_err(failed(path))
+}
+
+fn in_real_dir(path: &Path) -> PathBuf {
+    files::resolve(files::parent_of(path)).join(path.file_name().unwrap_or_default())
+}
+
+/// Refuses `bytes` of records of calls if they would use the space that stops, erasures and pruning need.
+pub(crate) fn check_reserve(dir: &Path, bytes: usize) -> Result<(), RecordsError> {
+    // Some file systems don't report their size, and must still take records.
+    let Some(disk) = statvfs(dir).ok().filter(|disk| disk.f_blocks > 0) else {
+        return Ok(());
+    };
+    let reserve = MAX_RESERVE.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 20);
+    if disk.f_bavail.saturating_mul(disk.f_frsize) >= reserve + bytes as u64 {
+        return Ok(());
+    }
+    let message = "the rest of the disk is reserved for stops; `althing records prune` makes room";
+    Err(AppendError::Full(io::Error::new(io::ErrorKind::StorageFull, message)).into())
 }
 
 pub(crate) fn failed(path: &Path) -> impl FnOnce(io::Error) -> RecordsError + '_ {

@@ -95,7 +95,10 @@ impl RecordLog {
     /// # Errors
     /// [`RecordsError`] if the settings cannot be saved.
     pub fn set_name(&self, name: Slug, wait: LockTimeout) -> Result<(), RecordsError> {
-        self.configure(wait, |settings| settings.name = Some(name))
+        let _lock = RecordBook::open(&self.ledger, wait)?;
+        let mut settings = Settings::load_for_writing(&self.ledger)?;
+        settings.name = Some(name);
+        settings.save(&self.ledger)
     }
 
     /// Sets whether all future records about a person are erasable, whichever program writes them.
@@ -103,17 +106,12 @@ impl RecordLog {
     /// # Errors
     /// [`RecordsError`] if the settings cannot be saved.
     pub fn set_erasable(&self, is_erasable: bool, wait: LockTimeout) -> Result<(), RecordsError> {
-        self.configure(wait, |settings| settings.erasable = is_erasable)
-    }
-
-    fn configure(
-        &self,
-        wait: LockTimeout,
-        change: impl FnOnce(&mut Settings),
-    ) -> Result<(), RecordsError> {
         let _lock = RecordBook::open(&self.ledger, wait)?;
-        let mut settings = Settings::load(&self.ledger)?;
-        change(&mut settings);
+        let mut settings = match Settings::stored(&self.ledger)? {
+            Some(settings) => settings,
+            None => Settings::of_records(&self.ledger)?,
+        };
+        settings.erasable = is_erasable;
         settings.save(&self.ledger)
     }
 

@@ -14,6 +14,7 @@ use super::book::{RecordBook, records_dir};
 use super::disk::{self, PrivateDisk, failed};
 use crate::records::{EventKind, RecordEvent, RecordsError};
 use crate::rules::statements::RecordsAnchor;
+use crate::side_files::RESTORE;
 use crate::storage::backend::Storage as _;
 use crate::storage::{AppendError, LockTimeout};
 use crate::values::slug::Slug;
@@ -99,7 +100,7 @@ pub(crate) struct Restores(pub(crate) Vec<RecordRestore>);
 
 impl Restores {
     pub(crate) fn load(ledger: &Path) -> Result<Self, RecordsError> {
-        let stored = disk::load(&records_dir(ledger).join(FILE))?;
+        let stored = disk::load(&records_dir(ledger).join(FILE), RESTORE)?;
         Ok(Self(stored.unwrap_or_default()))
     }
 

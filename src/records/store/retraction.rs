@@ -13,6 +13,7 @@ use super::search::reader;
 use crate::chain::lines::ReadLineError;
 use crate::records::usage::event::MAX_DETAIL_CHARS;
 use crate::records::{EventKind, RecordEvent, RecordLog, RecordsError, StoredRecord};
+use crate::side_files::RESTORE;
 use crate::storage::{LedgerFiles, LockTimeout};
 use crate::values::time::Timestamp;
 
@@ -252,7 +253,7 @@ impl RecordLog {
     }
 
     fn retraction_index(&self) -> Result<BTreeSet<u64>, RecordsError> {
-        let index = disk::load(&records_dir(&self.ledger).join(INDEX))?;
+        let index = disk::load(&records_dir(&self.ledger).join(INDEX), RESTORE)?;
         Ok(index.unwrap_or_default())
     }
 

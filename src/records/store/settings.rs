@@ -1,15 +1,21 @@
 //! Settings that apply to every program that writes one record log.
 
+use std::io;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use super::book::records_dir;
 use super::disk;
-use crate::records::RecordsError;
+use super::search::has_any;
+use crate::chain::lines::LineReader;
+use crate::records::{RecordMark, RecordsError, StoredRecord};
+use crate::storage::{LedgerFiles, files};
 use crate::values::slug::Slug;
 
 pub(crate) const FILE: &str = "settings.json";
+const ADVICE: &str = "restore it from a backup, or start without it by running `althing serve --erasable` or \
+                      `--erasable=false` once. It holds the log's name, and whether new records can be erased";
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Settings {
@@ -29,7 +35,56 @@ pub(crate) struct Settings {
 
 impl Settings {
     pub(crate) fn load(ledger: &Path) -> Result<Self, RecordsError> {
-        Ok(disk::load(&records_dir(ledger).join(FILE))?.unwrap_or_default())
+        Ok(Self::stored(ledger)?.unwrap_or_default())
+    }
+
+    pub(crate) fn stored(ledger: &Path) -> Result<Option<Self>, RecordsError> {
+        disk::load(&records_dir(ledger).join(FILE), ADVICE)
+    }
+
+    /// Fails if the file is missing beside encrypted records, because the defaults would turn erasure off.
+    pub(crate) fn load_for_writing(ledger: &Path) -> Result<Self, RecordsError> {
+        if let Some(settings) = Self::stored(ledger)? {
+            return Ok(settings);
+        }
+        let settings = Self::unless_lost(ledger)?;
+        // Saved so that the records are searched only once.
+        settings.save(ledger)?;
+        Ok(settings)
+    }
+
+    /// The settings of a log without the file, unless its records show that it had one.
+    pub(crate) fn unless_lost(ledger: &Path) -> Result<Self, RecordsError> {
+        let settings = Self::of_records(ledger)?;
+        if settings.has_erasable {
+            let problem = format!("the file is missing, but some records are encrypted; {ADVICE}");
+            let path = records_dir(ledger).join(FILE);
+            return Err(disk::failed(&path)(io::Error::other(problem)));
+        }
+        Ok(settings)
+    }
+
+    /// The defaults, with what a search of all records reveals.
+    pub(crate) fn of_records(ledger: &Path) -> Result<Self, RecordsError> {
+        let dir = files::resolve(&records_dir(ledger));
+        let may_be_erasable = has_any(&[RecordMark::Erasable.name()]);
+        let mut settings = Self::default();
+        // The chain is not verified, because damage to old records must not prevent new ones.
+        for segment in LedgerFiles::of_dir(&dir)
+            .segments()
+            .map_err(disk::failed(&dir))?
+        {
+            let path = dir.join("ledger").join(segment.name);
+            let mut lines = LineReader::new(files::open(&path).map_err(disk::failed(&path))?);
+            while !settings.has_erasable
+                && let Some(line) = lines.next_line()?
+            {
+                settings.has_erasable = may_be_erasable(line.bytes)
+                    && StoredRecord::unhashed(line.bytes)
+                        .is_some_and(|it| it.has(RecordMark::Erasable));
+            }
+        }
+        Ok(settings)
     }
 
     /// The caller holds the write lock.

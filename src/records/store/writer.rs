@@ -17,7 +17,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use super::book::RecordBook;
+use super::book::{RecordBook, records_dir};
+use super::disk::check_reserve;
 use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
@@ -92,6 +93,12 @@ struct LogSubmission {
     content: SubmissionContent,
     position: Option<(PathBuf, PositionValue)>,
     answer: AnswerCallback,
+}
+
+impl LogSubmission {
+    const fn has_calls(&self) -> bool {
+        matches!(self.content, SubmissionContent::Lines(..))
+    }
 }
 
 enum SubmissionContent {
@@ -321,7 +328,14 @@ impl WriterTurn<'_> {
     fn write_all(mut self, first: LogSubmission, book: &mut RecordBook) {
         let is_closed = &*Arc::clone(&self.writer.is_closed);
         let mut next = Some(self.batch(first));
-        while let Some(batch) = next {
+        let dir = records_dir(self.writer.ledger.dir());
+        while let Some(mut batch) = next {
+            if batch.has_calls
+                && let Ok(Some(lines)) = &batch.lines
+                && let Err(error) = check_reserve(&dir, lines.bytes().len())
+            {
+                batch.lines = Err(error);
+            }
             next = if batch.is_long() {
                 thread::scope(|scope| {
                     scope.spawn(|| batch.write(book, is_closed));
@@ -363,6 +377,7 @@ impl WriterTurn<'_> {
             .as_ref()
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
 
+        let has_calls = first.has_calls();
         let mut asked_positions = Vec::new();
         let (mut next, mut answers) = (
             Some(first),
@@ -380,15 +395,23 @@ impl WriterTurn<'_> {
                     .into())
                 }
                 (SubmissionContent::Lines(options, lines), Ok(authorizer)) => {
-                    self.reader
-                        .read(options, lines, authorizer, self.tip.head.seq)
+                    // Reading stores the keys of new persons, which must not use up the reserve either.
+                    let room = match answers.is_empty() {
+                        true => check_reserve(&records_dir(ledger.dir()), 0),
+                        false => Ok(()),
+                    };
+                    let tip = self.tip.head.seq;
+                    room.and_then(|()| self.reader.read(options, lines, authorizer, tip))
                 }
                 (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
             };
 
             asked_positions.push(it.position);
+            // Events may use the disk's reserve, so they share no batch with calls.
+            let is_alike =
+                self.writer.waiting.front().map(LogSubmission::has_calls) == Some(has_calls);
             // A failure ends the batch, so that it is reported before any later submission is written.
-            if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
+            if report.is_ok() && is_alike && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
             }
             answers.push((it.answer, report.map_err(Arc::new)));
@@ -415,6 +438,7 @@ impl WriterTurn<'_> {
         RecordBatch {
             tip: self.tip,
             lines,
+            has_calls,
             positions,
             answers,
         }
@@ -443,6 +467,7 @@ struct RecordBatch {
     /// The end of the chain after this write.
     tip: DatedHead,
     lines: Result<Option<EncodedBatch>, RecordsError>,
+    has_calls: bool,
     positions: BTreeMap<PathBuf, String>,
     answers: Vec<(AnswerCallback, SubmissionOutcome)>,
 }

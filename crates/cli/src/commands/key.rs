@@ -223,7 +223,7 @@ pub fn run(
         },
         KeyCommand::List => output.show(&list(session)?)?,
         KeyCommand::Show(show) => {
-            let line = session.keys().public(&show.name)?.to_line();
+            let line = session.public_key(&show.name)?.to_line();
             write_text(&show.out, &line, output)?;
         }
         KeyCommand::Claim(claim) => write_claim(claim, session, output)?,

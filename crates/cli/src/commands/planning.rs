@@ -94,7 +94,7 @@ pub fn dry_run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let node = session.node()?;
-    let public = session.keys().public(key_name)?;
+    let public = session.public_key(key_name)?;
     let member = match present_state(session)?.members.with_key(&public.key) {
         Some((member, _)) => member,
         // This fails, with an error that explains why the key does not belong to a member.

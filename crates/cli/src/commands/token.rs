@@ -292,6 +292,7 @@ impl From<TokenError> for CliError {
         let failure = Self::new(ExitReason::Failure, error.code(), error.to_string());
         match &error {
             TokenError::Unknown(_) => failure.hint("`althing token list` shows their ids"),
+            TokenError::Io { .. } => failure.hint("check the file's permissions, and the disk"),
             TokenError::Permissions(_) => failure.hint("chmod 600 it"),
             _ => failure,
         }

@@ -38,7 +38,7 @@ impl CliSession {
 
     /// The key that signs heads for the member whose voting key is stored under `name`.
     pub fn head_key(&self, name: &str, state: &State) -> Result<JournaledKey, CliError> {
-        let voting_key = self.keys.public(&self.key_name(Some(name))?)?.key;
+        let voting_key = self.public_key(&self.key_name(Some(name))?)?.key;
         let member = state.members.with_key(&voting_key);
         let (node, _) = member.ok_or(SignError::NoMember {
             was_known: state.members.knows_key(&voting_key),

@@ -12,6 +12,7 @@ use althing::chain::lines::{LineEnding, LineReader};
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::rules::Event;
+use althing::side_files::PENDING_STOPS;
 use althing::storage::{LedgerFiles, LedgerReader, OpenError, check_exists};
 use althing::values::id::LedgerId;
 use althing_hosting::internal::codes;
@@ -39,6 +40,30 @@ impl CliSession {
             .heads()
             .map(|heads| heads.advance(&self.ledger, &head_of(view)));
         self.warn_unpinned(pinned.and_then(Result::err));
+    }
+
+    /// Makes the command's pins durable, after it has printed its answer.
+    pub fn finish_pinning(&self) {
+        if let Some(heads) = self.memory.heads() {
+            heads
+                .take_warnings()
+                .for_each(|it| self.warn(&escaped(&it)));
+            self.warn_unpinned(heads.sync().err());
+        }
+    }
+
+    /// Warns of the damaged files that commands work around.
+    pub fn warn_of_damage(&self) {
+        for store in [self.keys.clone(), self.keys.machine_keys()] {
+            for (_, error) in store.damaged() {
+                self.warn(&escaped(&error.to_string()));
+            }
+        }
+        if let Err(error) = PENDING_STOPS.load::<serde::de::IgnoredAny>(&self.ledger)
+            && error.kind() == std::io::ErrorKind::InvalidData
+        {
+            self.warn(&escaped(&error.to_string()));
+        }
     }
 
     /// Warns, once per command, that the head can't be pinned. The command still goes ahead.

@@ -17,6 +17,7 @@ use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
 use crate::transport::connection::{Connection, HostError};
 use althing::authorization::{Installation, Role};
+use althing::storage::stalls::Receiving;
 use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
 
 /// The pause after a failure, and between a host's steps.
@@ -231,6 +232,7 @@ impl Node {
 }
 
 fn run(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
+    let _receiving = Receiving::begin();
     match node.breaker() {
         Some(breaker) => breaker.while_following(|| keep_up(node, signal, warn)),
         None => keep_up(node, signal, warn),
@@ -322,6 +324,9 @@ fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<
             .err()
             .map(|error| format!("the ledger's head can't be pinned: {error}")),
     );
+    if let Some(heads) = &node.pinned_heads {
+        problems.extend(heads.take_warnings());
+    }
     if let (Some(view), Ok(dropped)) = (node.ledger().last_view(), dropped_statements(node.dir())) {
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
     }

@@ -20,6 +20,7 @@ use crate::threads::{StopSignal, Threads};
 use crate::time::{self, Stamp};
 use crate::transport::connection::{Connection, HostError};
 use althing::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
+use althing::storage::stalls::Receiving;
 use althing::{Digest, Head, NodeId};
 
 /// How often the directory is examined for what other processes have stored.
@@ -83,6 +84,7 @@ struct Relay {
 
 /// Runs until the signal comes.
 pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
+    let _receiving = Receiving::begin();
     node.begin_relaying();
     let (events, received) = channel();
     let wake = events.clone();

@@ -300,7 +300,7 @@ impl NodeBuilder {
             heads.remove_abandoned_snapshots();
         }
 
-        let mut pins = self.pinned_heads.map(Pins::new);
+        let mut pins = self.pinned_heads.clone().map(Pins::new);
         match pins.as_mut().map(|pins| pins.verify(&ledger, dir)) {
             Some(Err(error)) if !error.is_rollback() => return Err(error.into()),
             _ => {}
@@ -312,6 +312,7 @@ impl NodeBuilder {
             local: Installation::at(dir),
             is_cache: ledger.is_cache(),
             pins: pins.map(Mutex::new),
+            pinned_heads: self.pinned_heads,
             is_entitled: false.into(),
             sender: Mutex::new(Replica::new(settings.clone())),
             receiver: Mutex::new(Replica::new(settings.clone())),

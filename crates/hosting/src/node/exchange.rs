@@ -22,6 +22,7 @@ use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role, host_signature};
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
+use althing::storage::stalls::Receiving;
 use althing::{Checkpoint, Command, Digest, MlDsaVerifier, NodeId, Signed, State};
 
 /// How far a request's date may be off, in seconds. A clock that is too wrong to cosign with must still pass stops on.
@@ -304,6 +305,7 @@ impl Node {
     /// Stores the parts of a message that verify. The rest is ignored without blaming the sender, who may only be out
     /// of date.
     pub(super) fn unpack(&self, message: &SyncMessage) {
+        let _receiving = Receiving::begin();
         // Stops go first, so that no denial waits for entries to be verified and stored.
         self.receive_stops(&message.stops, &message.complete);
         let _ = self.accept_elections(&message.elections);

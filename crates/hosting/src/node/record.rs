@@ -23,6 +23,7 @@ use crate::transport::connection::HostError;
 use althing::authorization::Role;
 use althing::ledger::ClockError;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
+use althing::storage::stalls::Receiving;
 use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
 
 /// The maximum number of pieces of evidence that are kept against a member who has used up the day's statements.
@@ -38,6 +39,7 @@ impl Node {
         queue: &Queue,
         at: Option<Timestamp>,
     ) -> Result<Vec<SubmitResult>, NodeError> {
+        let _receiving = Receiving::begin();
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.ledger.now());
         let objections: Vec<_> = commands

@@ -21,6 +21,7 @@ use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::side_files::ELECTION;
+use althing::storage::stalls::Receiving;
 
 /// The timeout for auxiliary requests, which must not delay a step for long.
 const PROBE: Duration = Duration::from_secs(3);
@@ -70,6 +71,7 @@ impl Node {
 
     /// As [`sync`](Self::sync).
     pub(crate) fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
+        let _receiving = Receiving::begin();
         if self.options.is_offline {
             return Ok(SyncReport::default());
         }
@@ -135,7 +137,7 @@ impl Node {
         }
 
         // The caller sees a rollback in its answers, or asks `pin` itself.
-        let _ = self.pin();
+        let _ = self.pin_unsynced();
         synced.map(|report| SyncReport {
             warning: self.unconfirmed_term().or(report.warning),
             ..report
@@ -182,6 +184,7 @@ impl Node {
     /// # Errors
     /// As [`sync`](Self::sync).
     pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
+        let _receiving = Receiving::begin();
         let read = self.read_database();
         self.check_cache()?;
         read?;

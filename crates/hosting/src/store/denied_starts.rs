@@ -31,7 +31,7 @@ struct Tally {
 type Tallies = BTreeMap<Subject, Tally>;
 
 fn load(dir: &Path) -> io::Result<Tallies> {
-    let stored = files::read_if_there(&DENIED_STARTS.path(dir), 1 << 20)?.unwrap_or_default();
+    let stored = DENIED_STARTS.read(dir)?.unwrap_or_default();
     Ok(serde_json::from_str(&stored).unwrap_or_default())
 }
 

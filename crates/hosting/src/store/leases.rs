@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use crate::protocol::leases::{CLEARED, KILLED, LOST_AFTER, Lease, Point, Stored};
 use crate::time::{difference, shifted};
-use althing::side_files::LEASES;
+use althing::side_files::{self, LEASES};
 use althing::storage::files;
 use althing::{Seconds, Timestamp};
 
@@ -37,12 +37,10 @@ fn path(dir: &Path, id: Uuid, state: &str) -> PathBuf {
 /// Reads a lease. An empty file counts as none: a power cut can leave one of a gate's lease, which is written without
 /// fsync.
 fn read(path: &Path) -> io::Result<Option<Lease>> {
-    let text = files::read_if_there(path, MAX_BYTES)?.filter(|text| !text.is_empty());
+    let advice = "make sure that its process has ended, and then move the file aside";
+    let text = side_files::read(path, MAX_BYTES, advice)?.filter(|text| !text.is_empty());
     let parsed = text.map(|text| serde_json::from_str(&text)).transpose();
-    parsed.map_err(|_| {
-        let message = format!("{} is damaged; remove it", path.display());
-        io::Error::new(io::ErrorKind::InvalidData, message)
-    })
+    parsed.map_err(|_| side_files::damaged(path, advice))
 }
 
 /// The lease as it was last stored while it was open.

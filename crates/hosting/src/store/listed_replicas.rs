@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::leases::{create_dir, list};
 use crate::protocol::leases::ListedReplica;
-use althing::side_files::LEASES;
+use althing::side_files::{self, LEASES, RESTORE};
 use althing::storage::files;
 
 const PREFIX: &str = "replica-v1.";
@@ -32,7 +32,7 @@ fn ids(dir: &Path) -> io::Result<Vec<Uuid>> {
 
 /// A damaged file reads as a replica that has reported nothing.
 pub(crate) fn get(dir: &Path, id: Uuid) -> io::Result<Option<ListedReplica>> {
-    let text = files::read_if_there(&path(dir, id), MAX_BYTES)?;
+    let text = side_files::read(&path(dir, id), MAX_BYTES, RESTORE)?;
     Ok(text.map(|text| serde_json::from_str(&text).unwrap_or_default()))
 }
 

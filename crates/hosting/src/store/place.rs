@@ -16,6 +16,7 @@ use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
 use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile};
 use althing::storage::files;
+use althing::storage::stalls::TimedWrite;
 use althing::{Checkpoint, State, Timestamp};
 
 #[derive(Serialize, Deserialize)]
@@ -172,6 +173,7 @@ impl Lock {
 
     /// Takes the lock without waiting. Returns `None` if it is already held.
     pub(crate) fn attempt(dir: &Path, file: SideFile) -> io::Result<Option<Self>> {
+        let _timed = TimedWrite::begin();
         let file = files::open_lock(&file.path(dir), 0o600)?;
         match file.try_lock().map_err(io::Error::from) {
             Ok(()) => Ok(Some(Self(file))),
@@ -182,6 +184,7 @@ impl Lock {
 
     /// Publishes one bit to other processes, as the length of the lock file.
     pub(crate) fn mark(&self, is_marked: bool) {
+        let _timed = TimedWrite::begin();
         let length = u64::from(is_marked);
         if self.0.metadata().is_ok_and(|found| found.len() != length) {
             // The holder tries again with its next step.
@@ -196,12 +199,14 @@ impl Lock {
 
     /// Shows other processes that the holder is still running.
     pub(crate) fn touch(&self) {
+        let _timed = TimedWrite::begin();
         // If this fails, other processes assume that the holder is paused, and do its work too.
         let _ = crate::time::touch(&self.0);
     }
 
     /// Withdraws the last [touch](Self::touch), which may be that of an earlier holder.
     pub(crate) fn untouch(&self) {
+        let _timed = TimedWrite::begin();
         // If this fails, the touch expires by itself.
         let _ = self.0.set_modified(UNIX_EPOCH);
     }

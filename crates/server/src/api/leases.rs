@@ -24,7 +24,7 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
-use althing::authorization::Authorizer;
+use althing::authorization::{Authorizer, Unavailable};
 use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Confirmation;
 use althing::{Signed, Timestamp};
@@ -126,6 +126,11 @@ async fn hold(
     let may_record = token.is_none_or(|token| access::require(&token, TokenScope::Record).is_ok());
     for lease in &mut leases {
         lease.is_recorded &= may_record;
+    }
+
+    // Storing the leases would hang, and each renewal would use up another thread.
+    if let Some(stalled) = Unavailable::of_stalled_disk() {
+        return Err(stalled.into());
     }
 
     let (service, stored) = (&asker.service, leases.clone());

@@ -306,7 +306,7 @@ fn machine_session(service: &Service, headers: &HeaderMap) -> Option<MachineSess
     if !service.ledger.is_current() {
         // Another process may just have replaced the key. If the ledger can't be read, the last view decides, so that
         // replicas still learn of pending stops.
-        let _ = tokio::task::block_in_place(|| service.ledger.view());
+        let _ = service.blocking_view();
     }
     (!Person::machine(session).has_lost_key(service)).then_some(session)
 }

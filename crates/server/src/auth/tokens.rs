@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::auth::access::TokenScope;
 use althing::ledger::clock::system_time;
+use althing::side_files::TOKENS;
 use althing::storage::{files, shared_volume};
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
@@ -28,7 +29,7 @@ use althing::{Digest, Timestamp};
 pub use bindings::TokenBinding;
 
 /// The file in the ledger's directory.
-const FILE: &str = althing::side_files::TOKENS.name();
+const FILE: &str = TOKENS.name();
 
 /// The prefix of every token, by which secret scanners recognize a leak.
 const PREFIX: &str = "althing_";
@@ -132,7 +133,9 @@ impl TokenFile {
     /// # Errors
     /// [`TokenError`] if the file can't be used.
     pub fn list(&self) -> Result<Vec<ApiToken>, TokenError> {
-        Ok(read_private::<Content>(&self.0)?.unwrap_or_default().tokens)
+        Ok(read_private::<Content>(&self.0, TOKENS.advice)?
+            .unwrap_or_default()
+            .tokens)
     }
 
     /// The first unexpired token that matches.
@@ -226,7 +229,7 @@ impl TokenFile {
 }
 
 /// Reads a JSON file that only its owner may access; `None` if it does not exist.
-fn read_private<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, TokenError> {
+fn read_private<T: DeserializeOwned>(path: &Path, advice: &str) -> Result<Option<T>, TokenError> {
     let file = match files::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file.map_err(io_error(path))?,
@@ -241,7 +244,7 @@ fn read_private<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, TokenErro
         .map(Some)
         .map_err(|error| TokenError::Malformed {
             path: path.to_owned(),
-            problem: error.to_string(),
+            problem: format!("the file is damaged ({error}); {advice}"),
         })
 }
 

@@ -21,6 +21,7 @@ use crate::service::Service;
 use crate::tasks::health;
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
+use althing::side_files;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
 use althing_app::situation::Situation;
@@ -33,7 +34,7 @@ use althing_views::text::escaped;
 use althing_views::wording::words::moment;
 
 /// The file with the signing secret, which is shared with the receiver.
-const SECRET: &str = althing::side_files::WEBHOOK_SECRET.name();
+const SECRET: &str = side_files::WEBHOOK_SECRET.name();
 
 const MODE: u32 = 0o600;
 
@@ -346,7 +347,8 @@ fn retry_after(header: &str, now: SystemTime) -> Option<Duration> {
 
 fn secret(dir: &Path) -> io::Result<Vec<u8>> {
     let path = dir.join(SECRET);
-    let text = match files::read_if_there(&path, MAX_BYTES)? {
+    let advice = "write the receiver's secret into it, as whsec_ and base64";
+    let text = match side_files::read(&path, MAX_BYTES, advice)? {
         Some(text) => text,
         None => {
             let mut new = [0; 32];
@@ -357,7 +359,7 @@ fn secret(dir: &Path) -> io::Result<Vec<u8>> {
         }
     };
 
-    let expected = || io::Error::other("expected whsec_ and base64");
+    let expected = || side_files::damaged(&path, advice);
     let text = text.trim().strip_prefix("whsec_").ok_or_else(expected)?;
     BASE64.decode(text).map_err(|_| expected())
 }

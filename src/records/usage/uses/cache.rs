@@ -12,6 +12,7 @@ use crate::records::store::disk;
 use crate::records::usage::refusals::Refusals;
 use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
+use crate::side_files::REBUILT;
 use crate::storage::LedgerFiles;
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, Subject};
@@ -42,7 +43,7 @@ struct Saved {
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
-    let saved: Saved = disk::load(&log.dir().join(FILE)).ok()??;
+    let saved: Saved = disk::load(&log.dir().join(FILE), REBUILT).ok()??;
     let matches = saved.first == first
         && saved.first_day <= first_day
         && hash_of(log, saved.last)? == saved.last_hash;

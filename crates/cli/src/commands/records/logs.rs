@@ -62,11 +62,12 @@ impl LogSettingsArgs {
     /// Saves the settings that were given.
     pub fn save(&self, session: &CliSession) -> Result<(), CliError> {
         let log = RecordLog::at(session.ledger_dir());
-        if let Some(name) = &self.record_log {
-            log.set_name(name.clone(), session.wait())?;
-        }
+        // This comes first, because it also replaces settings that were lost.
         if let Some(is_erasable) = self.erasable {
             log.set_erasable(is_erasable, session.wait())?;
+        }
+        if let Some(name) = &self.record_log {
+            log.set_name(name.clone(), session.wait())?;
         }
         Ok(())
     }

@@ -70,6 +70,10 @@ impl Pins {
         Ok(())
     }
 
+    pub(crate) fn is_new(&self, head: Head) -> bool {
+        self.tried != Some(head) && self.pinned != Some(head)
+    }
+
     /// As [`advance`](Self::advance), but tries only once for each head, and ignores failures.
     pub(crate) fn advance_once(&mut self, head: Head, ledger: &Ledger, dir: &Path) {
         if self.tried != Some(head) {

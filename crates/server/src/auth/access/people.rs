@@ -137,7 +137,7 @@ pub(super) fn client(
 
     if let Some(session) = KeySession::read(service, headers)
         // Not the cached view: another process may just have removed the member.
-&& let Ok(view) = tokio::task::block_in_place(|| service.ledger.view())
+        && let Ok(view) = service.blocking_view()
         && let Some((node, member)) = (view.state.members.iter()).find(|(_, member)| {
             member
                 .voting_key()

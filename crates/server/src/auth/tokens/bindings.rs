@@ -12,9 +12,10 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
+use althing::side_files::TOKEN_BINDINGS;
 use althing::{Digest, NodeId, Timestamp};
 
-const FILE: &str = althing::side_files::TOKEN_BINDINGS.name();
+const FILE: &str = TOKEN_BINDINGS.name();
 const VERSION: u32 = 1;
 
 /// What a token is tied to besides its scopes. The default is no member and no operator permission.
@@ -118,7 +119,7 @@ impl TokenFile {
 
     fn bindings(&self) -> Result<Content, TokenError> {
         let path = self.bindings_path();
-        match read_private::<Content>(&path)? {
+        match read_private::<Content>(&path, TOKEN_BINDINGS.advice)? {
             None => Ok(Content {
                 version: VERSION,
                 tokens: BTreeMap::new(),
