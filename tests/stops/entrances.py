@@ -101,6 +101,8 @@ class Probe(ABC):
         self.installation = deployment[entrance.machine]
         self.settings = deployment.operator_settings(entrance.machine)
         self.log = self.installation.log(entrance.kind)
+        self.has_hung = False
+        """Whether the checker has killed the entrance's process, because it did not answer."""
         self._healthy_log_size = math.inf
 
     def start(self) -> None:  # noqa: B027
@@ -205,6 +207,7 @@ class PipeProbe(Probe):
 
         # Its late reply would be taken for that of the next question.
         processes.kill(processes.family(self.process.pid))
+        self.has_hung = True
         return ""
 
 

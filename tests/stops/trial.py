@@ -82,6 +82,10 @@ class Trial:
 
         self._nemesis.strike("after")
         self._nemesis.heal()
+        # The hang breaks rule 7. That the checker then killed the process should not break rule 4 too.
+        for probe in self._workload.probes:
+            if probe.has_hung:
+                probe.start()
         if self._reach.node_keeps_deciding_vote():
             self._wait_for_delivery()
         self._sign_until_acknowledged(ROUNDS * 3)
