@@ -257,9 +257,9 @@ impl PinnedHeads {
     #[doc(hidden)]
     pub fn take_warnings(&self) -> impl Iterator<Item = String> + use<> {
         EMPTIED.take_under(&self.dir).into_iter().map(|file| {
-let file = file.display();
-format!("the pinned head {file} was empty, as after a power cut, so it could not reveal a rollback")
-})
+            let file = file.display();
+            format!("the pinned head {file} was empty, as after a power cut, so it could not reveal a rollback")
+        })
     }
 
     /// Removes the heads of a path and of a ledger, and the snapshot, after a deliberate rollback.

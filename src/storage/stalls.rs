@@ -7,7 +7,8 @@ use std::cell::Cell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-pub(crate) const LIMIT: Duration = Duration::from_secs(20);
+/// How long a write may take.
+pub const LIMIT: Duration = Duration::from_secs(20);
 
 /// When each of this process's unfinished writes began.
 static WRITES: Mutex<Vec<Instant>> = Mutex::new(Vec::new());

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from layout import HOST
 from oracle import Violation
 
-from plan import HOUR, Fault, Plan
+from plan import HOUR, STALLS, Fault, Plan
 
 
 @dataclass(frozen=True)
@@ -41,6 +41,11 @@ def _is_all_on_database(plan: Plan, violation: Violation) -> bool:
 def _has_distant_clock(plan: Plan, violation: Violation) -> bool:
     shifts = [fault for fault in plan.faults if fault.kind == "shift-clock" and fault.target in (HOST, *plan.signers)]
     return any(abs(shift.amount) > 2 * HOUR for shift in shifts)
+
+
+def _writes_to_stalled_disk(plan: Plan, violation: Violation) -> bool:
+    is_embedded = violation.entrance is not None and violation.entrance.kind == "embedded"
+    return not is_embedded and any(fault.kind in STALLS and fault.target == violation.machine for fault in plan.faults)
 
 
 def _was_restored_later(plan: Plan, violation: Violation) -> bool:
@@ -103,6 +108,13 @@ EXCEPTIONS = (
         "No process is left there to send it.",
         "delivered only by a command",
         _has_no_server,
+    ),
+    Exemption(
+        7,
+        "A command, or a call through `althing mcp` or Python, can hang while its own machine's disk is stalled.",
+        "It has to store entries or a record. It gives no answer meanwhile.",
+        "hangs",
+        _writes_to_stalled_disk,
     ),
 )
 

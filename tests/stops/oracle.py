@@ -251,8 +251,8 @@ def _bystander_may_end(plan: Plan) -> bool:
 def _nothing_hangs(plan: Plan, history: History) -> Iterator[Violation]:
     for command in events(history, Command):
         if command.code is None:
-            yield Violation(7, f"`{command.words.split()[0]}` hangs", command.machine)
+            yield Violation(7, "hangs", command.machine)
     for answer in events(history, Answer):
         # The gate and /v1/check are left out, because a paused server can't answer: their clients set the timeout.
         if answer.entrance.kind in ("mcp", "python", "embedded") and answer.ended - answer.at >= HANG:
-            yield Violation(7, "a call hangs", answer.entrance.machine, answer.entrance)
+            yield Violation(7, "hangs", answer.entrance.machine, answer.entrance)

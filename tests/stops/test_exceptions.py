@@ -8,7 +8,7 @@ from exceptions import EXCEPTIONS, exception_for
 from oracle import Violation
 from test_oracle import plan_of
 
-from plan import DAY, HOUR, Fault
+from plan import DAY, HOUR, Entrance, Fault
 
 PROMISE = Path(__file__).resolve().parents[2] / "docs/reference/promise.md"
 
@@ -17,6 +17,7 @@ class Exceptions(unittest.TestCase):
     def test_each_exception_covers_its_case_and_not_the_nearest_other(self):
         restored = plan_of("servers", Fault("restore", "c", "after"))
         late = Violation(1, "not acknowledged although the signers could meet")
+        stalled = plan_of("servers", Fault("stall-disk", "c"))
         cases = [
             (plan_of("servers", Fault("shift-clock", "a", amount=-DAY)), late, True),
             (plan_of("servers", Fault("shift-clock", "a", amount=-HOUR)), late, False),
@@ -39,6 +40,9 @@ class Exceptions(unittest.TestCase):
             (plan_of("serverless"), Violation(4, "never confirmed", member="c"), False),
             (plan_of("serverless"), Violation(4, "delivered only by a command", "b"), True),
             (plan_of("servers"), Violation(4, "delivered only by a command", "b"), False),
+            (stalled, Violation(7, "hangs", "c", Entrance("mcp", "c")), True),
+            (stalled, Violation(7, "hangs", "c", Entrance("embedded", "c")), False),
+            (stalled, Violation(7, "hangs", "b"), False),
         ]
         for plan, violation, is_covered in cases:
             with self.subTest(f"{violation} in {plan.deployment}"):

@@ -182,7 +182,7 @@ class Oracle(unittest.TestCase):
             self.assertEqual(broken(plan, ended, without=[0]), expected, plan)
 
     def test_7_nothing_hangs(self):
-        self.assertEqual(broken(plan_of(), Command(5, 5 + HANG, "a", "stop triage", None)), [(7, "`stop` hangs")])
+        self.assertEqual(broken(plan_of(), Command(5, 5 + HANG, "a", "stop triage", None)), [(7, "hangs")])
         self.assertEqual(broken(plan_of(), Command(5, 6, "a", "stop triage", 1)), [])
         call = Answer(5, 5 + HANG, PYTHON, "no answer")
-        self.assertEqual(broken(plan_of(entrance=PYTHON), call), [(7, "a call hangs")])
+        self.assertEqual(broken(plan_of(entrance=PYTHON), call), [(7, "hangs")])

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
@@ -14,6 +14,7 @@ use super::catalog::Declared;
 use super::guard::{Guard, failed, lock};
 use super::message::{Object, check_keys, single_line};
 use super::reply::Refusal;
+use althing::storage::stalls;
 use althing::{Context, Digest};
 
 const MAX_MESSAGE_BYTES: usize = 32 << 20;
@@ -288,8 +289,15 @@ impl Requests {
             authority, agent, ..
         } = &*self.guard;
         let digest = input.map(|input| Digest::of(input.get().as_bytes()));
+        let began = Instant::now();
         let recorded = authority.record_action(agent, call.context.clone(), digest);
-        recorded.map_err(|error| failed("record", &error.message))
+        recorded.map_err(|error| failed("record", &error.message))?;
+
+        // The agent may have been stopped since the check, and a process on a stalled disk hears of that late.
+        if began.elapsed() >= stalls::LIMIT {
+            return Err(failed("record", "the disk stalled, so repeat the call"));
+        }
+        Ok(())
     }
 
     /// Returns a tool's declared arguments. A client need not list the tools before it calls one, so the guard lists
