@@ -1,7 +1,7 @@
 //! Finds the vote that a proposal repeats, so that proposing is safe to retry and approvals are not split.
 
 use super::Planner;
-use crate::authorization::{Authorizer, Standings};
+use crate::authorization::Standings;
 use crate::guards::{is_defeated, is_outgrown};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_abandoned;
@@ -125,14 +125,13 @@ impl Planner<'_> {
         })
     }
 
-    /// Whether a grant, or its latest renewal, was revoked or replaced by other terms.
+    /// Whether a grant, or its latest renewal, was revoked or replaced by other terms. An open revocation counts,
+    /// because a second grant would outlast it.
     fn was_ended(&self, id: GrantId) -> bool {
         let id = self.last_renewal(id);
         let standing = Standings::of(&self.ledger).grant(id, self.now.max(self.ledger.now));
-        let pending = self.local.map(Authorizer::pending).unwrap_or_default();
-        let is_complete = |vote: &ProposalState| pending.iter().any(|it| it.proposal == vote.id);
         standing.is_some_and(|it| it.ended_by.is_some())
-            || self.open_revocations(id).any(is_complete)
+            || self.open_revocations(id).next().is_some()
     }
 
     /// Whether a grant, or its latest renewal, allows now or later.

@@ -160,7 +160,7 @@ fn open_vote(
             layout::distance(now, at)
         ),
         (Some(at), None) => format!("the open vote {id} passes {}", layout::distance(now, at)),
-        (None, _) => format!("the open vote {id} is not going to pass as it stands"),
+        (None, _) => format!("the open vote {id} passes only if more members approve"),
     };
     Some(AfterwardsRow {
         mark: forecast.passes_at.map(|_| '!'),

@@ -215,11 +215,19 @@ pub(crate) fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> O
         let ended = state.grants.get(**id).and_then(|old| old.ended);
         ended.is_some_and(|(by, _)| !is_own(by))
     };
-    let short = terms.replaces.iter().find(has_ended)?.short();
-    Some(format!(
-        "The {} {short} has already been revoked or replaced. Passing this brings back what that allowed.",
-        names.grant_noun()
-    ))
+    let old = terms.replaces.iter().find(has_ended)?;
+    let (by, _) = state.grants.get(*old)?.ended?;
+    let (noun, short) = (names.grant_noun(), old.short());
+    Some(if state.grants.get(by).is_some() {
+        let by = by.short();
+        format!(
+            "The {noun} {short} has already been replaced by {by}. Passing this adds another {noun}, and does not end {by}."
+        )
+    } else {
+        format!(
+            "The {noun} {short} has already been revoked. Passing this gives a new {noun} in its place."
+        )
+    })
 }
 
 fn escaped_revocation(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {

@@ -38,7 +38,7 @@ impl CommandReport for ExportReport {
         if self.completeness.not_anchored > 0 {
             text.warning(
                 "An auditor can rely only on anchored records. To cover all of them, run `althing records anchor`, \
-                 and export to a new directory.",
+                 or restart the server if it anchors them. Then export to a new directory.",
             );
         }
         for gap in RecordGap::all(&self.completeness, Timestamp::EARLIEST) {

@@ -165,3 +165,12 @@ fn an_upgrade_without_a_title_is_proposed_once_and_a_rollback_is_approved() {
         assert_eq!(place.json(&line)["proposal_id"], first["proposal_id"]);
     }
 }
+
+#[test]
+fn a_rerun_does_not_outrun_an_open_revocation() {
+    let place = Place::founded();
+    let grant = place.pass("authorize-model triage");
+    place.propose(&format!("revoke-model triage --grant {grant} --approve"));
+    let rerun = place.json("propose authorize-model triage --title Test --approve --as bea");
+    assert_ne!(rerun["decision"], "approve");
+}
