@@ -763,7 +763,8 @@ fn the_command_line_tells_what_stops_and_what_reject_does() {
         .stdout;
     for text in [shown, ballot] {
         assert!(
-            text.says("stops at the deciding vote") && text.says("Rejecting does not stop scribe"),
+            text.says("files one ends at the decision")
+                && text.says("Rejecting does not stop scribe"),
             "{text}"
         );
         assert!(!text.says("allows more"), "{text}");

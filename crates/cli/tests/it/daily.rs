@@ -134,7 +134,8 @@ fn voters_are_told_when_the_grant_that_a_vote_names_has_ended() {
     place.pass(&format!("revoke-model triage --grant {narrow}"));
     // Only cid has not approved the revocation.
     let shown = place.ok(&format!("vote {renewal} approve --as cid")).stderr;
-    assert!(shown.says("already been revoked"), "{shown}");
+    let replaced = format!("already been replaced by {narrow:.8}");
+    assert!(shown.says(&replaced), "{shown}");
 
     let parent = place.pass("authorize-agent porter");
     let held = place.pass(&format!("delegation helper --parent {parent}"));
