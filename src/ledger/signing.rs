@@ -19,6 +19,7 @@ use crate::rules::statements::{
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::rules::{Refusal, State};
 use crate::storage::LedgerFiles;
+use crate::values::artifact_scope::TOKEN_NAME;
 use crate::values::id::{LedgerId, NodeId};
 use crate::values::key::{PublicKey, Signature};
 use crate::values::label::{Prose, Title};
@@ -117,13 +118,20 @@ impl ProposalDraft {
         }
     }
 
-    /// Returns whether a proposal has this content, ignoring who signed it and when.
+    /// Returns whether a proposal has this content, ignoring who asked for it, who signed it and when.
     #[must_use]
     pub fn is_said_by(&self, proposal: &Proposal) -> bool {
         self.action == proposal.action
             && self.title == proposal.title
             && self.description == proposal.description
-            && self.parameters == proposal.parameters
+            && self.has_parameters_of(proposal)
+    }
+
+    pub(crate) fn has_parameters_of(&self, proposal: &Proposal) -> bool {
+        let own = &self.parameters;
+        let other = &proposal.parameters;
+        let mut names = own.keys().chain(other.keys());
+        names.all(|name| name == TOKEN_NAME || own.get(name) == other.get(name))
     }
 }
 

@@ -12,12 +12,16 @@ pub mod dormant;
 mod future;
 mod intent;
 #[doc(hidden)]
+pub mod outcome;
+#[doc(hidden)]
 pub mod outgrown;
 mod past;
 mod planner;
 mod prospect;
 #[doc(hidden)]
 pub mod renewal;
+#[doc(hidden)]
+pub mod request;
 mod reversal;
 mod wider;
 
@@ -36,6 +40,8 @@ use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
+#[doc(hidden)]
+pub use crate::values::artifact_scope::TOKEN_NAME;
 pub use changes::{Consequences, GrantChange, VoteForecast};
 #[doc(hidden)]
 pub use future::Future;

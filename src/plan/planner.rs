@@ -4,7 +4,7 @@
 //! imagined proposals leave it.
 
 mod extras;
-mod repeats;
+pub(super) mod repeats;
 mod steps;
 
 use super::{Caution, Intent, Plan, Prospect, Wish};

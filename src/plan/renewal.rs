@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde::Deserialize as _;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::ADDED_TERM;
@@ -12,21 +12,31 @@ use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::grants::{CheckReason, Grant};
 use crate::rules::kind::GrantKind;
-use crate::values::id::{GrantId, Subject};
+use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::{ParseScopeError, Scope};
 use crate::values::time::{Seconds, Timestamp};
 
 /// A request to replace a grant. Whatever it leaves out stays as it is.
-#[derive(Debug, Clone)]
-pub struct Renewal {
-    pub subject: Subject,
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Renewal<S = Subject> {
+    /// The model or agent.
+    pub subject: S,
+    /// The grant to replace.
     pub grant: Option<GrantId>,
     /// Values that the old grant must list. They are separate from `changes`, so that a request for production can't
     /// take over staging's grant once production's is revoked.
+    #[serde(default, rename = "where")]
     pub selector: Scope,
     /// The keys that get new values.
+    #[serde(default, rename = "scope")]
     pub changes: Scope,
+    /// How long the new grant lasts.
+    #[serde(rename = "duration_seconds")]
     pub duration: Option<Seconds>,
+    /// When the new grant ends.
+    #[serde(rename = "expires_at")]
     pub expires: Option<Timestamp>,
 }
 
@@ -40,12 +50,53 @@ pub enum RenewalError {
     Scope(#[from] ParseScopeError),
 }
 
+impl Renewal<String> {
+    /// Replaces the name with the subject that it stands for.
+    #[must_use]
+    pub fn with_subject(&self, subject: Subject) -> Renewal {
+        Renewal {
+            subject,
+            grant: self.grant,
+            selector: self.selector.clone(),
+            changes: self.changes.clone(),
+            duration: self.duration,
+            expires: self.expires,
+        }
+    }
+}
+
 impl Renewal {
     /// Returns the grant that is replaced, and the action that replaces it.
     pub fn resolve(&self, state: &State) -> Result<(GrantId, Action), RenewalError> {
         let (id, old) = self.old_grant(state)?;
         let scope = old.terms.scope.with_changes(&self.changes)?;
         Ok((id, self.action(state, id, old, scope)))
+    }
+
+    /// Whether this renewal asks for the scope and term of a proposal. `current` is the grant that it would replace now.
+    pub(super) fn asks_for(
+        &self,
+        state: &State,
+        current: Option<GrantId>,
+        proposal: ProposalId,
+        terms: &GrantTerms,
+    ) -> bool {
+        let mut bases = Vec::from_iter(current);
+        // People may have changed other keys since, so also apply the changes to the grants of that time.
+        if current.is_none() || !self.changes.is_unrestricted() {
+            bases.push(proposal);
+            bases.extend(&terms.replaces);
+        }
+        bases.retain(|id| self.grant.is_none_or(|chosen| chosen == *id));
+
+        let grants = bases.into_iter().filter_map(|id| state.grants.get(id));
+        let has_scope = grants
+            .filter(|old| old.terms.scope.lists(&self.selector))
+            .filter_map(|old| old.terms.scope.with_changes(&self.changes).ok())
+            .any(|scope| scope == terms.scope);
+        has_scope
+            && (self.duration.is_none() || self.duration == terms.duration_seconds)
+            && (self.expires.is_none() || self.expires == terms.expires_at)
     }
 
     /// Expired grants are considered only if there is no current one, and revoked ones never.
@@ -112,6 +163,22 @@ pub(super) fn successors(state: &State, grant: GrantId) -> impl Iterator<Item = 
         let (by, _) = old.ended?;
         (state.grants.get(by)?.terms.subject == old.terms.subject).then_some(by)
     })
+}
+
+/// The last of a grant's renewals with the same scope, or the grant itself.
+pub(super) fn last_renewal(state: &State, id: GrantId) -> GrantId {
+    let scope = |id| state.grants.get(id).map(|grant| &grant.terms.scope);
+    let renewals = successors(state, id).take_while(|next| scope(*next) == scope(id));
+    renewals.last().unwrap_or(id)
+}
+
+/// Whether half of a grant's term has passed.
+#[must_use]
+pub fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {
+    let end = state.grants.get(id).and_then(|grant| grant.expires_at);
+    let half = term(state, id).and_then(|term| Seconds::new(term.get() / 2));
+    end.zip(half)
+        .is_some_and(|(end, half)| end <= now.saturating_add(half))
 }
 
 /// Returns whether a grant's folder was proposed without its file list. An upgrade then omits the list too, because

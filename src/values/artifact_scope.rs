@@ -14,6 +14,9 @@ pub(crate) const WITH_CACHE: &str = "artifact.with-cache";
 /// The proposal parameter that lists the files that a grant's digests were computed from.
 pub(crate) const MODEL_FILES: &str = "model_files";
 
+/// The proposal parameter that names the token with which a pipeline asked for a grant.
+pub const TOKEN_NAME: &str = "token_name";
+
 /// The prefix of every layout value that belongs to a content digest. It ties each layout to its digest, so that one
 /// grant can list some digests with file names and others without.
 pub(crate) fn layout_prefix(digest: &str) -> String {

@@ -26,6 +26,7 @@ OLD = RELEASED / "althing"
 OLD_VERSION = subprocess.check_output([OLD, "--version"], text=True).split()[1]
 IS_0_1_0 = OLD_VERSION == "0.1.0"
 POLLS_CARRY_STOPS = tuple(map(int, OLD_VERSION.split("."))) >= (0, 1, 5)
+HAS_REMOTE_PROPOSALS = tuple(map(int, OLD_VERSION.split("."))) >= (0, 1, 6)
 both_ways = pytest.mark.parametrize("programs", [(OLD, CURRENT), (CURRENT, OLD)], ids=["old-host", "new-host"])
 
 
@@ -410,3 +411,34 @@ def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp
             row[status] = "revoked"
     assert rows(new) == released
     assert [row[: len(released[0])] for row in rows(new, "?by=use")] == released
+
+
+@pytest.mark.skipif(HAS_REMOTE_PROPOSALS, reason="the release knows such tokens")
+@pytest.mark.parametrize("programs", [(OLD, CURRENT)])
+def test_a_release_takes_a_pipelines_token_for_a_check_token(group, tmp_path):
+    old, _ = group
+    new = Machine(CURRENT, old.home)
+    token = new.run(f"token create ci --propose {tour.MODEL} --member ada")["secret"]
+
+    def release(server, version, code):
+        pipeline = Machine(CURRENT, tmp_path / "pipeline", {"ALTHING_URL": server.url, "ALTHING_TOKEN": token})
+        return pipeline.run(f"propose renew {tour.MODEL} --version {version} --remote", code)
+
+    with new.serve("--access tokens --sign-as ada") as server:
+        asked = release(server, 2, 0)["proposal_id"]
+    assert old.run(f"proposal show {asked}")["parameters"] == {"token_name": "ci"}
+    proposals = old.run("proposal list")
+
+    with old.serve("--access tokens --sign-as ada") as server:
+        server.token = token
+        assert server.ask(f"/v1/check?{tour.QUERY}")["allowed"]
+        server.ask("/v1/proposals", {}, status=403)
+        server.ask(f"/v1/proposals/{asked}/votes", {"decision": "approve"}, status=403)
+        assert release(server, 3, 1)["error"]["code"] == "server.outdated"
+
+    # The release rewrites the bindings without the token's subjects. 0.1.0 has no bindings.
+    if not IS_0_1_0:
+        old.run("token create on-call --operator")
+        with new.serve("--access tokens --sign-as ada") as server:
+            assert release(server, 3, 1)["error"]["code"] == "access.propose"
+    assert old.run("proposal list") == proposals

@@ -133,6 +133,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     let needs_no_installation = match &args.command {
         CliCommand::Run(_) | CliCommand::Mcp(_) => enforcement::server::server_url().is_some(),
         CliCommand::Check(check) => check.server().is_some(),
+        CliCommand::Propose(propose) => propose.is_remote(),
         CliCommand::CopyProgram(_) => true,
         _ => false,
     };

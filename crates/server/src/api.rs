@@ -18,6 +18,7 @@ pub(crate) mod metrics;
 pub(crate) mod old_fields;
 pub(crate) mod peers;
 pub(crate) mod proofs;
+pub(crate) mod proposal_requests;
 pub(crate) mod records;
 pub(crate) mod schemas;
 pub(crate) mod shown;

@@ -5,8 +5,9 @@ use crate::authorization::Standings;
 use crate::guards::{is_defeated, is_outgrown};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_abandoned;
-use crate::plan::renewal::successors;
+use crate::plan::renewal::last_renewal;
 use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
+use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::kind::Decision;
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};
@@ -26,7 +27,7 @@ impl Planner<'_> {
             }
 
             let has_same_terms =
-                vote.content.action == draft.action && vote.content.parameters == draft.parameters;
+                vote.content.action == draft.action && draft.has_parameters_of(&vote.content);
             // With another title or description, a member can make a new case for terms that were voted down.
             let would_split = || approves && !is_defeated(state, vote);
             has_same_terms && (is_same_text || would_split()) && self.can_join(vote)
@@ -108,37 +109,20 @@ impl Planner<'_> {
         None
     }
 
-    /// The last of a grant's renewals with the same scope, or the grant itself.
-    fn last_renewal(&self, id: GrantId) -> GrantId {
-        let scope = |id| self.ledger.grants.get(id).map(|grant| &grant.terms.scope);
-        let renewals = successors(&self.ledger, id).take_while(|next| scope(*next) == scope(id));
-        renewals.last().unwrap_or(id)
-    }
-
-    /// The open votes that would revoke a grant, including those that only wait for the host.
-    fn open_revocations(&self, id: GrantId) -> impl Iterator<Item = &ProposalState> {
-        let grant = self.ledger.grants.get(id).into_iter();
-        let open = grant.flat_map(|it| self.signed.proposals.open_about(it.terms.subject.as_str()));
-        open.filter(move |vote| {
-            let revoked = vote.content.action.revokes();
-            revoked.is_some_and(|(_, terms)| terms.grant_id.is_none_or(|only| only == id))
-        })
-    }
-
     /// Whether a grant, or its latest renewal, was revoked or replaced by other terms. An open revocation counts,
     /// because a second grant would outlast it.
     fn was_ended(&self, id: GrantId) -> bool {
-        let id = self.last_renewal(id);
+        let id = last_renewal(&self.ledger, id);
         let standing = Standings::of(&self.ledger).grant(id, self.now.max(self.ledger.now));
         standing.is_some_and(|it| it.ended_by.is_some())
-            || self.open_revocations(id).next().is_some()
+            || open_revocations(&self.signed, id).next().is_some()
     }
 
     /// Whether a grant, or its latest renewal, allows now or later.
     fn still_allows(&self, id: GrantId) -> bool {
-        let id = self.last_renewal(id);
+        let id = last_renewal(&self.ledger, id);
         // A revocation that waits for the host may have ended it already.
-        let is_contested = self.open_revocations(id).next().is_some();
+        let is_contested = open_revocations(&self.signed, id).next().is_some();
         !is_contested && !Standings::of(&self.ledger).periods(id, self.now).is_empty()
     }
 
@@ -175,4 +159,14 @@ impl Planner<'_> {
         });
         (again.is_said_by(earlier) && is_recent && self.still_allows(id)).then_some(id)
     }
+}
+
+/// The open votes that would revoke a grant.
+pub fn open_revocations(state: &State, id: GrantId) -> impl Iterator<Item = &ProposalState> {
+    let grant = state.grants.get(id).into_iter();
+    let open = grant.flat_map(|it| state.proposals.open_about(it.terms.subject.as_str()));
+    open.filter(move |vote| {
+        let revoked = vote.content.action.revokes();
+        revoked.is_some_and(|(_, terms)| terms.grant_id.is_none_or(|only| only == id))
+    })
 }

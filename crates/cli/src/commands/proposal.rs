@@ -13,6 +13,7 @@ use crate::session::{CliSession, PastArgs};
 use althing::State;
 use althing::authorization::VoteBrief;
 use althing::model_files::ProposedFiles;
+use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalStatus;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim};
@@ -125,6 +126,7 @@ struct ShownProposal {
     view: ProposalView,
     #[serde(flatten)]
     files: ProposedFiles,
+    outcome: ProposalOutcome,
     consequences: Vec<String>,
     /// What the vote still needs, if it is open.
     next_step: Option<String>,
@@ -184,6 +186,7 @@ pub fn run(
                 next_step: progress::next_step(&state, &names, proposal),
                 view,
                 files,
+                outcome: ProposalOutcome::of(&state, proposal, state.at),
                 consequences: consequences::all(&state, &names, local, proposal, state.at),
             })?;
         }

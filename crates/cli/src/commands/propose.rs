@@ -2,6 +2,7 @@
 
 mod files;
 mod group;
+mod remote;
 mod renewal;
 mod terms;
 
@@ -15,6 +16,7 @@ use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
+use althing::plan::request::{GrantRequest, RequestedAction};
 use althing::rules::State;
 use althing::rules::action::{Action, GrantTerms, RevocationTerms};
 use althing::rules::kind::GrantKind;
@@ -22,7 +24,9 @@ use althing::values::label::{Prose, Title};
 
 use files::NamedFiles;
 use group::{AddMemberArgs, ChangeMemberArgs, RemoveMemberArgs, ReplaceKeyArgs, UpdatePolicyArgs};
+use remote::Requestable;
 use renewal::RenewalArgs;
+pub(super) use terms::name_error;
 use terms::{DelegationArgs, FreezeArgs, GrantArgs, LiftArgs, RevocationArgs};
 
 /// Examples of every kind.
@@ -44,7 +48,7 @@ pub enum ProposeCommand {
   althing propose authorize-model triage --artifact ./triage-1.2 --scope environment=prod \\
       --scope max_rate_qps=50 --duration 90d --title 'Triage 1.2' --approve"
     ))]
-    AuthorizeModel(Proposed<GrantArgs>),
+    AuthorizeModel(Requestable<Proposed<GrantArgs>>),
     /// Revoke a model's grants, or one of them.
     #[command(after_long_help = help!(
         "  althing propose revoke-model triage --title 'Too many false alarms' --as clinic"
@@ -55,7 +59,7 @@ pub enum ProposeCommand {
         "  althing propose authorize-agent porter --title 'Plans beds' --as clinic \\
       --scope tool=beds.plan --scope max_amount=100 --duration 30d"
     ))]
-    AuthorizeAgent(Proposed<GrantArgs>),
+    AuthorizeAgent(Requestable<Proposed<GrantArgs>>),
     /// Revoke an agent's grants, or one of them.
     #[command(after_long_help = help!(
         "  althing propose revoke-agent porter --grant 3f2a --title 'Trial is over' --as clinic"
@@ -76,10 +80,11 @@ pub enum ProposeCommand {
     #[command(after_long_help = help!(
         "  althing propose renew triage --approve --as clinic
   althing propose renew triage --where environment=prod --artifact ./triage-1.3 --approve
+  althing propose renew triage --where environment=prod --artifact ./build --remote --json
   althing propose renew porter --scope max_amount=50 --approve
   althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'"
     ))]
-    Renew(RenewalArgs),
+    Renew(Requestable<RenewalArgs>),
     /// Stop a model or agent, or everything, for a while.
     #[command(after_long_help = help!(
         "  althing propose emergency-freeze triage --duration 12h --title 'Incident' --approve
@@ -122,6 +127,16 @@ It takes effect as soon as more than a third of the weight approves."
   althing propose update-policy policy.json --title 'Two doctors' --as clinic"
     ))]
     UpdatePolicy(Proposed<UpdatePolicyArgs>),
+}
+
+impl ProposeCommand {
+    pub const fn is_remote(&self) -> bool {
+        match self {
+            Self::AuthorizeModel(it) | Self::AuthorizeAgent(it) => it.remote,
+            Self::Renew(it) => it.remote,
+            _ => false,
+        }
+    }
 }
 
 /// A proposal: what it is about, and the case for it.
@@ -179,7 +194,8 @@ pub fn run(
         Kind::RevokeDelegation(args) => {
             desk.revoke(args, GrantKind::Delegation, Action::RevokeDelegation)
         }
-        Kind::Renew(args) => {
+        Kind::Renew(it) if it.remote => remote::send(|| it.args.request(session), session, output),
+        Kind::Renew(Requestable { args, .. }) => {
             let files = args.files()?;
             desk.sign(args.approve, &args.signing, |state| {
                 args.draft(state, &files, session)
@@ -203,12 +219,34 @@ struct Desk<'a> {
 impl Desk<'_> {
     fn grant(
         &self,
-        proposed: &Proposed<GrantArgs>,
+        grant: &Requestable<Proposed<GrantArgs>>,
         kind: GrantKind,
         action: fn(GrantTerms) -> Action,
     ) -> Result<ExitReason, CliError> {
+        let proposed = &grant.args;
+        if grant.remote {
+            return remote::send(|| self.request(proposed, kind), self.session, self.output);
+        }
         self.propose_files(proposed, &proposed.terms, |state, files| {
-            proposed.terms.terms(state, kind, files).map(action)
+            proposed.terms.terms(Some(state), kind, files).map(action)
+        })
+    }
+
+    fn request(
+        &self,
+        proposed: &Proposed<GrantArgs>,
+        kind: GrantKind,
+    ) -> Result<GrantRequest, CliError> {
+        let files = proposed.terms.files()?;
+        let terms = proposed.terms.terms(None, kind, &files)?;
+        Ok(GrantRequest {
+            model_files: files.lists(&terms.scope, proposed.terms.lists_names(), self.session),
+            action: match kind {
+                GrantKind::Model => RequestedAction::AuthorizeModel(terms),
+                _ => RequestedAction::AuthorizeAgent(terms),
+            },
+            title: Some(proposed.case.title.clone()),
+            description: proposed.case.description.clone(),
         })
     }
 

@@ -3,14 +3,15 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
+use super::propose::name_error;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
-use althing::NodeId;
 use althing::values::label::Label;
 use althing::values::time::Timestamp;
+use althing::{NodeId, Subject, SubjectName};
 use althing_app::status::ExpiringToken;
 use althing_server::TokenScope;
 use althing_server::tokens::{ApiToken, TokenBinding, TokenError, TokenFile};
@@ -23,6 +24,7 @@ pub enum TokenCommand {
     #[command(after_long_help = help!(
         "  althing token create triage-service --scope check
   althing token create board-chair --scope sign --member clinic
+  althing token create ci --propose triage
   althing token create on-call --operator
   althing token create dashboard --scope read --expires 2027-01-01T00:00:00Z"
     ))]
@@ -44,15 +46,19 @@ pub struct CreateTokenArgs {
     #[arg(
         long = "scope",
         value_name = "SCOPE",
-        required_unless_present = "operator"
+        required_unless_present_any = ["operator", "propose"]
     )]
     scopes: Vec<TokenScope>,
-    /// The member that a `sign` token signs for. [default: the member whose key you hold]
+    /// The member that a `sign` or --propose token signs for. [default: the member whose key you hold]
     #[arg(long, value_name = "MEMBER")]
     member: Option<String>,
     /// Allow blocking and unblocking subjects on this installation. Includes the token scope `check`.
     #[arg(long)]
     operator: bool,
+    /// Allow `propose --remote` for this model or agent, but no voting. Write a new agent as urn:agent:NAME. Includes
+    /// the token scope `check`. Repeatable.
+    #[arg(long, value_name = "SUBJECT")]
+    propose: Vec<SubjectName>,
     /// When the token expires. [default: never]
     #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
     expires: Option<Timestamp>,
@@ -75,6 +81,7 @@ struct TokenView {
     expires_at: Option<Timestamp>,
     member: Option<NodeId>,
     operator: bool,
+    proposes: Vec<Subject>,
 }
 
 impl TokenView {
@@ -87,19 +94,23 @@ impl TokenView {
             expires_at: token.expires_at,
             member: binding.member(),
             operator: binding.is_operator(),
+            proposes: binding.proposes().iter().cloned().collect(),
         }
     }
 
     fn scopes(&self) -> String {
-        let mut names: Vec<&str> = self.scopes.iter().map(|scope| scope.name()).collect();
-        names.extend(self.operator.then_some("operator"));
+        let mut names = Vec::from_iter(self.scopes.iter().map(ToString::to_string));
+        names.extend(self.operator.then(|| "operator".to_owned()));
+        names.extend(self.proposes.iter().map(|it| format!("propose {it}")));
         names.join(", ")
     }
 
     fn signs_for(&self) -> String {
         match self.member {
             Some(member) => member.short(),
-            None if self.scopes.contains(&TokenScope::Sign) => "not bound yet".to_owned(),
+            None if self.scopes.contains(&TokenScope::Sign) || !self.proposes.is_empty() => {
+                "not bound yet".to_owned()
+            }
             None => String::new(),
         }
     }
@@ -199,12 +210,18 @@ pub fn run(
             }
 
             let mut scopes = create.scopes.clone();
-            scopes.extend(create.operator.then_some(TokenScope::Check));
+            if create.operator || !create.propose.is_empty() {
+                scopes.push(TokenScope::Check);
+            }
             scopes.sort_unstable();
             scopes.dedup();
             let mut binding = member_binding(create, session, output)?;
             if create.operator {
                 binding = binding.with_operator();
+            }
+            for name in &create.propose {
+                let (_, subject) = name.actor(&session.view()?.state).map_err(name_error)?;
+                binding = binding.with_proposals_for(subject);
             }
 
             let new =
@@ -244,18 +261,18 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Binds a `sign` token to the named member, or to the only member whose key is here.
+/// Binds a token that signs or proposes to the named member, or to the only member whose key is here.
 fn member_binding(
     create: &CreateTokenArgs,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<TokenBinding, CliError> {
     let unbound = TokenBinding::default();
-    if !create.scopes.contains(&TokenScope::Sign) {
+    if !create.scopes.contains(&TokenScope::Sign) && create.propose.is_empty() {
         return match create.member {
             Some(_) => Err(CliError::usage(
                 "token.member",
-                "--member requires --scope sign",
+                "--member requires --scope sign or --propose",
             )),
             None => Ok(unbound),
         };

@@ -128,11 +128,8 @@ impl Server {
                 } => (format!("{url} says: {detail}"), hint.as_deref()),
                 _ => (error.to_string(), None),
             };
-            CliError::new(ExitReason::Failure, error.code(), message).hint(
-                hint.unwrap_or(
-                    "check ALTHING_URL, the token (scope record) and the server's /readyz",
-                ),
-            )
+            CliError::new(ExitReason::Failure, error.code(), message)
+                .hint(hint.unwrap_or("check ALTHING_URL, the token and the server's /readyz"))
         })
     }
 

@@ -5,6 +5,7 @@ mod cursors;
 mod following;
 mod hearing;
 mod machine_list;
+mod pipeline;
 mod proving;
 mod relying;
 mod restoring;

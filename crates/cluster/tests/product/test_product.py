@@ -24,6 +24,28 @@ class Product(GroupTest):
             member.awaits("sepsis", ALLOWED)
         self.assertGreater(members[0].cluster()["height"], before)
 
+    def test_a_pipeline_proposes_through_a_node_while_there_is_a_quorum(self):
+        a, b, c, d = self.cluster()
+        b.stop()
+        b.serve("--sign-as", "b")
+        b.hears()
+        pipeline = Member(self, "pipeline")
+        pipeline.env |= {"ALTHING_URL": b.url, "ALTHING_TOKEN": b.run("token create ci --propose triage")["secret"]}
+        release = "propose renew triage --remote --version"
+
+        asked = pipeline.run(f"{release} 2")
+        self.assertEqual(asked["outcome"], "waiting")
+        self.assertEqual(pipeline.run(f"{release} 2"), asked)
+        for member in a, c, d:
+            member.vote(asked["proposal_id"])
+        wait_until(lambda: pipeline.run(f"{release} 2") == asked | {"outcome": "approved"}, "the approval")
+
+        c.stop()
+        d.stop()
+        b.hears("c", "d")
+        self.assertEqual(pipeline.run(f"{release} 3", code=UNAVAILABLE)["error"]["code"], "cluster.no-quorum")
+        self.assertEqual(len((b.ledger / "signing-log.jsonl").read_text().splitlines()), 1)
+
     def test_ordinary_commands_pages_and_routes_work_on_a_node(self):
         a, b, c, d = members = self.cluster()
         self.assertTrue(b.run("cluster status")["has_quorum"])

@@ -97,7 +97,8 @@ impl Node {
         let draft = proposal.build()?;
         let plan = self.prepare_for(key, &Intent::propose(draft.clone()))?;
         // The key is borrowed immutably, so it can't journal a ballot, and the plan's extra steps are not signed.
-        self.submit_proposal(key, &plan, draft)
+        let (id, committed) = self.submit_proposal(key, &plan, draft, &mut |_| Ok(()))?;
+        Ok(committed.into_submission(id))
     }
 
     /// Prepares and commits a ballot in one step. The proposal may be a stop that is not recorded yet. A member's

@@ -8,6 +8,7 @@ use crate::api::group;
 use crate::api::history;
 use crate::api::hosting;
 use crate::api::proofs;
+use crate::api::proposal_requests;
 use crate::api::records;
 use crate::api::schemas::{inline, of, one_or_list};
 use crate::api::stored::{self, StoredEntry};
@@ -15,6 +16,7 @@ use crate::api::submit;
 use crate::auth::access::TokenScope::{Check, Read, Record, Sign, Submit};
 use crate::http::routes;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::request::GrantRequest;
 use althing::rules::statements::HostElection;
 use althing::{Command, Signed};
 use althing_hosting::{HostLogin, RestoredEntries};
@@ -95,6 +97,9 @@ fn proposals() -> Vec<Endpoint> {
         post("openProposal", "/v1/proposals", submit::propose, Sign)
             .says("Signs a proposal for the service's member, and opens it")
             .accepts(of::<ProposalDraft>),
+        post("requestProposal", "/v1/proposal-requests", proposal_requests::request, Check)
+            .says("Proposes a grant without voting, or finds the proposal that it repeats. Needs a token from `--propose`")
+            .accepts(of::<GrantRequest>),
         post("castVote", "/v1/proposals/{id}/votes", submit::vote, Sign)
             .says("Signs a vote for the service's member, and casts it")
             .takes("id")

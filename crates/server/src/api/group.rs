@@ -20,6 +20,7 @@ use althing::authorization::Question;
 use althing::ledger::Moment;
 use althing::ledger::past::AsOf;
 use althing::model_files::{ApprovedFiles, ProposedFiles};
+use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, Policy, ProposalId, State, Subject};
@@ -364,6 +365,7 @@ pub(crate) async fn proposal(
         Ok(ProposalDetails::of(
             ProposalView::of(state, proposal),
             files,
+            ProposalOutcome::of(state, proposal, state.at),
         ))
     };
     shown(&asker, parameters, view).await

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use althing::model_files::ProposedFiles;
+use althing::plan::outcome::ProposalOutcome;
 use althing::{Decision, NodeId, Scope, Subject, Timestamp};
 use althing_views::View;
 use althing_views::authorizations::{GrantList, ListedGrant};
@@ -127,6 +128,8 @@ pub(crate) struct ProposalDetails {
     view: ProposalView,
     #[serde(flatten)]
     files: ProposedFiles,
+    /// What has become of it.
+    outcome: ProposalOutcome,
     /// The votes that were cast before the vote ended.
     ballots: Vec<CastBallot>,
 }
@@ -153,7 +156,7 @@ impl View for ProposalDetails {
 }
 
 impl ProposalDetails {
-    pub(crate) fn of(view: ProposalView, files: ProposedFiles) -> Self {
+    pub(crate) fn of(view: ProposalView, files: ProposedFiles, outcome: ProposalOutcome) -> Self {
         // The first release took no ballots after the decision.
         let end = view.ended.as_ref().and_then(|ended| ended.seq);
         let ballots = view.votes.iter().filter_map(|vote| {
@@ -170,6 +173,7 @@ impl ProposalDetails {
             ballots: ballots.collect(),
             view,
             files,
+            outcome,
         }
     }
 }

@@ -18,7 +18,7 @@ use althing::plan::Intent;
 use althing::rules::preview::Preview;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
-use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
+use althing::{Command, Decision, Entry, NodeId, ProposalId, State, Timestamp};
 use althing_app::invitations::Invitations;
 use althing_hosting::AlsoSigned;
 use althing_hosting::internal::ClusterRole;
@@ -192,6 +192,20 @@ pub(crate) async fn preview(
     Ok(Shown::of(&PreviewView { preview, needs }))
 }
 
+pub(super) fn log_signature(
+    asker: &Asker,
+    member: NodeId,
+    command: &Command,
+) -> std::io::Result<()> {
+    let proposal = proposal_of(command);
+    signing_log::append(asker, member, proposal, command)?;
+    tracing::info!(
+        proposal = proposal.map(|id| id.to_string()),
+        "signed for the service's member"
+    );
+    Ok(())
+}
+
 /// Prepares and commits an intent for the server's member. Requests are handled one at a time, so a repeated request
 /// yields only one statement.
 pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, HttpError> {
@@ -206,15 +220,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
         let member = key.member(&state)?;
         asker.require_member(member, &state)?;
 
-        let log = |command: &Command| {
-            let proposal = proposal_of(command);
-            signing_log::append(asker, member, proposal, command)?;
-            tracing::info!(
-                proposal = proposal.map(|id| id.to_string()),
-                "signed for the service's member"
-            );
-            Ok(())
-        };
+        let log = |command: &Command| log_signature(asker, member, command);
         let intent = intent.unless_repeated();
         let (plan, committed) = loop {
             let plan = node.prepare(member, &intent)?;

@@ -170,7 +170,13 @@ fn find(
 /// Looks up a valid token by its secret.
 pub(crate) fn token_of(tokens: &TokenFile, secret: &str) -> Result<ApiToken, HttpError> {
     let hash = Digest::of(secret.trim().as_bytes());
-    find(tokens, |it| it.sha256 == hash)?.ok_or_else(invalid)
+    find(tokens, |it| it.sha256 == hash)?.ok_or_else(|| {
+        let mut error = invalid();
+        if tokens.list().iter().flatten().any(|it| it.sha256 == hash) {
+            error.detail = "the token has expired".to_owned();
+        }
+        error
+    })
 }
 
 fn invalid() -> HttpError {

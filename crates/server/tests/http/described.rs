@@ -64,7 +64,9 @@ fn every_route_answers_as_it_is_described() {
     let open = group.open(actions::authorize("other"));
     contradict(&mut group, 2, open);
     let server = Server::start(&group, "signs tokens");
-    let operator = TokenBinding::default().with_operator();
+    let operator = TokenBinding::default()
+        .with_operator()
+        .with_proposals_for(actions::model("triage"));
     let created = group.tokens().create_bound(
         "all".parse().unwrap(),
         TokenScope::ALL.to_vec(),
@@ -131,6 +133,10 @@ fn every_route_answers_as_it_is_described() {
                 ("post", "/v1/blocks" | "/v1/blocks/remove") => {
                     (path.clone(), json!({"subject": "triage"}).to_string())
                 }
+                ("post", "/v1/proposal-requests") => (
+                    path.clone(),
+                    json!({"action": {"renew": {"subject": "triage"}}}).to_string(),
+                ),
                 ("post", "/v1/leases") => (path.clone(), json!({"leases": []}).to_string()),
                 ("post", "/v1/confirmations") => (path.clone(), json!({"has": {}}).to_string()),
                 ("post", "/v1/statements") => (path.clone(), ballot.clone()),

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 
+use althing::testing::actions;
 use althing_server::TokenScope;
+use althing_server::tokens::TokenBinding;
 
 use super::harness::{Answer, Group, Server};
 
@@ -87,4 +89,62 @@ fn no_route_may_be_cached_or_waits_for_a_slow_body() {
     ] {
         assert!(outcomes.contains(expected), "{expected}: {outcomes:#?}");
     }
+}
+
+#[test]
+fn a_proposing_token_is_a_check_token_on_every_route_but_its_own() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let member = group.ledger.view().unwrap().state.host.node;
+    let binding = TokenBinding::default()
+        .with_member(member)
+        .with_proposals_for(actions::model("triage"));
+    let created = group.tokens().create_bound(
+        "ci".parse().unwrap(),
+        vec![TokenScope::Check],
+        None,
+        binding,
+    );
+    let proposing = format!("Bearer {}", created.unwrap().secret);
+    let checking = group.token(&[TokenScope::Check]);
+    let server = Server::start(&group, "signs tokens");
+    let body = r#"{"action": {"renew": {"subject": "triage"}}}"#;
+
+    let mut differences = Vec::new();
+    let mut successes = Vec::new();
+    for path in paths(&server) {
+        let query = match path.as_str() {
+            "/v1/check" | "/v1/gate" => "?subject=triage",
+            _ => "",
+        };
+        for (method, body) in [("GET", ""), ("POST", body)] {
+            let status = |token: &str| {
+                let headers = [
+                    ("authorization", token),
+                    ("x-althing-token", token.trim_start_matches("Bearer ")),
+                ];
+                server
+                    .ask(method, &format!("{path}{query}"), &headers, body)
+                    .status
+            };
+            let own = status(&proposing);
+            if own != status(&checking) {
+                differences.push(format!("{method} {path}"));
+            }
+            if own == 200 && status("Bearer unknown") != 200 {
+                successes.push(format!("{method} {path}"));
+            }
+        }
+    }
+
+    assert_eq!(differences, ["POST /v1/proposal-requests"]);
+    assert_eq!(
+        successes,
+        [
+            "GET /v1/check",
+            "GET /v1/gate",
+            "POST /v1/gate",
+            "POST /v1/proposal-requests"
+        ]
+    );
 }

@@ -5,16 +5,8 @@ use serde_json::json;
 
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::ADDED_TERM;
-pub(crate) use althing::plan::renewal::{added_term, own_term, term};
-use althing::{Action, Grant, GrantId, Seconds, State, Timestamp};
-
-/// Whether half of a grant's term has passed.
-pub(crate) fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {
-    let end = state.grants.get(id).and_then(|grant| grant.expires_at);
-    let half = term(state, id).and_then(|term| Seconds::new(term.get() / 2));
-    end.zip(half)
-        .is_some_and(|(end, half)| end <= now.saturating_add(half))
-}
+pub(crate) use althing::plan::renewal::{added_term, is_half_over, own_term, term};
+use althing::{Action, Grant, Seconds, State, Timestamp};
 
 /// Counts a draft's duration from the end of the grant that it replaces.
 ///

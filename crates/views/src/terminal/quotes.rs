@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::Detail;
 use crate::layout::{Text, escaped};
-use crate::model::facts::{Citation, SystemFacts, member_name};
+use crate::model::facts::{Citation, SystemFacts, member_name, token_name};
 use crate::wording::consequences::{past_heading, prevailing_reason};
 use crate::wording::names::Names;
 use crate::wording::reasons::REASON_CHARS;
@@ -114,9 +114,12 @@ pub fn past(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> Text {
     text
 }
 
-/// The inventory facts and cited files that a vote also approves.
+/// The inventory facts and cited files that a vote also approves, and the token that asked for it.
 pub fn facts(parameters: &Map<String, Value>) -> Text {
     let mut text = Text::new();
+    if let Some(name) = token_name(parameters) {
+        text.quote("Requested with the token", name.as_str());
+    }
     for (label, value) in SystemFacts::of(parameters).stated() {
         text.quote(label, value);
     }

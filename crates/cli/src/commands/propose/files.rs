@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::artifact;
 use crate::error::CliError;
 use crate::session::CliSession;
 use althing::artifact::Artifact;
-use althing::model_files::MAX_LIST_BYTES;
+use althing::model_files::{MAX_LIST_BYTES, ModelFiles, PARAMETER};
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::{Action, ProposalStatus, State};
 use althing_views::layout::escaped;
@@ -46,7 +46,7 @@ impl NamedFiles {
         Ok(Self { read, prefixes })
     }
 
-    pub fn add_to_scope(&self, state: &State, scope: &mut Scope) -> Result<(), CliError> {
+    pub fn add_to_scope(&self, state: Option<&State>, scope: &mut Scope) -> Result<(), CliError> {
         let invalid = |error: &dyn ToString| CliError::usage("proposal.scope", error.to_string());
         for (_, artifact) in &self.read {
             artifact
@@ -54,6 +54,11 @@ impl NamedFiles {
                 .map_err(|error| invalid(&error))?;
         }
         for prefix in &self.prefixes {
+            let Some(state) = state else {
+                let message =
+                    format!("there is no file {prefix}, and --remote needs a whole digest");
+                return Err(CliError::usage("artifact.files", message));
+            };
             for value in known_values(state, prefix)? {
                 scope
                     .allow(ARTIFACT, value)
@@ -70,21 +75,31 @@ impl NamedFiles {
         lists_names: bool,
         session: &CliSession,
     ) -> Map<String, Value> {
+        let Some((_, terms)) = action.grants() else {
+            return Map::new();
+        };
+        match self.lists(&terms.scope, lists_names, session).as_slice() {
+            [] => Map::new(),
+            lists => Map::from_iter([(PARAMETER.to_owned(), json!(lists))]),
+        }
+    }
+
+    /// The files behind the digests in `scope`, as far as a proposal has room for them.
+    pub fn lists(&self, scope: &Scope, lists_names: bool, session: &CliSession) -> Vec<ModelFiles> {
+        let mut lists = Vec::new();
         let mut parameters = Map::new();
         for (path, artifact) in &self.read {
             let is_folder = artifact.layout().is_some();
             let files = artifact.model_files();
             // List the files only if they match the scope's digests. A bare digest has no files to list, and a
             // delegation's scope may lack the layout (the digest that also covers file names).
-            let is_proven = action
-                .grants()
-                .is_some_and(|(_, terms)| files.is_proven_by(&terms.scope));
-            if !is_proven || (is_folder && !lists_names) {
+            if !files.is_proven_by(scope) || (is_folder && !lists_names) || lists.contains(&files) {
                 continue;
             }
 
-            let was_added = files.add_to_parameters(&mut parameters);
-            if is_folder && !was_added {
+            if files.add_to_parameters(&mut parameters) {
+                lists.push(files);
+            } else if is_folder {
                 session.warn(&format!(
                     "the list of the {} files in {} was left out, because a proposal has room for {} KiB of lists; \
                      the digest still covers every file",
@@ -94,7 +109,7 @@ impl NamedFiles {
                 ));
             }
         }
-        parameters
+        lists
     }
 }
 

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use super::files::NamedFiles;
+use super::remote::whole_id;
 use super::terms::{name_error, scope_of, typed_scope};
 use crate::commands::planning::PlanArgs;
 use crate::error::CliError;
@@ -11,6 +12,7 @@ use crate::resolve;
 use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::renewal::{Renewal, RenewalError, hides_file_names};
+use althing::plan::request::{GrantRequest, RequestedAction};
 use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantId, State, Subject, SubjectName};
@@ -69,14 +71,9 @@ impl RenewalArgs {
         session: &CliSession,
     ) -> Result<ProposalDraft, CliError> {
         let (subject, grant) = self.subject_and_grant(state)?;
-        let renewal = Renewal {
-            subject,
-            grant,
-            selector: typed_scope("--where", &self.selector)?,
-            changes: scope_of(state, &self.scope, &self.version, files)?,
-            duration: self.duration,
-            expires: self.expires,
-        };
+        let renewal = self
+            .renewal(Some(state), grant, files)?
+            .with_subject(subject);
         let (id, action) = renewal
             .resolve(state)
             .map_err(|error| explain(error, &renewal, state))?;
@@ -93,6 +90,34 @@ impl RenewalArgs {
             title,
             description: self.description.clone(),
             parameters,
+        })
+    }
+
+    pub fn request(&self, session: &CliSession) -> Result<GrantRequest, CliError> {
+        let grant = self.grant.as_deref().map(whole_id).transpose()?;
+        let files = self.files()?;
+        let renewal = self.renewal(None, grant, &files)?;
+        Ok(GrantRequest {
+            model_files: files.lists(&renewal.changes, true, session),
+            action: RequestedAction::Renew(renewal),
+            title: self.title.clone(),
+            description: self.description.clone(),
+        })
+    }
+
+    fn renewal(
+        &self,
+        state: Option<&State>,
+        grant: Option<GrantId>,
+        files: &NamedFiles,
+    ) -> Result<Renewal<String>, CliError> {
+        Ok(Renewal {
+            subject: self.subject.to_string(),
+            grant,
+            selector: typed_scope("--where", &self.selector)?,
+            changes: scope_of(state, &self.scope, &self.version, files)?,
+            duration: self.duration,
+            expires: self.expires,
         })
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 
 use super::files::{ARTIFACT, NamedFiles};
+use super::remote::whole_id;
 use crate::error::CliError;
 use crate::resolve;
 use althing::names::NameError;
@@ -59,15 +60,23 @@ impl GrantArgs {
         !self.no_file_list
     }
 
+    /// There is no `state` with `--remote`.
     pub fn terms(
         &self,
-        state: &State,
+        state: Option<&State>,
         kind: GrantKind,
         files: &NamedFiles,
     ) -> Result<GrantTerms, CliError> {
-        let replaces = self.replaces.iter().map(|text| resolve::grant(state, text));
+        let replaces = self.replaces.iter().map(|text| match state {
+            Some(state) => resolve::grant(state, text),
+            None => whole_id(text),
+        });
         Ok(GrantTerms {
-            duration_seconds: self.duration.map(|length| length.counted_from(state.now)),
+            duration_seconds: self.duration.map(|length| match state {
+                Some(state) => length.counted_from(state.now),
+                // A rerun in another month has to ask for the same term.
+                None => length.nominal(),
+            }),
             expires_at: self.expires,
             fresh_within: self.fresh_within,
             not_before: self.not_before,
@@ -80,7 +89,7 @@ impl GrantArgs {
 
 /// The scope that `--scope`, `--version` and `--artifact` describe.
 pub(super) fn scope_of(
-    state: &State,
+    state: Option<&State>,
     limits: &[String],
     versions: &[String],
     files: &NamedFiles,
@@ -138,7 +147,9 @@ impl DelegationArgs {
             }
         }
 
-        let terms = self.terms.terms(state, GrantKind::Delegation, &files)?;
+        let terms = self
+            .terms
+            .terms(Some(state), GrantKind::Delegation, &files)?;
         Ok(Action::Delegation { parent, terms })
     }
 }
@@ -166,7 +177,7 @@ impl RevocationArgs {
     }
 }
 
-pub(super) fn name_error(error: NameError) -> CliError {
+pub fn name_error(error: NameError) -> CliError {
     CliError::usage("usage", error.to_string())
 }
 

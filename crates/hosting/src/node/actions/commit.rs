@@ -2,10 +2,10 @@
 
 use std::io;
 
-use super::{AlsoSigned, Committed, Plans, Submission};
+use super::{AlsoSigned, Committed, Plans};
 use crate::node::{Node, NodeError};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
-use althing::plan::{Plan, PlanStep, Purpose, StatementDraft, Wish};
+use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft, Wish};
 use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
@@ -29,6 +29,19 @@ impl Plans<'_> {
             commands.extend(self.node.sign_step(key, plan, step)?.commands);
         }
         Ok(commands)
+    }
+
+    /// Signs and submits a proposal, and none of its plan's extra steps. It is an error if the proposal is only kept.
+    pub fn propose_only(
+        self,
+        key: &JournaledKey,
+        draft: ProposalDraft,
+        mut log: impl FnMut(&Command) -> io::Result<()>,
+    ) -> Result<ProposalId, NodeError> {
+        let node = self.node;
+        let plan = node.prepare_for(key, &Intent::propose(draft.clone()))?;
+        let (id, committed) = node.submit_proposal(key, &plan, draft, &mut log)?;
+        committed.kept.map_or(Ok(id), Err)
     }
 
     /// Extends the member's approval of a stop to identical ones, so that the approvals are not split between them.
@@ -111,12 +124,13 @@ impl Node {
         key: &JournaledKey,
         plan: &Plan,
         draft: ProposalDraft,
-    ) -> Result<Submission, NodeError> {
+        log: Log<'_>,
+    ) -> Result<(ProposalId, Committed), NodeError> {
         let signed = sign_proposal(key, plan, draft, &mut Plans::of(self).known_votes(plan.at)?)?;
         let id = id_of(&signed.vote);
         let mut committed = Committed::default();
-        self.submit_step(plan, signed, &mut |_| Ok(()), &mut committed)?;
-        Ok(committed.into_submission(id))
+        self.submit_step(plan, signed, log, &mut committed)?;
+        Ok((id, committed))
     }
 
     fn submit_step(

@@ -3,6 +3,7 @@
 use super::Plans;
 use crate::node::{ClusterRole, Node, NodeError};
 use crate::protocol::facts::Facts;
+use crate::protocol::role::Reason;
 use crate::protocol::stops::{KnownStops, unsigned_twins};
 use crate::store::queue;
 use crate::store::statements::sent;
@@ -52,6 +53,21 @@ impl Node {
 }
 
 impl Plans<'_> {
+    /// Fetches the latest entries, and fails if the host, the database or a quorum of the cluster can't be reached.
+    pub fn catch_up(self) -> Result<(), NodeError> {
+        self.node.sync()?;
+        if let Some(status) = ClusterRole::of(self.node).cluster_status().transpose()?
+            && !status.quorum.has_quorum()
+        {
+            let reason = Reason::Guarded {
+                code: "cluster.no-quorum",
+                hint: "try again once `althing cluster status` shows a quorum",
+            };
+            return Err(reason.because(status.quorum.to_string()));
+        }
+        Ok(())
+    }
+
     fn add_outbox(self, state: &mut State, now: Timestamp) {
         // A stop must be possible even if the outbox can't be read.
         for kept in sent(self.node.dir()).unwrap_or_default() {

@@ -598,3 +598,38 @@ fn while_its_commit_waits_for_a_standby_a_server_denies_only_the_model_that_is_b
         keyless.exit_code("check triage") == 3
     });
 }
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_pipeline_proposes_through_a_database_and_learns_of_a_revocation() {
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+    let signer = Machine::on_database(&cluster).with_keys_of(&ada);
+    let token = signer.json("token create ci --propose triage");
+    let port = free_ports(1);
+    let _server = signer.serve(port, " --sign-as ada");
+    let pipeline = Machine::with_directory(&cluster);
+    let release = |version: u32| -> Value {
+        let output = pipeline
+            .command(&format!(
+                "propose renew triage --version {version} --remote --json"
+            ))
+            .env("ALTHING_URL", format!("http://127.0.0.1:{port}"))
+            .env("ALTHING_TOKEN", token["secret"].as_str().unwrap())
+            .output();
+        serde_json::from_slice(&output.unwrap().stdout).unwrap()
+    };
+
+    assert_eq!(release(2)["outcome"], "waiting");
+    ada.json("vote triage approve");
+    assert_eq!(release(2)["outcome"], "approved");
+    ada.json(REVOKE);
+    assert_eq!(release(2)["outcome"], "ended");
+
+    ada.json("propose authorize-model triage --version 3 --title T --approve");
+    cluster.stop(0);
+    assert!(release(4)["error"].is_object());
+    cluster.restart(0);
+    let open = ada.json("proposal list --status open");
+    assert_eq!(open["proposals"], serde_json::json!([]));
+}

@@ -1,9 +1,9 @@
-//! Permissions beyond scopes: which member a token signs for, and who is an operator.
+//! Permissions beyond scopes: which member a token signs for, who may propose, and who is an operator.
 
 use axum::http::StatusCode;
 
 use super::{TokenScope, find, invalid};
-use crate::auth::tokens::{ApiToken, TokenError};
+use crate::auth::tokens::{ApiToken, TokenBinding, TokenError};
 use crate::codes;
 use crate::error::HttpError;
 use crate::service::{Asker, Service};
@@ -32,6 +32,19 @@ impl Asker {
             .hint("create one with `althing token create NAME --operator`"))
     }
 
+    /// Returns the client's token and its binding, if it may have grants proposed.
+    pub(crate) fn require_proposer(&self) -> Result<(ApiToken, TokenBinding), HttpError> {
+        if let Some(token) = self.token()? {
+            let binding = self.service.tokens.binding(&token).map_err(failed)?;
+            if !binding.proposes().is_empty() {
+                return Ok((token, binding));
+            }
+        }
+        let message = "this requires a token from `althing token create NAME --propose SUBJECT`";
+        Err(HttpError::new(StatusCode::FORBIDDEN, "access.propose", message)
+            .hint("create a new one; a token loses its subjects if an older Althing rewrites the token files"))
+    }
+
     /// Rejects a token that belongs to another member. An unbound token is bound to `signer`, which writes to disk.
     pub(crate) fn require_member(&self, signer: NodeId, state: &State) -> Result<(), HttpError> {
         // Proxy rules belong to this one server, so they can't be meant for another member.
@@ -52,7 +65,7 @@ impl Asker {
         let [owner, signer] = [owner, signer].map(|member| state.members.name_of(member));
         let message = format!("this token signs for {owner}, but this server signs for {signer}");
         Err(HttpError::new(StatusCode::FORBIDDEN, "access.other-member", message).hint(
-            "use your own member's server, or a token from `althing token create NAME --scope sign --member MEMBER`",
+            "use your own member's server, or a token that was created with `--member` for this one",
         ))
     }
 

@@ -1,7 +1,7 @@
-//! Which member a token signs for, which tokens have the operator permission, and when tokens were last used.
+//! Which member a token signs for, what it may do beyond its scopes, and when it was last used.
 //!
 //! ```text
-//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator"}}, "used_at": {SHA256: TIME}}
+//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator", "proposes"}}, "used_at": {SHA256: TIME}}
 //! ```
 //!
 //! This is a separate file because released servers reject unknown fields in `tokens.json`.
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
 use althing::side_files::TOKEN_BINDINGS;
-use althing::{Digest, NodeId, Timestamp};
+use althing::{Digest, NodeId, Subject, Timestamp};
 
 const FILE: &str = TOKEN_BINDINGS.name();
 const VERSION: u32 = 1;
@@ -23,6 +23,9 @@ const VERSION: u32 = 1;
 pub struct TokenBinding {
     member: Option<NodeId>,
     operator: bool,
+    /// Earlier releases drop this field when they rewrite the file, which leaves a token that can only check.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    proposes: BTreeSet<Subject>,
 }
 
 impl TokenBinding {
@@ -38,6 +41,19 @@ impl TokenBinding {
     pub const fn with_operator(mut self) -> Self {
         self.operator = true;
         self
+    }
+
+    /// Lets the token have grants for this subject proposed, which no scope implies.
+    #[must_use]
+    pub fn with_proposals_for(mut self, subject: Subject) -> Self {
+        self.proposes.insert(subject);
+        self
+    }
+
+    /// The subjects for which the token can have grants proposed.
+    #[must_use]
+    pub const fn proposes(&self) -> &BTreeSet<Subject> {
+        &self.proposes
     }
 
     /// The member that the token signs for. Without one, the first server that signs for the token sets it.

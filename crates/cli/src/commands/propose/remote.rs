@@ -1,0 +1,82 @@
+//! `althing propose --remote`: ask the server in `ALTHING_URL` to propose a grant.
+
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::enforcement::server::{Server, is_given, server_url};
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use althing::plan::outcome::ProposalOutcome;
+use althing::plan::request::GrantRequest;
+use althing::{GrantId, ProposalId};
+use althing_hosting::internal::codes;
+use althing_views::layout::Text;
+
+/// A kind of proposal that a pipeline can ask for.
+#[derive(Debug, Args)]
+pub struct Requestable<T: Args> {
+    #[command(flatten)]
+    pub args: T,
+    /// Have the server in ALTHING_URL propose it, with ALTHING_TOKEN instead of a key.
+    #[arg(long, conflicts_with_all = ["approve", "signer", "out", "dry_run"])]
+    pub remote: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct RequestReport {
+    proposal_id: ProposalId,
+    outcome: ProposalOutcome,
+}
+
+impl CommandReport for RequestReport {
+    const SCHEMA: &'static str = "althing.proposal-request/1";
+
+    fn text(&self) -> String {
+        let outcome = match self.outcome {
+            ProposalOutcome::Waiting => "is waiting for the group's decision.",
+            ProposalOutcome::Approved => "is approved. Run `althing check` before you deploy.",
+            ProposalOutcome::Refused => "was refused. To ask again, give a new --title.",
+            ProposalOutcome::Ended => "passed, but its grant has ended.",
+        };
+        Text::of(format!("Proposal {} {outcome}", self.proposal_id.short())).to_string()
+    }
+}
+
+/// Builds the request only once the server is known, because hashing can take minutes.
+pub fn send(
+    request: impl FnOnce() -> Result<GrantRequest, CliError>,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    session.expect_online()?;
+    let (Some(url), false) = (server_url(), is_given("--now")) else {
+        let message = "--remote needs ALTHING_URL, and can't be used with --ledger or --now";
+        return Err(CliError::usage("usage", message));
+    };
+
+    let server = Server::new(&url, None, session)?;
+    let sent = server.send("/v1/proposal-requests", &[], Some(&json!(request()?)));
+    let answer = sent.map_err(|error| match error.code.as_str() {
+        codes::REQUEST_UNKNOWN_PATH => {
+            let message = format!("{url} is too old for --remote");
+            CliError::new(ExitReason::Failure, "server.outdated", message)
+                .hint("upgrade the server, and check that ALTHING_URL has no extra path")
+        }
+        _ => error,
+    })?;
+    let report = RequestReport::deserialize(answer).map_err(|error| {
+        let message = format!("{url} returned an invalid response: {error}");
+        CliError::new(ExitReason::Failure, "host.malformed", message)
+    })?;
+    output.show(&report)?;
+    Ok(ExitReason::Ok)
+}
+
+/// Without a ledger, there is nothing to look a prefix up in.
+pub fn whole_id(text: &str) -> Result<GrantId, CliError> {
+    let message = format!("--remote needs a grant's whole id, found {text}");
+    text.parse().map_err(|_| CliError::usage("usage", message))
+}

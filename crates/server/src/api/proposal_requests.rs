@@ -1,0 +1,94 @@
+//! Proposes a grant for a pipeline, whose token can't vote or read the ledger.
+
+use axum::http::StatusCode;
+use serde::Serialize;
+use tokio::task::block_in_place;
+
+use crate::api::shown::Shown;
+use crate::api::submit::log_signature;
+use crate::codes;
+use crate::error::HttpError;
+use crate::http::parameters::RequestBody;
+use crate::service::Asker;
+use althing::ProposalId;
+use althing::plan::outcome::ProposalOutcome;
+use althing::plan::renewal::RenewalError;
+use althing::plan::request::{GrantRequest, RequestError, Requester, Resolution};
+use althing_hosting::internal::Plans;
+use althing_views::View;
+use althing_views::wording::renewals::default_title;
+
+/// The proposal that a request has opened, or that it repeats.
+#[derive(Serialize, schemars::JsonSchema)]
+pub(crate) struct RequestedProposal {
+    /// The proposal.
+    proposal_id: ProposalId,
+    /// What has become of it.
+    outcome: ProposalOutcome,
+}
+
+impl View for RequestedProposal {
+    const SCHEMA: &'static str = "althing.proposal-request/1";
+}
+
+pub(crate) async fn request(
+    asker: Asker,
+    body: RequestBody,
+) -> Result<Shown<RequestedProposal>, HttpError> {
+    let (token, binding) = asker.require_proposer()?;
+    let request: GrantRequest = body.parse()?;
+    let service = &asker.service;
+    let signer = service.signer()?;
+    let plans = Plans::of(&service.node);
+    // This comes before the lock, so that no stop waits behind a request to a silent host.
+    block_in_place(|| plans.catch_up())?;
+
+    let mut key = signer.lock().await;
+    service.follow_rotation(&mut key).await?;
+    block_in_place(|| {
+        let now = service.ledger.now();
+        let mut state = plans.known_votes(now)?;
+        state.now = state.now.max(now);
+        let member = key.member(&state)?;
+        asker.require_member(member, &state)?;
+
+        let requester = Requester {
+            token_name: &token.name,
+            subjects: binding.proposes(),
+            member,
+        };
+        let proposal_id = match request.resolve(&state, &requester, default_title)? {
+            Resolution::Repeats(id) => id,
+            Resolution::Propose(draft) => {
+                plans.propose_only(&key, *draft, |it| log_signature(&asker, member, it))?
+            }
+        };
+        let outcome = match state.proposals.get(proposal_id) {
+            Some(earlier) => ProposalOutcome::of(&state, earlier, now),
+            None => ProposalOutcome::Waiting,
+        };
+        Ok(Shown::of(&RequestedProposal {
+            proposal_id,
+            outcome,
+        }))
+    })
+}
+
+impl From<RequestError> for HttpError {
+    fn from(error: RequestError) -> Self {
+        match error {
+            RequestError::Forbidden(_) => Self::new(StatusCode::FORBIDDEN, "access.subject", error)
+                .hint("`althing token list` on the server shows the token's subjects"),
+            RequestError::Budget => Self::conflict("member.reserve", error)
+                .hint("try again after midnight UTC, or have a member propose it"),
+            RequestError::Renewal(RenewalError::NoGrant) => Self::not_found("grant.unknown", error)
+                .hint("`althing propose authorize-model` or `authorize-agent` makes a new one"),
+            RequestError::Renewal(RenewalError::SeveralGrants(_)) => {
+                Self::conflict("grant.ambiguous", error).hint("choose one with --where KEY=VALUE")
+            }
+            RequestError::Renewal(RenewalError::Scope(_)) | RequestError::Malformed(_) => {
+                Self::bad_request(codes::BODY_MALFORMED, error)
+            }
+        }
+    }
+}
