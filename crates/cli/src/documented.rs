@@ -60,14 +60,18 @@ fn every_kind_has_its_own_options() {
     const GRANT: &str =
         "scope version artifact no-file-list duration expires not-before replaces fresh-within";
     const MEMBER: &str = "weight name role no-roles domain";
+    let requestable = format!("{GRANT} remote");
     let expected = [
-        ("authorize-model", GRANT),
+        ("authorize-model", requestable.as_str()),
         ("revoke-model", "grant"),
-        ("authorize-agent", GRANT),
+        ("authorize-agent", requestable.as_str()),
         ("revoke-agent", "grant"),
         ("delegation", &format!("{GRANT} parent")),
         ("revoke-delegation", "grant"),
-        ("renew", "grant version artifact duration expires"),
+        (
+            "renew",
+            "grant where scope version artifact duration expires remote",
+        ),
         ("emergency-freeze", "duration"),
         ("lift-freeze", ""),
         ("add-member", "name weight role domain"),
