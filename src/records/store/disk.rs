@@ -49,7 +49,7 @@ pub(crate) fn check_reserve(dir: &Path, bytes: usize) -> Result<(), RecordsError
     if disk.f_bavail.saturating_mul(disk.f_frsize) >= reserve + bytes as u64 {
         return Ok(());
     }
-    let message = "the rest of the disk is reserved for stops; `althing records prune` makes room";
+    let message = "the rest of the disk is reserved for stops; enlarge it, or delete past months with `althing records prune`";
     Err(AppendError::Full(io::Error::new(io::ErrorKind::StorageFull, message)).into())
 }
 

@@ -14,7 +14,7 @@ use crate::storage::{LedgerFiles, files};
 use crate::values::slug::Slug;
 
 pub(crate) const FILE: &str = "settings.json";
-const ADVICE: &str = "restore it from a backup, or start without it by running `althing serve --erasable` or \
+const ADVICE: &str = "restore it from a backup, or else move any damaged file aside and run `althing serve --erasable` or \
                       `--erasable=false` once. It holds the log's name, and whether new records can be erased";
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

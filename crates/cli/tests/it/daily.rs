@@ -134,8 +134,7 @@ fn voters_are_told_when_the_grant_that_a_vote_names_has_ended() {
     place.pass(&format!("revoke-model triage --grant {narrow}"));
     // Only cid has not approved the revocation.
     let shown = place.ok(&format!("vote {renewal} approve --as cid")).stderr;
-    let replaced = format!("already been replaced by {narrow:.8}");
-    assert!(shown.says(&replaced), "{shown}");
+    assert!(shown.says("already been revoked or replaced"), "{shown}");
 
     let parent = place.pass("authorize-agent porter");
     let held = place.pass(&format!("delegation helper --parent {parent}"));

@@ -218,16 +218,18 @@ pub(crate) fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> O
     let old = terms.replaces.iter().find(has_ended)?;
     let (by, _) = state.grants.get(*old)?.ended?;
     let (noun, short) = (names.grant_noun(), old.short());
-    Some(if state.grants.get(by).is_some() {
-        let by = by.short();
-        format!(
-            "The {noun} {short} has already been replaced by {by}. Passing this adds another {noun}, and does not end {by}."
-        )
-    } else {
-        format!(
-            "The {noun} {short} has already been revoked. Passing this gives a new {noun} in its place."
-        )
-    })
+    Some(
+        if state.grants.get(by).is_some_and(|it| it.ended.is_none()) {
+            let by = by.short();
+            format!(
+                "The {noun} {short} has already been replaced by {by}. Passing this adds another {noun}, and does not end {by}."
+            )
+        } else {
+            format!(
+                "The {noun} {short} has already been revoked or replaced. Passing this gives a new {noun} in its place."
+            )
+        },
+    )
 }
 
 fn escaped_revocation(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {

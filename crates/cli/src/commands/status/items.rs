@@ -394,11 +394,8 @@ fn for_voter(stop: &ConfirmedStop) -> Vec<String> {
     }
 
     let stopped = members.with(Outcome::Stopped).map(|it| it.member.clone());
-    match joined(stopped, "and") {
-        Some(stopped) => vec![
-            format!("it has stopped at {stopped}"),
-            "no other member has reported running it".to_owned(),
-        ],
-        None => vec!["no member has reported running it".to_owned()],
-    }
+    let mut clauses =
+        Vec::from_iter(joined(stopped, "and").map(|it| format!("it has stopped at {it}")));
+    clauses.push("not every member has confirmed yet".to_owned());
+    clauses
 }

@@ -68,8 +68,13 @@ fn an_overtaken_vote_is_always_listed_and_needs_attention() {
         notices.any(|it| it["topic"] == "revoked_returning" && it["proposal_id"] == upgrade)
     };
     assert!(!is_noticed());
-    place.pass(hotfix);
+    let hotfix = place.pass(hotfix);
     assert!(is_noticed());
+    let plan = place.ok(&format!("vote {upgrade} approve --dry-run --as bea"));
+    assert!(
+        plan.stdout.says(&format!("does not end {hotfix:.8}")),
+        "{plan:?}"
+    );
 }
 
 #[test]
