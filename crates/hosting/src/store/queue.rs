@@ -16,11 +16,11 @@ use crate::protocol::queue::Queue;
 use crate::protocol::statements::open_stops;
 use crate::protocol::stops::Pool;
 use crate::store::place::Lock;
-use althing::State;
 use althing::authorization::Installation;
 use althing::guards::overtaken_revocations;
 use althing::side_files::{DROPPED, OUTBOX, OUTBOX_TERM, PENDING_STOPS, REPLICA_LOCK};
 use althing::storage::files;
+use althing::{Command, State};
 
 /// The pending stops that this process could not store, by directory.
 static UNSAVED: Mutex<BTreeMap<PathBuf, Pool>> = Mutex::new(BTreeMap::new());
@@ -211,6 +211,21 @@ pub(crate) fn has_unsaved(dir: &Path) -> bool {
     lock(&UNSAVED).contains_key(dir)
 }
 
+/// The statements of stops that would be lost if this process ended now.
+pub(crate) fn unsaved_statements(dir: &Path, facts: Facts<'_>) -> Vec<Command> {
+    if !has_unsaved(dir) {
+        return Vec::new();
+    }
+    let stored = StoredQueue::open(dir);
+    let mut saved = stored.queue.waiting_commands();
+    for stop in stored.stored_stops.judge(facts) {
+        saved.extend(stop.statements);
+    }
+    let mut statements = stored.queue.recordable_stops(facts);
+    statements.retain(|command| !saved.contains(command));
+    statements
+}
+
 /// A counter that grows whenever this process's unsaved stops change, which no file stamp would show.
 pub(crate) fn unsaved_changes() -> u64 {
     UNSAVED_CHANGES.load(SeqCst)
@@ -247,8 +262,8 @@ pub(crate) fn migrate(dir: &Path, term: u64) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use althing::Decision;
     use althing::testing::{StandInVerifier, TestGroup, actions};
-    use althing::{Command, Decision};
 
     use super::*;
 

@@ -1,8 +1,9 @@
 //! Stops without a host, and a host that comes back.
 
+use althing::side_files::{OUTBOX, PENDING_STOPS};
 use althing::testing::actions::{authorize, freeze, revoke};
 use althing::{Action, Command, Decision, ProposalStatus};
-use althing_hosting::{Node, dropped_statements, sent};
+use althing_hosting::{Node, StopRequest, dropped_statements, sent};
 
 use crate::world::{DAY, World, draft};
 use althing::ledger::signing::JournaledKey;
@@ -40,6 +41,38 @@ pub fn statuses(world: &World, member: usize, action: &Action) -> Vec<ProposalSt
 pub fn plant(world: &World, statements: &[Command]) -> &'static str {
     world.plant(2, "stops", serde_json::json!(statements));
     world.answer(2, "x")
+}
+
+#[test]
+fn a_stop_that_is_neither_stored_nor_passed_on_fails_until_a_peer_has_it() {
+    for (member, is_deciding) in [(0, true), (0, false), (1, true), (1, false)] {
+        let world = World::new(3);
+        if is_deciding {
+            assert!(stop(&world, 2, revoke("x")));
+            world.settle();
+        }
+        world.members().for_each(|member| world.stop(member));
+        world.fill_disk(member, true);
+        for file in [PENDING_STOPS, OUTBOX] {
+            std::fs::create_dir(world.dir(member).join(format!("{}.tmp", file.name()))).unwrap();
+        }
+        let request = StopRequest::revoke("urn:model:x".parse().unwrap(), Default::default());
+        let attempt = || {
+            world.wait(1);
+            let mut key = world.key(member, &world.view(member).state);
+            world.cli(member, |node| node.stop(&mut key, &request))
+        };
+
+        // The second attempt has nothing left to sign.
+        for _ in 0..2 {
+            assert_eq!(attempt().unwrap_err().code(), "stop.undelivered");
+        }
+
+        world.start(2);
+        assert_eq!(attempt().unwrap().is_stopped(), is_deciding);
+        assert!(PENDING_STOPS.exists(world.dir(2)));
+        assert_eq!(world.answer(2, "x") == "revoked", is_deciding);
+    }
 }
 
 #[test]

@@ -113,8 +113,9 @@ impl Node {
             plan.intent.wish,
             Wish::Stop { .. } | Wish::FreezeEverything { .. }
         );
-        if is_stop && self.situation().writes_directly() {
-            self.deliver_stop(&votes, &mut committed)?;
+        if is_stop {
+            let delivered = self.deliver_stop(&votes, &mut committed);
+            self.check_stop_survives(&votes).and(delivered)?;
         }
         Ok((committed, votes))
     }

@@ -3,6 +3,7 @@
 use super::commit::Log;
 use super::{Committed, StopOutcome};
 use crate::error::CopyError;
+use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError, Replication};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::proposal_of;
@@ -13,6 +14,8 @@ use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
 use althing::{Action, Command, Digest, ProposalId, SubjectName};
+
+const UNDELIVERED: &str = "stop.undelivered";
 
 /// What a member asks [`Node::stop`] for.
 #[derive(Debug, Clone)]
@@ -68,7 +71,7 @@ impl Node {
     ///
     /// # Errors
     /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
-    /// With the code `stop.undelivered`, the approval counts here, and is kept until a sync can give it to the database.
+    /// With the code `stop.undelivered`, the approval counts here at most: neither a peer nor the ledger has it.
     /// Repeat the call until it succeeds, because members who can't see each other's votes each open their own.
     /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`].
     pub fn stop(
@@ -131,6 +134,9 @@ impl Node {
         votes: &[Digest],
         committed: &mut Committed,
     ) -> Result<(), NodeError> {
+        if !self.situation().writes_directly() {
+            return Ok(());
+        }
         let view = self.latest_view()?;
         let facts = Facts::new(&view.state, self.ledger.now());
         let mut missing = queue::load(self.dir()).recordable_stops(facts);
@@ -163,6 +169,32 @@ impl Node {
         Err(undelivered(failure, hint))
     }
 
+    /// Fails if a statement on `votes` is only in this process's memory, and no peer can be given it.
+    pub(super) fn check_stop_survives(&self, votes: &[Digest]) -> Result<(), NodeError> {
+        let view = self.latest_view()?;
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let unsaved = queue::unsaved_statements(self.dir(), facts);
+        let mut unsaved = unsaved.iter().filter_map(proposal_of);
+        if !unsaved.any(|hash| votes.contains(&hash)) {
+            return Ok(());
+        }
+
+        // `gossip` would also count a server that answers but takes no statements.
+        let taken = self.settings.executor.map(&self.peer_list(false), |peer| {
+            self.connect_to_peer(peer, TIMEOUT)
+                .is_ok_and(|server| self.exchange_with(peer, &server, None, true).is_ok())
+        });
+        if taken.contains(&true) {
+            return Ok(());
+        }
+        Err(CopyError::coded(
+            UNDELIVERED,
+            "your approval could be neither stored nor passed on, so it counts on this machine at most",
+            "free space on the ledger's disk and repeat the stop, or sign it on another machine",
+        )
+        .into())
+    }
+
     /// Returns whether a stop is among the pending stops, and so reaches the peers even if the host did not get it.
     pub(super) fn is_pending(&self, proposal: ProposalId) -> bool {
         let Ok(report) = self.report() else {
@@ -187,7 +219,7 @@ fn undelivered(failure: &NodeError, hint: &str) -> NodeError {
         other => other.to_string(),
     };
     CopyError::coded(
-        "stop.undelivered",
+        UNDELIVERED,
         format!("your approval is signed and kept, but it has not left this machine: {cause}"),
         hint,
     )
