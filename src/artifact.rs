@@ -10,7 +10,7 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest as _, Sha256};
+use aws_lc_rs::digest;
 
 use crate::model_files::{FileList, ModelContents, ModelFiles};
 use crate::values::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE};
@@ -231,12 +231,12 @@ fn about(path: &Path, error: &io::Error) -> io::Error {
 }
 
 fn hash_file(path: &Path, mut advance: impl FnMut(u64)) -> io::Result<[u8; 32]> {
-    let (mut file, mut hash) = (File::open(path)?, Sha256::new());
+    let (mut file, mut hash) = (File::open(path)?, digest::Context::new(&digest::SHA256));
     let mut chunk = vec![0; 1 << 20];
     loop {
         let read = file.read(&mut chunk)?;
         if read == 0 {
-            return Ok(hash.finalize().into());
+            return hash.finish().as_ref().try_into().map_err(io::Error::other);
         }
         hash.update(&chunk[..read]);
         advance(read as u64);
