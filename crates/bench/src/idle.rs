@@ -22,7 +22,8 @@ const SETTLING: usize = 60;
 
 const ANNOUNCING: usize = 10;
 
-static BYTES: AtomicUsize = AtomicUsize::new(0);
+/// The bytes that have passed any [`proxy`].
+pub static BYTES: AtomicUsize = AtomicUsize::new(0);
 static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
 
 /// Measures a group of the usual size, and one ten times as large.
@@ -74,7 +75,7 @@ fn measure(members: usize) -> Outcome {
 }
 
 /// Starts a proxy for `server`, and returns its address.
-fn proxy(server: SocketAddr) -> io::Result<SocketAddr> {
+pub fn proxy(server: SocketAddr) -> io::Result<SocketAddr> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
     thread::spawn(move || {

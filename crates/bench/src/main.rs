@@ -13,6 +13,7 @@ mod builds;
 mod clients;
 mod cluster;
 mod enforcement;
+mod fan_out;
 mod full_replay;
 mod growth;
 mod idle;
@@ -25,7 +26,6 @@ mod records;
 mod replicas;
 mod start_up;
 mod stops;
-mod switchboard;
 mod wrappers;
 
 use std::env;
@@ -53,9 +53,9 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
+PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, fan-out, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers`, `stops` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+`ledgers`, `stops`, `fan-out` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -102,6 +102,7 @@ fn run() -> Outcome {
         ("clients", clients::record),
         ("replicas", stops::at_length),
         ("stops", stops::by_path),
+        ("fan-out", fan_out::cost),
         ("cluster", cluster::measure),
         ("idle", idle::traffic),
         ("pages", pages::show),

@@ -38,10 +38,18 @@ pub fn group(members: usize, voters: usize) -> Outcome<TestGroup> {
     Ok(group)
 }
 
-/// Gives the installation in `dir` the key that a test group derives for a member.
-pub fn import_key(member: usize, dir: &Path) -> Outcome {
+/// The key that a test group derives for a member.
+pub fn key_of(member: usize) -> Outcome<SigningKey> {
     let seed = Digest::of(format!("althing test key {member}").as_bytes());
-    let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
+    Ok(SigningKey::from_seed(
+        KeyAlgorithm::MlDsa44,
+        seed.as_bytes(),
+    )?)
+}
+
+/// Gives the installation in `dir` a member's key.
+pub fn import_key(member: usize, dir: &Path) -> Outcome {
+    let key = key_of(member)?;
     KeyStore::new(dir.join("keys")).import(&format!("member-{member}"), &key, None)?;
     Ok(())
 }
@@ -179,6 +187,11 @@ impl Client {
     /// The body of the response to a request without a body.
     pub fn ask(&mut self, request: &str) -> Outcome<String> {
         self.send(request, "", "")?;
+        self.receive()
+    }
+
+    /// The body of the next response.
+    pub fn receive(&mut self) -> Outcome<String> {
         let mut length = None;
         for line in self.stream.by_ref().lines() {
             let line = line?;

@@ -15,8 +15,8 @@ use althing::testing::{TestGroup, actions};
 use althing::{Command, Decision};
 use tempfile::TempDir;
 
+use crate::idle::proxy;
 use crate::members::{Client, Server, command_of, free_address, group};
-use crate::switchboard::Switchboard;
 use crate::{Outcome, new_dir, output};
 
 /// The pause between two rounds of checks.
@@ -35,24 +35,26 @@ const PATIENCE: Duration = Duration::from_secs(180);
 #[derive(Clone, Copy)]
 pub struct Layout {
     pub replicas: usize,
+    /// The number of further members, which run nothing.
+    pub absent: usize,
     /// The number of members whose ballots decide.
     pub voters: usize,
     /// The number of members that announce an address, starting with the host.
     pub announcing: usize,
-    /// True if the replicas' addresses are those of a [`Switchboard`].
+    /// True if the replicas' addresses are those of a [`proxy`] that counts bytes.
     pub has_proxies: bool,
     /// The minimum length of the ledger.
     pub entries: u64,
     pub revocations: usize,
 }
 
-/// A group whose members all serve, with revocations that each lack one ballot.
+/// A group whose members serve, with revocations that each lack one ballot.
 pub struct Group {
     /// The servers, indexed by member. Declared before `root`, so that they stop before their directory is deleted.
-    servers: Vec<Server>,
+    pub servers: Vec<Server>,
     root: TempDir,
     build: Option<PathBuf>,
-    pub switchboard: Switchboard,
+    pub members: TestGroup,
     /// The deciding ballots that are left, each with its model.
     ballots: Vec<(usize, Command)>,
     /// The member whose server receives the ballots, and the authorization header for that server.
@@ -63,11 +65,11 @@ pub struct Group {
 }
 
 /// A deciding ballot that has been sent.
-pub struct Revocation {
+struct Revocation {
     check: String,
     sent_at: Instant,
     /// The replicas that have not denied yet.
-    waiting: Vec<(usize, Client)>,
+    waiting: Vec<Client>,
 }
 
 impl Group {
@@ -78,13 +80,12 @@ impl Group {
         let (group, ballots) = prepare(layout)?;
         drop(group.writer_in(&dir(0)));
 
-        let switchboard = Switchboard::new((0..=layout.replicas).map(|member| group.id(member)));
         let (mut servers, mut urls) = (Vec::new(), Vec::new());
         for member in 0..=layout.replicas {
             let address = free_address();
             let url = match member {
                 _ if member >= layout.announcing => None,
-                1.. if layout.has_proxies => Some(switchboard.add(member, address)?),
+                1.. if layout.has_proxies => Some(proxy(address)?),
                 _ => Some(address),
             };
             urls.extend(url);
@@ -97,7 +98,7 @@ impl Group {
             servers,
             root,
             build: build.map(Path::to_owned),
-            switchboard,
+            members: group,
             ballots,
             entrance: Default::default(),
             submissions: Vec::new(),
@@ -157,14 +158,14 @@ impl Group {
     pub fn revoke(&mut self, count: usize) -> Outcome<Vec<Duration>> {
         let mut delays = Vec::new();
         for _ in 0..count {
-            delays.extend(self.send_ballot()?.await_denials(|_| true)?);
+            delays.extend(self.send_ballot()?.await_denials()?);
         }
         Ok(delays)
     }
 
     /// Waits until the servers have finished with the last stop. They all share this machine, where confirming one stop
     /// would otherwise delay the next.
-    fn await_idle(&self) -> Outcome {
+    pub fn await_idle(&self) -> Outcome {
         let servers = u32::try_from(self.servers.len())?;
         await_that("the servers to become idle", || {
             let before = self.cpu_time();
@@ -174,7 +175,7 @@ impl Group {
     }
 
     /// Sends the next deciding ballot, once the group is idle.
-    pub fn send_ballot(&mut self) -> Outcome<Revocation> {
+    fn send_ballot(&mut self) -> Outcome<Revocation> {
         self.await_idle()?;
         let (model, ballot) = self.ballots.pop().ok_or("no revocation is left")?;
         let (entrance, headers) = &self.entrance;
@@ -186,7 +187,7 @@ impl Group {
             if !client.ask(&check)?.contains("\"allowed\":true") {
                 return Err("the model was denied before its revocation".into());
             }
-            waiting.push((member, client));
+            waiting.push(client);
         }
 
         let ballot = serde_json::to_string(&ballot)?;
@@ -203,10 +204,10 @@ impl Group {
 }
 
 impl Revocation {
-    /// Waits for the chosen replicas, and returns the time to each denial.
-    pub fn await_denials(&mut self, is_chosen: fn(usize) -> bool) -> Outcome<Vec<Duration>> {
+    /// Waits for the replicas, and returns the time to each denial.
+    fn await_denials(&mut self) -> Outcome<Vec<Duration>> {
         let mut delays = Vec::new();
-        while self.waiting.iter().any(|(member, _)| is_chosen(*member)) {
+        while !self.waiting.is_empty() {
             if self.sent_at.elapsed() > PATIENCE {
                 return Err("a replica never denied the model".into());
             }
@@ -217,20 +218,20 @@ impl Revocation {
     }
 
     /// Asks each replica that has not denied yet, and returns the time to each new denial.
-    pub fn check_all(&mut self) -> Outcome<Vec<Duration>> {
+    fn check_all(&mut self) -> Outcome<Vec<Duration>> {
         let mut delays = Vec::new();
-        for (member, mut client) in std::mem::take(&mut self.waiting) {
+        for mut client in std::mem::take(&mut self.waiting) {
             if client.ask(&self.check)?.contains("\"reason\":\"revoked\"") {
                 delays.push(self.sent_at.elapsed());
             } else {
-                self.waiting.push((member, client));
+                self.waiting.push(client);
             }
         }
         Ok(delays)
     }
 }
 
-fn await_that(what: &str, is_true: impl Fn() -> bool) -> Outcome {
+pub fn await_that(what: &str, is_true: impl Fn() -> bool) -> Outcome {
     let started = Instant::now();
     while !is_true() {
         if started.elapsed() > PATIENCE {
@@ -248,7 +249,7 @@ fn prepare(layout: Layout) -> Outcome<(TestGroup, Vec<(usize, Command)>)> {
         revocations,
         ..
     } = layout;
-    let mut group = group(layout.replicas + 1, voters)?;
+    let mut group = group(layout.replicas + layout.absent + 1, voters)?;
     let later_entries = u64::try_from((1 + voters / 2) * revocations)?;
     let mut models = 0;
     while models < revocations || group.state.entries + later_entries < layout.entries {

@@ -1,8 +1,7 @@
-//! How long a revocation takes to reach every replica: through the host, through the peers, and in a large group.
+//! How long a revocation takes to reach every replica: through the host, and through the peers.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::Duration;
 
 use crate::Outcome;
@@ -13,6 +12,7 @@ const REVOCATIONS: usize = 15;
 /// The replicas have no address, so only the host can bring them a stop.
 const WITHOUT_PEERS: Layout = Layout {
     replicas: 20,
+    absent: 0,
     voters: 21,
     announcing: 0,
     has_proxies: false,
@@ -23,18 +23,6 @@ const WITHOUT_PEERS: Layout = Layout {
 const WITH_PEERS: Layout = Layout {
     announcing: 21,
     ..WITHOUT_PEERS
-};
-
-/// The revocations on each route of the large group, chosen to give about as many denials as the other layouts.
-const LARGE_REVOCATIONS: usize = 4;
-
-const LARGE: Layout = Layout {
-    replicas: 99,
-    voters: 5,
-    announcing: 10,
-    has_proxies: true,
-    entries: 0,
-    revocations: 2 * LARGE_REVOCATIONS + 1,
 };
 
 /// The ways to lose the host, each with its signal.
@@ -80,14 +68,14 @@ impl fmt::Display for Delays {
     }
 }
 
-/// Measures every path that a stop can take. If the command line names another build, the measurements with 20 replicas
+/// Measures every path that a stop can take. If the command line names another build, the measurements
 /// are repeated for that build.
 pub fn by_path() -> Outcome {
-    let among_twenty = with_and_without_host(None, WITH_PEERS.entries)?;
+    with_and_without_host(None, WITH_PEERS.entries)?;
     if let Some(other) = std::env::args_os().nth(2).map(PathBuf::from) {
         with_and_without_host(Some(&other), WITH_PEERS.entries)?;
     }
-    in_large_group(&among_twenty)
+    Ok(())
 }
 
 /// Measures a ledger of ten times the usual length, and the CPU time of a stop.
@@ -103,52 +91,15 @@ pub fn at_length() -> Outcome {
     Ok(())
 }
 
-/// Compares the peers' path with the host's. Returns the delays with a killed host.
-fn with_and_without_host(build: Option<&Path>, entries: u64) -> Outcome<Delays> {
+/// Compares the peers' path with the host's.
+fn with_and_without_host(build: Option<&Path>, entries: u64) -> Outcome {
     let name = build.map_or("this build".into(), Path::to_string_lossy);
     let measure = |layout, signal| Delays::in_group(build, Layout { entries, ..layout }, signal);
     let with_host = measure(WITHOUT_PEERS, None)?;
-    let [killed, hung] = LOSSES.map(|(loss, signal)| -> Outcome<Delays> {
+    for (loss, signal) in LOSSES {
         let delays = measure(WITH_PEERS, Some(signal))?;
         let situation = format!("{name}: denial at 20 replicas, {entries} entries, host {loss}");
         delays.report(&situation, ("host running", &with_host));
-        Ok(delays)
-    });
-    hung.and(killed)
-}
-
-/// Measures 100 members without their host: first with every link, and then with a stop that has to pass through the
-/// servers of members 1, 2 and 3.
-fn in_large_group(among_twenty: &Delays) -> Outcome {
-    let reference = ("20 replicas, host killed", among_twenty);
-    let situation = "denial at 100 members, 10 with an address, host killed";
-    let mut group = Group::start(None, LARGE)?;
-    group.lose_host("KILL")?;
-    Delays::of(&mut group, LARGE_REVOCATIONS)?.report(situation, reference);
-
-    group.switchboard.restrict(is_link_of_chain);
-    let relayed = Delays::of(&mut group, LARGE_REVOCATIONS)?;
-    check_chain(&mut group)?;
-    relayed.report(&format!("{situation}, through three servers"), reference);
-    Ok(())
-}
-
-/// Member 1 is linked only to member 2, and member 2 only to members 1 and 3.
-fn is_link_of_chain(caller: usize, called: usize) -> bool {
-    caller.min(called) >= 3 || caller.abs_diff(called) == 1
-}
-
-/// Verifies that no stop bypasses the chain: with member 3's links to later members cut, the stop must end there.
-fn check_chain(group: &mut Group) -> Outcome {
-    group.switchboard.restrict(|caller, called| {
-        is_link_of_chain(caller, called) && (caller <= 3) == (called <= 3)
-    });
-    let mut revocation = group.send_ballot()?;
-    let reached = revocation.await_denials(|member| member <= 3)?;
-    // That is several times as long as a server waits before it pushes a stop to the peers that have not fetched it.
-    thread::sleep(Duration::from_secs(2));
-    if reached.len() + revocation.check_all()?.len() != 2 {
-        return Err("the stop did not take the route through three servers".into());
     }
     Ok(())
 }
