@@ -360,12 +360,19 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// If it can't be written. The old content then remains.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     let _timed = TimedWrite::if_receiving();
+    replace_in_batch(path, mode, content)?;
+    sync_dir(parent_of(path))
+}
+
+/// As [`replace`], but the file's name is durable only once the caller has called [`sync_dir`].
+#[doc(hidden)]
+pub fn replace_in_batch(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
     let (new, mut file) = create_temporary(path, mode)?;
     file.write_all(content)
         .and_then(|()| file.sync_all())
         .and_then(|()| rename(&new, path))
-        .inspect_err(|_| drop(remove(&new)))?;
-    sync_dir(parent_of(path))
+        .inspect_err(|_| drop(remove(&new)))
 }
 
 /// Creates a file beside `path`, locked so that other writers can tell it from one that a crash left. The names are

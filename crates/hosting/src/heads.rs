@@ -16,7 +16,7 @@ use althing::rules::record::HeadSigner;
 use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
-use althing::{Checkpoint, State, Timestamp};
+use althing::{Checkpoint, Digest, NodeId, State, Timestamp};
 
 /// The signed heads of the ledger in a directory.
 #[derive(Debug)]
@@ -101,6 +101,42 @@ impl SignedHeads {
         self.last = Some(checkpoint.clone());
         checkpoint
     }
+}
+
+/// A hash of a checkpoint's head and signers. It leaves out `caller`, whose signature a relay may never get.
+pub(crate) fn signers_tag(checkpoint: &Checkpoint, caller: Option<NodeId>) -> Digest {
+    let caller = caller.map(|member| member.to_string());
+    let mut text = checkpoint.note().text().as_bytes().to_vec();
+    for line in checkpoint.note().signatures() {
+        if Some(&line.name) != caller.as_ref() {
+            text.extend(line.name.bytes().chain(line.key_id));
+        }
+    }
+    Digest::of(&text)
+}
+
+/// A checkpoint with only the signatures of the host and of `caller`. `None` if the host has not signed. A cluster's
+/// checkpoint stays whole, because its freshness rests on a quorum.
+pub(crate) fn shorten(
+    whole: &Checkpoint,
+    caller: Option<NodeId>,
+    state: &State,
+) -> Option<Checkpoint> {
+    if is_attested(whole, state) {
+        return Some(whole.clone());
+    }
+    let signature_of = |member| {
+        let key = state.members.get(member)?.head_key()?;
+        Some((whole.cosignature_of(member, key)?, key))
+    };
+    let own = caller
+        .filter(|member| *member != state.host.node)
+        .and_then(signature_of);
+    let mut short = Checkpoint::unsigned(*whole.head()).ok()?;
+    for (signature, key) in [signature_of(state.host.node)?].into_iter().chain(own) {
+        short.sign(&signature, key).ok()?;
+    }
+    Some(short)
 }
 
 /// A checkpoint of a head of the ledger in `dir`, signed by one key and dated `now`.

@@ -311,7 +311,7 @@ impl Relay {
             }
         };
         self.request(connection, move |node, connection, _| {
-            let reply = node.exchange_with(&peer, connection, last, urgency == Urgency::Now);
+            let reply = node.exchange_with(&peer, connection, last, &[], urgency == Urgency::Now);
             Some(RelayEvent::Exchanged(
                 peer,
                 reply.map(Box::new).map_err(pause_after),

@@ -244,6 +244,7 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
     let mut seen_stops = stamp(&PENDING_STOPS.path(node.dir()));
     let (_, mut seen_recorded) = node.members_and_stops();
+    let (mut seen_confirmations, mut own) = (None, Vec::new());
 
     loop {
         let (members, recorded) = node.members_and_stops();
@@ -258,8 +259,14 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
         }
 
         let started = Instant::now();
-        let files =
-            [LEASES, CONFIRMATIONS, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
+        let confirmations = stamp(&CONFIRMATIONS.path(node.dir()));
+        if std::mem::replace(&mut seen_confirmations, confirmations) != confirmations {
+            let listed = node.own_confirmations();
+            if listed != own {
+                (own, due) = (listed, started);
+            }
+        }
+        let files = [LEASES, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
         let current = Some((node.ledger().last_view().map(|view| view.head), files));
         if current != seen || started >= due {
             // On a disk that is already full, the next round tries again.

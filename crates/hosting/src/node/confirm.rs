@@ -13,8 +13,9 @@ mod returning;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Mutex;
+use std::iter::once;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -23,10 +24,11 @@ use uuid::Uuid;
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
 use crate::protocol::leases::{LeaseEnd, ListedReplica, SILENT_REPLICA, Start, Stop, Stored};
-use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
+use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::store::leases::{self, MAX_LEASES};
 use crate::store::place::Lock;
 use crate::threads;
+use crate::time::Stamp;
 use althing::authorization::{Authorizer, Fault, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
@@ -44,6 +46,9 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// tolerance.
 const RETENTION: u64 = 120;
 
+/// The holdings, with the directory's stamp and the stops for which they were listed.
+type CachedHoldings = (Stamp, Vec<ProposalId>, Arc<Holdings>);
+
 /// This process's in-memory state for confirmations.
 #[derive(Default)]
 pub(super) struct Confirming {
@@ -53,6 +58,7 @@ pub(super) struct Confirming {
     has_news: AtomicBool,
     /// The confirmations that have been verified, by file name, with the fingerprint of the key.
     pub(super) verified: Mutex<BTreeMap<String, (Digest, Confirmation)>>,
+    pub(super) holdings: Mutex<Option<CachedHoldings>>,
     /// Every key with which a member has signed heads, by member and current key.
     pub(super) head_keys: Mutex<BTreeMap<(NodeId, Digest), Vec<PublicKey>>>,
 }
@@ -128,7 +134,13 @@ impl Signer<'_> {
     /// and an installation that has not signed again since a rotation may still be running.
     fn ever_signed(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
         let names = self.store.names_by(self.member, stop);
-        let own = names.filter_map(|name| Some(self.store.read(name)?.content().clone()));
+        let own = names.filter_map(|name| {
+            // Those under the current key are cached.
+            let mut current = self.node.verified(&self.store, once(name), self.state);
+            current
+                .pop()
+                .or_else(|| Some(self.store.read(name)?.content().clone()))
+        });
         own.map(|it| (it.installation, it)).collect()
     }
 
@@ -160,6 +172,7 @@ impl Signer<'_> {
             return Ok(());
         }
 
+        self.store.sync()?;
         self.node.confirming.has_news.store(true, Relaxed);
         // An installation without records must not start a second log under its member's name.
         let has_records = self.node.dir().join("records/ledger").exists();

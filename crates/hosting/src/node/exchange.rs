@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::parts::Replication;
 use super::requests::no_member;
 use super::{Node, NodeError};
+use crate::heads::{shorten, signers_tag};
 use crate::history::{RestoredEntries, Seen, SeenHash, contains, has_entry, recorded_statements};
 use crate::lock;
 use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage};
@@ -13,13 +14,14 @@ use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
 use crate::replica::copy::check_not_future;
+use crate::store::confirmations::Holdings;
 use crate::store::installation::restored;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
 use crate::store::statements::sent;
 use crate::time::{agree, seconds};
 use althing::authorization::quorum::{is_attested, vouched_at};
-use althing::authorization::{Fault, Role, host_signature};
+use althing::authorization::{Fault, Role};
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
 use althing::storage::stalls::Receiving;
@@ -80,10 +82,28 @@ impl Replication<'_> {
             ticket: self.node.ticket(header.from),
             poll_token,
             host_time,
+            // The host collects ballots from requests only.
+            ballots: Vec::new(),
             ..self
                 .node
                 .pack(&view, Some(&message), header.from, message.is_urgent)
         })
+    }
+
+    /// The latest checkpoint. If its head and signers have the tag `seen`, the caller has the other members' signatures
+    /// already, and gets only the host's and its own.
+    pub fn checkpoint_for(
+        &self,
+        caller: Option<NodeId>,
+        seen: Option<Digest>,
+    ) -> Result<Checkpoint, NodeError> {
+        let whole = self.node.checkpoint(None)?;
+        if seen != Some(signers_tag(&whole, caller)) {
+            return Ok(whole);
+        }
+        let view = self.node.ledger.last_view();
+        let short = view.and_then(|view| shorten(&whole, caller, &view.state));
+        Ok(short.unwrap_or(whole))
     }
 
     /// The complete pending stops, for replicas with a token.
@@ -223,6 +243,12 @@ impl Node {
         let offer = pooled.offer(common, state, |vote| {
             recorded_statements(vote, &self.files())
         });
+        // A peer that is behind still has the recorded statements as pending ones, and would send them back.
+        for id in offer.urgent.iter().chain(&offer.others).map(id_of) {
+            if !is_new(id.clone()) && !message.has.contains(&id) && budget.fits(&id) {
+                message.has.insert(id);
+            }
+        }
         let fitting = |statements: Vec<Command>, budget: &mut Budget| -> Vec<Command> {
             let new = statements
                 .into_iter()
@@ -237,10 +263,10 @@ impl Node {
         if let Some(theirs) =
             theirs.filter(|theirs| !message.is_diverged && theirs.summary.entries < view.head.seq)
         {
-            let signed = self.host_checkpoint(state).filter(|_| !self.is_host());
+            let signed = place::known_checkpoint(self.dir()).filter(|_| !self.is_host());
             let entries = signed.and_then(|signed| {
                 RestoredEntries::covered_by(
-                    &signed,
+                    &shorten(&signed, None, state)?,
                     &self.files(),
                     theirs.summary.entries,
                     view.head.seq,
@@ -273,9 +299,12 @@ impl Node {
             && let Some(theirs) = theirs
             && theirs.summary.confirmations != confirmations
         {
-            message.confirmed = Some(self.holdings()).filter(|has| budget.fits(has));
+            message.confirmed =
+                Some(Holdings::clone(&self.holdings())).filter(|has| budget.fits(has));
             if let Some(has) = &theirs.confirmed {
-                message.confirmations = self.missing_from(has, &mut budget);
+                let (own, mut has) = (self.holdings(), has.clone());
+                has.retain(|stop, ids| own.get(stop).is_none_or(|own| !own.is_subset(ids)));
+                message.confirmations = self.missing_from(&has, &mut budget);
             }
         }
         message
@@ -286,20 +315,6 @@ impl Node {
         place::known_checkpoint(self.dir()).is_some_and(|known| {
             known.head().origin.term == state.term && is_attested(&known, state)
         })
-    }
-
-    /// The stored checkpoint with the host's signature only, which is all that a peer needs, or a cluster's whole one.
-    fn host_checkpoint(&self, state: &State) -> Option<Checkpoint> {
-        let known = place::known_checkpoint(self.dir())?;
-        if is_attested(&known, state) {
-            return Some(known);
-        }
-        let signature = host_signature(&known, state)?;
-        let mut signed = Checkpoint::unsigned(*known.head()).ok()?;
-        signed
-            .sign(&signature, state.members.get(signature.signer)?.head_key()?)
-            .ok()?;
-        Some(signed)
     }
 
     /// Stores the parts of a message that verify. The rest is ignored without blaming the sender, who may only be out

@@ -57,6 +57,8 @@ pub(super) struct Peers {
     pub(super) open_polls: OpenPolls,
     pub(super) arrivals: Arrivals,
     has_received: AtomicBool,
+    /// The head, the tag of the pending stops and the period at the follower's last step.
+    pub(super) judged: Mutex<Option<(Digest, Digest, u64)>>,
     /// When this process last got an answer from the host or a peer.
     pub(super) succeeded_at: Mutex<Option<Instant>>,
     /// The term that each member last reported, which is not verified.
@@ -104,6 +106,11 @@ impl Node {
     /// Makes one exchange with every peer; a replica without a member's key asks the server that it follows. Former
     /// hosts without an announced address are included if `asks_everyone`. Returns whether a server was reached.
     pub(super) fn gossip(&self, asks_everyone: bool) -> bool {
+        self.gossip_about(&[], asks_everyone)
+    }
+
+    /// As [`gossip`](Self::gossip), but the first message already has all statements on the proposals `stops`.
+    pub(super) fn gossip_about(&self, stops: &[Digest], asks_everyone: bool) -> bool {
         if let Some((url, server)) = self.upstream(TIMEOUT) {
             return server
                 .stops(None, self.now())
@@ -122,7 +129,7 @@ impl Node {
                 .collect();
             let executor = self.settings.executor;
             has_reached |= executor
-                .map(&peers, |peer| self.exchange_once(peer))
+                .map(&peers, |peer| self.exchange_once(peer, stops))
                 .contains(&true);
         }
 
@@ -134,7 +141,7 @@ impl Node {
     pub(super) fn exchange_with_followed(&self) {
         for peer in self.peer_list(false) {
             if peer.is_followed {
-                self.exchange_once(&peer);
+                self.exchange_once(&peer, &[]);
             }
         }
     }
@@ -144,7 +151,7 @@ impl Node {
     }
 
     /// Runs one exchange with a peer, and notes the outcome for `status`. Returns whether the peer was reached.
-    pub(super) fn exchange_once(&self, peer: &Peer) -> bool {
+    pub(super) fn exchange_once(&self, peer: &Peer, stops: &[Digest]) -> bool {
         let connection = match self.connect_to_peer(peer, TIMEOUT) {
             Ok(connection) => connection,
             Err(error) => {
@@ -152,7 +159,7 @@ impl Node {
                 return false;
             }
         };
-        match self.exchange_with(peer, &connection, None, false) {
+        match self.exchange_with(peer, &connection, None, stops, false) {
             Ok(_) => true,
             // The followed server may be a relay, or of a release without exchanges.
             Err(NodeError::Copy(CopyError::Host(error))) if peer.is_followed => {
@@ -313,15 +320,16 @@ impl Node {
     }
 
     /// Exchanges messages with one peer until neither side has more to send. `theirs` is the peer's last message from
-    /// an earlier exchange. Returns its new last message.
+    /// an earlier exchange. Without it, only the statements on `stops` are sent unasked. Returns its new last message.
     pub(crate) fn exchange_with(
         &self,
         peer: &Peer,
         connection: &Connection,
         theirs: Option<SyncMessage>,
+        stops: &[Digest],
         is_urgent: bool,
     ) -> Result<SyncMessage, NodeError> {
-        let outcome = self.trade(peer, connection, theirs, is_urgent);
+        let outcome = self.trade(peer, connection, theirs, stops, is_urgent);
         let answer = outcome.as_ref().map(|message| message.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
@@ -372,6 +380,7 @@ impl Node {
         peer: &Peer,
         connection: &Connection,
         theirs: Option<SyncMessage>,
+        stops: &[Digest],
         is_urgent: bool,
     ) -> Result<SyncMessage, NodeError> {
         let mut message = self.pack(
@@ -380,6 +389,16 @@ impl Node {
             peer.member,
             is_urgent,
         );
+        // The peer may be fetching the entries from the host at this moment.
+        message.entries = None;
+        if theirs.is_none() {
+            // The peer usually has the other stops, and its reply shows which it lacks.
+            let is_meant = |hash| stops.contains(&hash);
+            message
+                .stops
+                .retain(|it| proposal_of(it).is_some_and(is_meant));
+            message.complete.retain(|hash| is_meant(*hash));
+        }
 
         let mut rounds = 1..MAX_ROUNDS;
         let mut last = None;

@@ -1,6 +1,7 @@
 //! Collecting the members' confirmations, and what they say of each stop.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -12,13 +13,16 @@ use crate::history::head_keys_of;
 use crate::lock;
 use crate::protocol::exchange::Budget;
 use crate::protocol::leases::Stop;
-use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
+use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid, tag_of};
+use crate::store::leases::list;
+use crate::time::stamp;
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{
     Confirmation, Confirmer, DecidedStop, GroupOutcome, Obstacle, Outcome,
 };
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
+use althing::side_files::CONFIRMATIONS;
 use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Subject, Timestamp};
 
 /// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
@@ -165,7 +169,7 @@ impl Node {
         );
         let replaced_keys = |member| self.keys_before_replacement(member, state);
         let own = self.installation_id();
-        offered
+        let admitted = offered
             .iter()
             .filter(|signed| (signed.content().proposal()).is_none_or(|id| stops.contains(&id)))
             .filter(|signed| {
@@ -173,7 +177,11 @@ impl Node {
                     .admit(signed, state, own, replaced_keys)
                     .unwrap_or(false)
             })
-            .count()
+            .count();
+        if admitted > 0 && store.sync().is_err() {
+            return 0;
+        }
+        admitted
     }
 
     /// If the group has replaced a member's key, returns all keys with which that member has signed heads.
@@ -287,15 +295,39 @@ impl Node {
         names.filter_map(verify).collect()
     }
 
+    /// The file names of this member's confirmations. No other member's can change what this installation signs.
+    pub(crate) fn own_confirmations(&self) -> Vec<String> {
+        let mut names = list(&CONFIRMATIONS.path(self.dir())).unwrap_or_default();
+        let view = self.ledger.last_view();
+        if let Some(member) = view.and_then(|view| self.own_member(&view.state)) {
+            let member = member.digest().to_string();
+            names.retain(|name| name.contains(&member));
+        }
+        names
+    }
+
     /// The ids of the stored confirmations of the latest stops.
-    pub(super) fn holdings(&self) -> Holdings {
-        ConfirmationStore::open(self.dir()).holdings(self.compared_stops().into_iter())
+    pub(super) fn holdings(&self) -> Arc<Holdings> {
+        // A further change could leave the stamp as it is if that is very recent, or counts whole seconds.
+        let stamp = stamp(&CONFIRMATIONS.path(self.dir()));
+        let stamp = stamp.filter(|(_, _, nanos, is_new)| *nanos != 0 && !is_new);
+        let stops = self.compared_stops();
+        if let Some((at, of, known)) = &*lock(&self.confirming.holdings)
+            && (Some(*at), of) == (stamp, &stops)
+        {
+            return Arc::clone(known);
+        }
+
+        let listed = Arc::new(ConfirmationStore::open(self.dir()).holdings(stops.iter().copied()));
+        *lock(&self.confirming.holdings) = stamp.map(|at| (at, stops, Arc::clone(&listed)));
+        listed
     }
 
     /// Changes whenever the [holdings](Self::holdings) do.
     pub(super) fn confirmations_tag(&self) -> Option<althing::Digest> {
-        let store = Some(ConfirmationStore::open(self.dir())).filter(|store| !store.is_empty())?;
-        crate::store::confirmations::tag_of(&store.holdings(self.compared_stops().into_iter()))
+        CONFIRMATIONS
+            .exists(self.dir())
+            .then(|| tag_of(&self.holdings()))?
     }
 
     pub(super) fn compared_stops(&self) -> Vec<ProposalId> {

@@ -13,7 +13,8 @@ use crate::protocol::queue::Queue;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
 use crate::protocol::statements::{
-    StatementProspect, date_after_future_entry, is_timely_ballot, proposal_of, prospect,
+    StatementProspect, date_after_future_entry, is_recorded, is_timely_ballot, proposal_of,
+    prospect,
 };
 use crate::replica::Replica;
 use crate::store::installation::guards;
@@ -229,7 +230,16 @@ impl Node {
         let queue = queue::load(self.dir());
         let facts = Facts::new(&view.state, now);
         let pending = queue.recordable_stops(facts);
-        for command in outgoing {
+        if is_running && !queue.prerequisites(&[], facts).is_empty() {
+            // The complete stops precede any write. One write spares the peers an exchange for each head in between.
+            let _ = self.record(&[]);
+        }
+
+        let view = self.ledger.view()?;
+        for command in outgoing
+            .into_iter()
+            .filter(|it| !is_recorded(it, &view.state))
+        {
             let is_own = queue.waiting().any(|queued| queued.command == command);
             let is_due = match proposal_of(&command) {
                 // The members who signed an incomplete stop send it themselves.

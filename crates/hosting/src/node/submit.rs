@@ -11,7 +11,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::situation::Situation;
 use crate::protocol::start::Phase;
-use crate::protocol::statements::{date_after_future_entry, may_be_stop};
+use crate::protocol::statements::{date_after_future_entry, may_be_stop, proposal_of};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
@@ -76,7 +76,9 @@ impl Node {
             }
         };
         let outcomes = if has_pooled {
-            self.settings.executor.join(deliver, || self.spread())
+            self.settings
+                .executor
+                .join(deliver, || self.spread(commands))
         } else {
             deliver()
         };
@@ -96,7 +98,7 @@ impl Node {
                 Err(_) => self.pool(commands, &[]),
             };
             if is_news {
-                self.spread();
+                self.spread(commands);
             }
         }
 
@@ -246,7 +248,7 @@ impl Node {
     fn record_in_database(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         self.record(commands).or_else(|failure| {
             if self.pool(commands, &[]) {
-                self.spread();
+                self.spread(commands);
             }
             Err(self.keep_stops(commands, failure)?)
         })
@@ -331,11 +333,12 @@ impl Node {
 
     /// Tells the peers about new stops. A server leaves that to its background thread, so that no request waits for a
     /// peer.
-    fn spread(&self) {
+    fn spread(&self, commands: &[Command]) {
         if self.server.is_some() && self.settings.executor == Executor::Threads {
             self.refresh_stop_news();
         } else {
-            self.gossip(false);
+            let stops: Vec<_> = commands.iter().filter_map(proposal_of).collect();
+            self.gossip_about(&stops, false);
         }
     }
 

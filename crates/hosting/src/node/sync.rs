@@ -15,6 +15,7 @@ use crate::store::installation::{guards, restored};
 use crate::store::place::{change_role, followed_host, is_same_url};
 use crate::store::queue;
 use crate::threads::{self, Executor};
+use crate::time::seconds;
 use crate::transport::connection::Connection;
 use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
@@ -25,6 +26,9 @@ use althing::storage::stalls::Receiving;
 
 /// The timeout for auxiliary requests, which must not delay a step for long.
 const PROBE: Duration = Duration::from_secs(3);
+
+/// How often the pending stops are judged while only the time changes, in seconds.
+const JUDGING_PERIOD: u64 = 10;
 
 /// A sync that fetched and verified everything.
 #[derive(Debug, Default)]
@@ -223,8 +227,19 @@ impl Node {
             // `--discard-history`. So force an exchange.
             self.exchange_with_followed();
         }
-        self.refresh_stops();
+        if self.must_judge_again() {
+            self.refresh_stops();
+        }
         outcome.map(|warning| self.unconfirmed_term().or(warning))
+    }
+
+    /// Returns whether the pending stops need work since the last call. In an outage, a step runs twice a second.
+    fn must_judge_again(&self) -> bool {
+        let period = seconds(self.ledger.now()) / JUDGING_PERIOD;
+        let view = self.ledger.last_view();
+        let current = view.map(|view| (view.head.hash, self.shared_stops(&view).tag, period));
+        let last = std::mem::replace(&mut *lock(&self.peers.judged), current);
+        last != current || queue::has_unsaved(self.dir()) || self.local().has_unstored_stop()
     }
 
     fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {

@@ -50,6 +50,8 @@ fn is_signed_with<'a>(
 pub(crate) struct ConfirmationStore {
     dir: PathBuf,
     names: BTreeSet<String>,
+    /// The files to remove once those that replace them are durable.
+    superseded: BTreeSet<String>,
 }
 
 impl ConfirmationStore {
@@ -58,7 +60,11 @@ impl ConfirmationStore {
         let dir = CONFIRMATIONS.path(ledger);
         let names = list(&dir).unwrap_or_default().into_iter();
         let names = names.filter(|name| !name.ends_with(".tmp")).collect();
-        Self { dir, names }
+        Self {
+            dir,
+            names,
+            superseded: BTreeSet::new(),
+        }
     }
 
     fn starting_with(&self, prefix: String) -> impl Iterator<Item = &String> {
@@ -76,10 +82,6 @@ impl ConfirmationStore {
         stop: ProposalId,
     ) -> impl Iterator<Item = &String> {
         self.starting_with(format!("{stop}.{}.", member.digest()))
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.names.is_empty()
     }
 
     /// Returns whether any stored statement of an installation is dated `at` or later.
@@ -115,6 +117,7 @@ impl ConfirmationStore {
 
     /// Stores a confirmation if its member signed it and it is the latest of its installation on its stop. Returns
     /// whether it did. `replaced_keys` finds the keys that the group has taken from a member, which the state forgets.
+    /// Call [`sync`](Self::sync) afterwards.
     ///
     /// Two statements are also accepted under the member's earlier keys, because they can only add caution. An
     /// enrolment makes the member's other installations wait for one that may still be running. The retirement of
@@ -161,13 +164,21 @@ impl ConfirmationStore {
         }
 
         create_dir(&self.dir)?;
-        files::replace(&self.dir.join(&name), 0o600, &serde_json::to_vec(signed)?)?;
-        for other in older.iter().filter(|other| **other != name) {
-            self.names.remove(other);
-            files::remove_if_there(&self.dir.join(other))?;
+        files::replace_in_batch(&self.dir.join(&name), 0o600, &serde_json::to_vec(signed)?)?;
+        for other in older {
+            self.names.remove(&other);
+            self.superseded.insert(other);
         }
         self.names.insert(name);
         Ok(true)
+    }
+
+    /// Makes the admitted confirmations durable, and only then removes those that they replace.
+    pub(crate) fn sync(&mut self) -> io::Result<()> {
+        files::sync_dir(&self.dir)?;
+        std::mem::take(&mut self.superseded)
+            .difference(&self.names)
+            .try_for_each(|name| files::remove_if_there(&self.dir.join(name)))
     }
 }
 

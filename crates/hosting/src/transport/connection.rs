@@ -43,6 +43,17 @@ pub trait HostConnection {
     /// The host's last signed head, with its cosignatures.
     fn checkpoint(&self) -> Result<Checkpoint, HostError>;
 
+    /// As [`checkpoint`](Self::checkpoint), for a caller that has the head and signers with the tag `seen`. If they are
+    /// still the same, the server may send only the host's signature and the caller's.
+    #[doc(hidden)]
+    fn checkpoint_for(
+        &self,
+        _caller: Option<NodeId>,
+        _seen: Digest,
+    ) -> Result<Checkpoint, HostError> {
+        self.checkpoint()
+    }
+
     /// Adds signatures to the host's head, and returns it with all of them.
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError>;
 

@@ -221,7 +221,7 @@ impl HttpHost {
         let mut silence = self.timeout;
         if let Some(breaker) = &self.breaker {
             // A host whose disk hangs still answers for its entries from memory, but signs nothing.
-            let may_be_slow = path != CHECKPOINT;
+            let may_be_slow = !is_checkpoint(path);
             silence = breaker.timeout(&self.url, silence, may_be_slow, Instant::now());
             if path == STATEMENTS {
                 silence = breaker.limit_write(&self.url, silence, Instant::now());
@@ -302,7 +302,7 @@ impl HttpHost {
         let status = response.status().as_u16();
         let date = response.headers().get("date").filter(|_| status == 200);
         *lock(&self.clock_offset) = date.and_then(|date| offset_of(date.to_str().ok()?));
-        if path == CHECKPOINT {
+        if is_checkpoint(path) {
             let stated = response.headers().get(ISOLATION_HEADER);
             let millis = stated.and_then(|value| value.to_str().ok()?.parse().ok());
             *lock(&self.isolation) = millis.map(Duration::from_millis);
@@ -424,6 +424,17 @@ impl HostConnection for HttpHost {
 
     fn checkpoint(&self) -> Result<Checkpoint, HostError> {
         self.note(&self.ask(CHECKPOINT, None, Duration::ZERO)?)
+    }
+
+    fn checkpoint_for(
+        &self,
+        caller: Option<NodeId>,
+        seen: Digest,
+    ) -> Result<Checkpoint, HostError> {
+        // Earlier releases ignore the query.
+        let member = caller.map(|id| id.to_string()).unwrap_or_default();
+        let path = format!("{CHECKPOINT}?member={member}&seen={seen}");
+        self.note(&self.ask(&path, None, Duration::ZERO)?)
     }
 
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
@@ -582,6 +593,10 @@ impl HostConnection for HttpHost {
         );
         self.read(&self.ask(&path, None, wait)?)
     }
+}
+
+fn is_checkpoint(path: &str) -> bool {
+    path.split('?').next() == Some(CHECKPOINT)
 }
 
 /// This machine's time as a `Date` header.

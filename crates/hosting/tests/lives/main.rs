@@ -31,6 +31,7 @@ mod running;
 mod signing;
 mod starting;
 mod stops;
+mod traffic;
 mod traps;
 mod untrusted;
 mod world;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering::SeqCst};
 
 use althing::ledger::proofs::leaves;
 use althing::rules::tree_head::TreeHead;
@@ -28,6 +28,12 @@ pub struct Tampering {
     pub planted: Mutex<Vec<(&'static str, serde_json::Value)>>,
     /// If it is `Some`, collects the requests to peers as JSON.
     pub wiretap: Mutex<Option<Vec<String>>>,
+    /// The number of statements that have been submitted to a server.
+    pub submissions: AtomicI64,
+    /// The number of signatures on the last checkpoint that a server has sent.
+    pub signatures: AtomicUsize,
+    /// Statements that reach the server just before the next submission.
+    pub racing: Mutex<Vec<Command>>,
     /// If positive, the number of the next reply that gets lost.
     pub lost_reply: AtomicI64,
     /// True once a host has served signatures on two conflicting histories of one term.
@@ -146,6 +152,11 @@ impl Faults for Tampering {
     }
 
     fn omits(wire: &Wire<Self>, command: &Command) -> bool {
+        wire.network.submissions.fetch_add(1, SeqCst);
+        let racing = std::mem::take(&mut *wire.network.racing.lock().unwrap());
+        if !racing.is_empty() {
+            wire.network.node(wire.to).unwrap().submit(&racing).unwrap();
+        }
         omits(&wire.network, wire.to, command)
     }
 
@@ -156,6 +167,9 @@ impl Faults for Tampering {
 
     fn shown_checkpoint(wire: &Wire<Self>, checkpoint: Checkpoint) -> Checkpoint {
         let network = &wire.network;
+        network
+            .signatures
+            .store(checkpoint.note().signatures().len(), SeqCst);
         network.witness(network.dir(wire.to), checkpoint.head());
         checkpoint
     }

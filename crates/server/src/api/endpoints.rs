@@ -161,6 +161,7 @@ fn following() -> Vec<Endpoint> {
             .gives_text("application/jsonl"),
         get("getCheckpoint", "/v1/checkpoint", hosting::checkpoint, Read)
             .says("The ledger's head, signed by the host within the last minute, and by others")
+            .takes("member seen")
             .gives_text("text/plain; charset=utf-8"),
         post("signCheckpoint", "/v1/checkpoint", hosting::cosign, Submit)
             .says("Adds signatures of members to the head")

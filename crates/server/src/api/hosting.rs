@@ -171,9 +171,16 @@ fn note(checkpoint: &Checkpoint) -> Response {
 }
 
 /// Returns a checkpoint that the host signed within the last minute, with any cosignatures.
-pub(crate) async fn checkpoint(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
-    let signed =
-        service.on_node(|node| Ok((node.checkpoint(None)?, Replication::of(node).isolation())));
+pub(crate) async fn checkpoint(
+    State(service): State<Arc<Service>>,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    // This route has always ignored unknown parameters.
+    let (member, seen) = (parameters.take("member")?, parameters.take("seen")?);
+    let signed = service.on_node(move |node| {
+        let server = Replication::of(node);
+        Ok((server.checkpoint_for(member, seen)?, server.isolation()))
+    });
     let (checkpoint, isolation) = signed.await?;
 
     let mut response = note(&checkpoint);

@@ -10,7 +10,7 @@ use althing::ledger::proofs::consistency;
 use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command, Digest, LedgerError, Timestamp};
+use althing::{Checkpoint, Command, Digest, LedgerError, NodeId, Timestamp};
 use althing_hosting::internal::{
     Elections, EnforcementPoints, Lease, PeerRequest, ReplicaId, ReplicaReport, Replication,
     StopFeed, SyncMessage,
@@ -192,6 +192,17 @@ impl<F: Faults> HostConnection for Wire<F> {
 
     fn checkpoint(&self) -> Result<Checkpoint, HostError> {
         self.signed(None)
+    }
+
+    fn checkpoint_for(
+        &self,
+        caller: Option<NodeId>,
+        seen: Digest,
+    ) -> Result<Checkpoint, HostError> {
+        self.call(|node| {
+            let checkpoint = Replication::of(node).checkpoint_for(caller, Some(seen))?;
+            Ok(F::shown_checkpoint(self, checkpoint))
+        })
     }
 
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {

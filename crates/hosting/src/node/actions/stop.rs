@@ -158,7 +158,7 @@ impl Node {
             return Ok(());
         };
 
-        if self.gossip(false) {
+        if self.gossip_about(votes, false) {
             return Ok(());
         }
         let hint = if Replication::of(self).doubts_clock() {
@@ -182,7 +182,7 @@ impl Node {
         // `gossip` would also count a server that answers but takes no statements.
         let taken = self.settings.executor.map(&self.peer_list(false), |peer| {
             self.connect_to_peer(peer, TIMEOUT)
-                .is_ok_and(|server| self.exchange_with(peer, &server, None, true).is_ok())
+                .is_ok_and(|server| self.exchange_with(peer, &server, None, votes, true).is_ok())
         });
         if taken.contains(&true) {
             return Ok(());

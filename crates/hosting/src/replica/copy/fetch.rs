@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use super::{LedgerCopy, Writer};
 use crate::error::CopyError;
+use crate::heads::signers_tag;
 use crate::history::contains;
 use crate::protocol::codes;
 use crate::restore;
 use crate::store::place::{known_checkpoint, lacks_attestations};
-use crate::transport::connection::HostConnection;
+use crate::transport::connection::{HostConnection, HostError};
 use althing::authorization::quorum::vouched_at;
 use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;
@@ -195,6 +196,23 @@ impl LedgerCopy {
         }
     }
 
+    /// Asks for the checkpoint, without the signatures that this process has verified already. A change of history is
+    /// judged by all signatures, so those are left out only while the histories agree.
+    fn ask_checkpoint(
+        &self,
+        host: &dyn HostConnection,
+        fetched: Fetched,
+    ) -> Result<Checkpoint, HostError> {
+        match (&self.verified, &self.view, fetched) {
+            (Some(known), Some(view), Fetched::Everything) if *known.head() == view.tree_head() => {
+                let key = self.key.as_ref();
+                let caller = key.and_then(|key| key.head_signer(&view.state).ok());
+                host.checkpoint_for(caller, signers_tag(known, caller))
+            }
+            _ => host.checkpoint(),
+        }
+    }
+
     /// Brings the replica up to date. Returns it with a checkpoint of its history that the host has signed.
     pub(super) fn pull(
         &mut self,
@@ -208,7 +226,7 @@ impl LedgerCopy {
         let mut failure = CopyError::Unsigned;
         for _ in 0..TRIES {
             let mut fetched = self.fetch_or_diagnose(host)?;
-            let shown = host.checkpoint();
+            let shown = self.ask_checkpoint(host, fetched);
             let mut view = self.current()?;
             if fetched == Fetched::HostIsShorter && restore::supply(host, &self.dir, &view) {
                 continue;

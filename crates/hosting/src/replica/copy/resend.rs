@@ -4,6 +4,7 @@ use super::{CopyStatus, LedgerCopy, cosign};
 use crate::error::CopyError;
 use crate::machine_key::MachineKey;
 use crate::protocol::facts::Facts;
+use crate::protocol::statements::is_recorded;
 use crate::store::place::Lock;
 use crate::store::queue::{StoredQueue, has_stops};
 use crate::store::statements::sent;
@@ -34,8 +35,21 @@ impl LedgerCopy {
     ) -> Result<bool, CopyError> {
         let (mut was_accepted, mut failure) = (false, None);
         for command in self.reconcile(host_time(status, now), now)? {
+            if self
+                .view
+                .as_ref()
+                .is_some_and(|view| is_recorded(&command, &view.state))
+            {
+                continue;
+            }
             match host.submit(&command) {
-                Ok(_) => was_accepted = true,
+                Ok(entries) => {
+                    was_accepted = true;
+                    if entries.is_empty() {
+                        // Someone else has delivered it, and probably the rest. The caller's fetch reports a failure.
+                        let _ = self.fetch(host);
+                    }
+                }
                 // A refused statement stays queued, because the host is not trusted, and must not hold up the others.
                 Err(error) if error.is_refusal() && !error.is_login_refused() => {}
                 Err(error) => {

@@ -1,0 +1,133 @@
+//! What is sent and read when little or nothing is new.
+
+use std::sync::atomic::Ordering::SeqCst;
+
+use althing::Checkpoint;
+use althing::side_files::CHECKPOINT;
+use althing::testing::actions::{authorize, freeze, revoke};
+use serde_json::Value;
+
+use crate::stops::stop;
+use crate::world::World;
+
+/// A group of three whose host is down, and whose replicas have `count` complete stops.
+fn outage(count: usize) -> World {
+    let world = World::new(3);
+    world.stop(0);
+    add_stops(&world, 0..count);
+    world
+}
+
+fn add_stops(world: &World, models: std::ops::Range<usize>) {
+    let stops = models.flat_map(|model| {
+        world
+            .approved(1, &[1, 2], freeze(&model.to_string(), 3))
+            .unwrap()
+    });
+    let stops = Vec::from_iter(stops);
+    assert!(
+        world
+            .cli(1, |node| node.submit(&stops))
+            .unwrap_err()
+            .is_kept()
+    );
+}
+
+#[test]
+fn an_idle_replica_gets_two_signatures_until_another_member_has_signed() {
+    let world = World::new(5);
+    world.settle();
+    world.pass_at(0, &[0, 1, 2, 3], authorize("y"));
+    let sent_to = |member| {
+        assert!(world.step(member).unwrap().is_none());
+        world.signatures.load(SeqCst)
+    };
+
+    assert_eq!([2, 3, 1, 1].map(sent_to), [2, 3, 4, 2]);
+    assert_eq!([4, 1, 1].map(sent_to), [5, 5, 2]);
+
+    let stored = CHECKPOINT.read(world.dir(1)).unwrap().unwrap();
+    let stored = Checkpoint::parse(stored.as_bytes()).unwrap();
+    assert_eq!(stored.note().signatures().len(), 5);
+}
+
+#[test]
+fn a_command_uploads_all_of_its_own_stop_and_no_other() {
+    let world = outage(4);
+    assert!(!stop(&world, 2, revoke("x")));
+
+    *world.wiretap.lock().unwrap() = Some(Vec::new());
+    assert!(!stop(&world, 1, revoke("x")));
+
+    let requests = world.wiretap.lock().unwrap().take().unwrap();
+    let statements = requests.iter().map(|request| {
+        let request: Value = serde_json::from_str(request).unwrap();
+        request["parcel"]["stops"].as_array().unwrap().len()
+    });
+    assert_eq!(statements.max(), Some(3));
+    assert_eq!(world.answer(2, "x"), "revoked");
+}
+
+#[test]
+fn a_peer_that_missed_a_stop_gets_it_with_the_next() {
+    let world = outage(1);
+    world.stop(2);
+    add_stops(&world, 1..2);
+    world.start(2);
+    add_stops(&world, 2..3);
+
+    let authorizer = world.node(2).unwrap().authorizer().unwrap();
+    assert_eq!(authorizer.pending().len(), 3);
+}
+
+/// The bytes that this thread reads from files during `work`.
+#[cfg(target_os = "linux")]
+fn bytes_read(work: impl FnOnce()) -> u64 {
+    let total = || -> u64 {
+        let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+        counters.split_whitespace().nth(1).unwrap().parse().unwrap()
+    };
+    let before = total();
+    work();
+    total() - before
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn idle_rounds_read_neither_the_pending_stops_nor_the_reports_again() {
+    let [few, many] = [1, 8].map(|count| {
+        let world = outage(count);
+        let node = world.node(2).unwrap();
+        let step = || drop(node.step().unwrap_err());
+        let confirm = || {
+            althing_hosting::internal::EnforcementPoints::of(&node)
+                .confirm()
+                .unwrap()
+        };
+        step();
+        confirm();
+        confirm();
+        (bytes_read(step), bytes_read(confirm))
+    });
+    assert!(many.0 < 2 * few.0 && many.1 < 2 * few.1, "{few:?} {many:?}");
+}
+
+#[test]
+fn a_returning_host_is_not_given_the_stops_that_it_has_recorded() {
+    let world = outage(4);
+    let stops = Vec::from_iter(
+        althing_hosting::sent(world.dir(1))
+            .unwrap()
+            .into_iter()
+            .map(|sent| sent.command),
+    );
+    world.start(0);
+    world.wait(5);
+    world.submissions.store(0, SeqCst);
+    *world.racing.lock().unwrap() = stops;
+
+    world.step(2).unwrap();
+
+    assert_eq!(world.submissions.load(SeqCst), 1);
+    assert_eq!(world.view(2).state.proposals.passed_stops().count(), 4);
+}
