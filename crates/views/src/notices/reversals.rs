@@ -24,12 +24,7 @@ pub(super) struct Reversal<'a> {
 pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<ProposalId, Reversal<'a>> {
     let mut found = BTreeMap::new();
     for (vote, decision) in reversals(state) {
-        let is_lost = match state.prospect(vote) {
-            Prospect::CannotPass { .. } | Prospect::Refused { .. } => true,
-            Prospect::PassesAtDeadline { .. } => false,
-            _ => is_dormant(state, vote),
-        };
-        if !is_lost && passes(state, decision) {
+        if can_pass(state, vote) && passes(state, decision) {
             let open = if vote.ended.is_none() { vote } else { decision };
             found.entry(open.id).or_insert(Reversal { vote, decision });
         }
@@ -51,6 +46,14 @@ pub(super) fn outlasting(
         .into_iter()
         .flat_map(|(kind, subject)| outlasting_grants(state, kind, subject, now))
         .collect()
+}
+
+fn can_pass(state: &SettledState<'_>, vote: &ProposalState) -> bool {
+    match state.prospect(vote) {
+        Prospect::CannotPass { .. } | Prospect::Refused { .. } => false,
+        Prospect::PassesAtDeadline { .. } => true,
+        _ => !is_dormant(state, vote),
+    }
 }
 
 /// Whether a vote has passed, or will if nobody signs anything more.
@@ -100,12 +103,7 @@ impl Notifier<'_> {
 
         let id = vote.id.short();
         let other = decision.id.short();
-        let at = self.names.moment(event.at);
-        let (verb, when) = if passes(self.state, vote) {
-            ("will", format!("on {at}"))
-        } else {
-            ("would", format!("if it passes by {at}"))
-        };
+        let (verb, when) = self.forecast(vote, event);
         if vote.content.action.grants().is_none() {
             let what = changed(self.names, decision);
             return format!("Vote {id} {verb} overwrite vote {other} on {what} {when}");
@@ -124,7 +122,17 @@ impl Notifier<'_> {
         }
     }
 
-    /// For a vote that is going to pass, although another decision has replaced the grant that it replaces.
+    /// The verb and the time with which a headline says how certain a vote is.
+    fn forecast(&self, vote: &ProposalState, event: &Event<'_>) -> (&'static str, String) {
+        let at = self.names.moment(event.at);
+        if passes(self.state, vote) {
+            ("will", format!("on {at}"))
+        } else {
+            ("would", format!("if it passes by {at}"))
+        }
+    }
+
+    /// For a vote that can still pass, although another decision has replaced the grant that it replaces.
     fn overtaken_headline(&self, event: &Event<'_>) -> Option<String> {
         let vote = event.proposal;
         let grants = &self.state.grants;
@@ -134,14 +142,14 @@ impl Notifier<'_> {
             .iter()
             .filter_map(|id| grants.get(*id)?.ended);
         let (newer, _) = ends.find(|(by, _)| grants.get(*by).is_some())?;
-        if !passes(self.state, vote) {
+        if !can_pass(self.state, vote) {
             return None;
         }
+        let (verb, when) = self.forecast(vote, event);
         Some(format!(
-            "Vote {} will allow {}, on {}, although {} {} has overtaken it",
+            "Vote {} {verb} allow {}, {when}, although {} {} has overtaken it",
             vote.id.short(),
             allowed(self.names, vote),
-            self.names.moment(event.at),
             self.names.grant_noun(),
             newer.short()
         ))

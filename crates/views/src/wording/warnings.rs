@@ -209,7 +209,7 @@ fn is_other_version(old: &Scope, new: &Scope) -> bool {
 
 /// Warns if a grant that these terms replace has already ended. That can happen while a renewal is open, and passing
 /// the renewal then allows again what the group has stopped.
-pub(crate) fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
+pub fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
     let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
     let has_ended = |id: &&GrantId| {
         let ended = state.grants.get(**id).and_then(|old| old.ended);

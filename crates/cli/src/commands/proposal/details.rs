@@ -13,6 +13,7 @@ use althing_views::proposals::ProposalView;
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::afterwards::Afterwards;
 use althing_views::wording::names::Names;
+use althing_views::wording::warnings::revived;
 use althing_views::wording::words::capitalized;
 use althing_views::wording::{consequences, model_files, progress};
 
@@ -197,6 +198,9 @@ fn warnings(
         }
         for earlier in past_of(state, action) {
             text.append(quotes::past(names, action, &earlier));
+        }
+        if let Some((_, terms)) = action.grants() {
+            sentences.extend(revived(state, names, terms));
         }
         sentences.extend(consequences::of_vote(state, names, local, vote, state.at));
         sentences.push(consequences::of_rejecting(
