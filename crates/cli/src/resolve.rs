@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
 use althing::authorization::{Standings, VoteBrief};
+use althing::plan::outcome::ProposalOutcome;
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
@@ -133,7 +134,8 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
     text
 }
 
-/// The proposal whose id starts with `text`. A name means the only open vote on it, or else the latest one.
+/// The proposal whose id starts with `text`. A name means the only vote on it that can still pass, or else its only
+/// open vote, or else its latest one.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
     let subjects = subjects(state, text);
     let is_about = |vote: &&ProposalState| {
@@ -143,7 +145,10 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
             .is_some_and(|subject| subjects.contains(&subject))
     };
     let mut matching: Vec<_> = state.proposals.with_id_prefix(text).collect();
-    matching.extend(state.proposals.open().filter(is_about));
+    let open = Vec::from_iter(state.proposals.open().filter(is_about));
+    let mut viable = open.clone();
+    viable.retain(|vote| ProposalOutcome::of(state, vote, state.now) == ProposalOutcome::Waiting);
+    matching.extend(if viable.len() == 1 { viable } else { open });
     if matching.is_empty() {
         matching = latest(state, text, |_| true);
     }

@@ -78,6 +78,30 @@ fn an_overtaken_vote_is_always_listed_and_needs_attention() {
 }
 
 #[test]
+fn an_overtaken_vote_needs_attention_and_has_its_name_only_while_it_can_pass() {
+    let (place, _) = released();
+    let upgrade = place.propose("renew fraud --where env=prod --version 2");
+    let hotfix = place.pass("renew fraud --where env=prod --version 3");
+    let is_noticed = || {
+        let status = place.json("status");
+        let mut notices = status["notices"].as_array().unwrap().iter();
+        notices.any(|it| it["topic"] == "revoked_returning" && it["proposal_id"] == upgrade)
+    };
+    assert!(is_noticed());
+    let shown = place.ok(&format!("proposal show {upgrade}")).stdout;
+    assert!(shown.says(&format!("does not end {hotfix:.8}")), "{shown}");
+
+    let next = place.propose("renew fraud --where env=prod --version 4");
+    let named = || place.run("proposal show fraud --json").json();
+    assert_eq!(named()["error"]["code"], "proposal.ambiguous");
+    for member in ["bea", "dan"] {
+        place.ok(&format!("vote {upgrade} reject --as {member}"));
+    }
+    assert!(!is_noticed());
+    assert_eq!(named()["proposal_id"], next);
+}
+
+#[test]
 fn a_plan_shows_what_a_second_grant_or_a_missing_tool_allows() {
     let place = Place::founded();
     let first = place.pass("authorize-agent bot --scope tool=refund");
