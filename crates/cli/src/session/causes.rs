@@ -20,9 +20,16 @@ impl CliSession {
                 "this command needs a local ledger, and there is none at {}",
                 self.ledger_name()
             );
-            failure
-                .causes
-                .push("only `check`, `run` and `mcp` ask the server in ALTHING_URL".to_owned());
+            failure.causes.push(
+                "only `check`, `run`, `mcp` and `propose --remote` ask the server in ALTHING_URL"
+                    .to_owned(),
+            );
+        }
+
+        if failure.code == codes::KEY_NOT_FOUND && server_url().is_some() {
+            let cause =
+                "`propose --remote` needs no key, because it asks the server in ALTHING_URL";
+            failure.causes.push(cause.to_owned());
         }
 
         if failure.code == codes::CHECKPOINT_TRUNCATED && self.is_auditors_copy() {

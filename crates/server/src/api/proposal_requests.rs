@@ -82,9 +82,11 @@ impl From<RequestError> for HttpError {
             RequestError::Budget => Self::conflict("member.reserve", error)
                 .hint("try again after midnight UTC, or have a member propose it"),
             RequestError::Renewal(RenewalError::NoGrant) => Self::not_found("grant.unknown", error)
-                .hint("`althing propose authorize-model` or `authorize-agent` makes a new one"),
-            RequestError::Renewal(RenewalError::SeveralGrants(_)) => {
-                Self::conflict("grant.ambiguous", error).hint("choose one with --where KEY=VALUE")
+                .hint("check --where first; if it is right, ask for a new grant with `authorize-model` or `authorize-agent`"),
+            RequestError::Renewal(RenewalError::SeveralGrants(ref ids)) => {
+                let ids = Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");
+                Self::conflict("grant.ambiguous", format!("{error}: {ids}"))
+                    .hint("choose one with --where KEY=VALUE, or have members revoke one: `althing propose revoke-model NAME --grant ID`")
             }
             RequestError::Renewal(RenewalError::Scope(_)) | RequestError::Malformed(_) => {
                 Self::bad_request(codes::BODY_MALFORMED, error)

@@ -39,7 +39,9 @@ impl CommandReport for RequestReport {
             ProposalOutcome::Waiting => "is waiting for the group's decision.",
             ProposalOutcome::Approved => "is approved. Run `althing check` before you deploy.",
             ProposalOutcome::Refused => "was refused. To ask again, give a new --title.",
-            ProposalOutcome::Ended => "passed, but its grant has ended.",
+            ProposalOutcome::Ended => {
+                "passed, but its grant has ended. To ask again, give a new --title."
+            }
         };
         Text::of(format!("Proposal {} {outcome}", self.proposal_id.short())).to_string()
     }
