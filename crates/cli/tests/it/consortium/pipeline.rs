@@ -233,6 +233,26 @@ fn a_token_proposes_and_replaces_only_its_own_subjects_grants() {
 }
 
 #[test]
+fn a_refusal_gives_a_job_a_way_on() {
+    let ci = Pipeline::against("a");
+    let grants = ["prod", "staging"].map(|env| {
+        ci.release(&format!(
+            "authorize-model fraud --scope env={env} --title T"
+        ))
+    });
+    let message = ci.fails("renew fraud", "grant.ambiguous");
+    assert!(grants.iter().all(|id| message.contains(id)), "{message}");
+    for (line, advice) in [
+        ("renew fraud --remote", "revoke-model"),
+        ("renew fraud --where env=prd --remote", "--where"),
+        (FIRST, "--remote"),
+    ] {
+        let ran = ci.run(&format!("propose {line}"));
+        assert!(ran.stderr.contains(advice), "{ran:?}");
+    }
+}
+
+#[test]
 fn the_server_signs_only_the_proposal_and_tells_only_its_outcome() {
     let ci = Pipeline::against("a");
     let body = json!({"title": "T", "action": {"authorize-model": {"subject": "urn:model:fraud"}}});
