@@ -27,7 +27,7 @@ pub(crate) use replacements::is_outgrown;
 pub use replacements::{is_defeated, same_again};
 pub use revocations::{is_leftover, overtaken_revocations};
 pub(crate) use uses::keep_rejection;
-pub use uses::{NEW_USE, USE};
+pub use uses::{NEW_USE, USE, UseKey, gives_way, normalized};
 
 /// Why a proposal, or an approval of it, is refused.
 #[derive(Debug, thiserror::Error)]

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::Hazard;
+use super::{Hazard, gives_way};
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::grants::Grant;
@@ -76,7 +76,7 @@ pub(super) fn avoid_rival(
     parameters: &Map<String, Value>,
 ) -> Result<(), Hazard> {
     let mut rivals = rivals(state, action, parameters);
-    match rivals.find(|rival| !is_defeated(state, rival)) {
+    match rivals.find(|rival| !gives_way(state, rival)) {
         Some(rival) => Err(Hazard::contested(
             format!(
                 "vote {} changes the same approval, and both would stay in force",
@@ -92,7 +92,7 @@ pub(super) fn avoid_rival(
 /// minds could put both grants in force.
 pub(super) fn stay_defeated(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
     let mut rivals = rivals(state, &vote.content.action, &vote.content.parameters);
-    match rivals.find(|rival| rival.opened_at > vote.opened_at && is_defeated(state, vote)) {
+    match rivals.find(|rival| rival.opened_at > vote.opened_at && gives_way(state, vote)) {
         Some(rival) => Err(Hazard::contested(
             format!(
                 "this was rejected, and vote {} has taken its place",

@@ -4,6 +4,7 @@
 //! neither would replace the other. The guards apply to proposals that have the parameter `use`.
 
 use serde_json::{Map, Value};
+use unicode_normalization::UnicodeNormalization as _;
 
 use super::{Hazard, is_defeated, is_outgrown};
 use crate::rules::State;
@@ -70,8 +71,9 @@ pub(crate) fn keep_rejection(
     stay_displaced(state, vote)
 }
 
-/// Whether another proposal may take an open vote's place.
-fn gives_way(state: &State, vote: &ProposalState) -> bool {
+/// Whether another proposal may take an open vote's place. Otherwise, the vote stands in its way.
+#[must_use]
+pub fn gives_way(state: &State, vote: &ProposalState) -> bool {
     if is_defeated(state, vote) || is_outgrown(state, vote) {
         return true;
     }
@@ -93,7 +95,7 @@ fn rejects(vote: &ProposalState, member: NodeId) -> bool {
 /// A proposed grant that says which use it is for.
 struct UseProposal<'a> {
     terms: &'a GrantTerms,
-    parameters: &'a Map<String, Value>,
+    key: UseKey,
     chosen: &'a str,
 }
 
@@ -101,8 +103,8 @@ impl<'a> UseProposal<'a> {
     fn of(action: &'a Action, parameters: &'a Map<String, Value>) -> Option<Self> {
         Some(Self {
             terms: action.grants()?.1,
-            parameters,
             chosen: parameters.get(USE)?.as_str()?,
+            key: UseKey::of(parameters),
         })
     }
 
@@ -120,27 +122,68 @@ impl<'a> UseProposal<'a> {
             return true;
         }
 
-        let owner = fact(self.parameters, "owner");
-        if owner != fact(parameters, "owner") {
-            return false;
-        }
-        match (plain_name(self.parameters), plain_name(parameters)) {
-            (Some(name), Some(other)) => name == other,
-            _ => owner.is_some(),
-        }
+        !self.key.is_empty() && self.key.refers_to(&UseKey::of(parameters))
     }
 }
 
-/// The use's name, without the owner that is appended if another owner had the name when it was drafted.
-fn plain_name(parameters: &Map<String, Value>) -> Option<String> {
-    let name = fact(parameters, "name")?;
-    let suffix = format!("-({})", fact(parameters, "owner").unwrap_or_default());
-    Some(name.strip_suffix(&suffix).unwrap_or(&name).to_owned())
+/// The name and owner that identify a use among those of its subject.
+#[derive(Debug)]
+pub struct UseKey {
+    name: String,
+    owner: String,
 }
 
-/// A stated fact, without the differences in capitals and spacing that don't make another name.
-fn fact(parameters: &Map<String, Value>, name: &str) -> Option<String> {
-    let text = parameters.get("system")?.get(name)?.as_str()?;
-    let words = Vec::from_iter(text.split_whitespace());
-    (!words.is_empty()).then(|| words.join("-").to_lowercase())
+impl UseKey {
+    /// The name or the owner may be empty.
+    #[must_use]
+    pub fn new(name: &str, owner: &str) -> Self {
+        Self {
+            name: normalized(name),
+            owner: normalized(owner),
+        }
+    }
+
+    /// The name and owner that a proposal states.
+    #[must_use]
+    pub fn of(parameters: &Map<String, Value>) -> Self {
+        let fact = |key: &str| parameters.get("system")?.get(key)?.as_str();
+        Self::new(fact("name").unwrap_or(""), fact("owner").unwrap_or(""))
+    }
+
+    /// Whether this means the same use as `known`. An empty name or owner matches any, but nothing refers to an
+    /// approval that has neither, because that may serve every team.
+    #[must_use]
+    pub fn refers_to(&self, known: &Self) -> bool {
+        let fits = |one: &str, other: &str| one.is_empty() || other.is_empty() || one == other;
+        if known.is_empty() {
+            false
+        } else if self.owner == known.owner {
+            fits(self.plain_name(), known.plain_name())
+        } else {
+            fits(&self.owner, &known.owner) && fits(&self.name, &known.name)
+        }
+    }
+
+    /// The name, without the owner that is appended if another owner had the name first.
+    #[must_use]
+    pub fn plain_name(&self) -> &str {
+        let suffix = format!("-({})", self.owner);
+        self.name.strip_suffix(&suffix).unwrap_or(&self.name)
+    }
+
+    const fn is_empty(&self) -> bool {
+        self.name.is_empty() && self.owner.is_empty()
+    }
+}
+
+/// Removes the differences that don't make another name: capitals, spacing and the encoding of accents.
+#[must_use]
+pub fn normalized(name: &str) -> String {
+    let joined = Vec::from_iter(name.split_whitespace()).join("-");
+    // An inventory compares thousands of names, and most have no accents.
+    if joined.is_ascii() {
+        return joined.to_ascii_lowercase();
+    }
+    // macOS saves "ö" as two characters.
+    String::from_iter(joined.nfc()).to_lowercase()
 }

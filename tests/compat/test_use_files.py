@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 import tour
-from machine import Machine, fixtures_named, save
+from machine import WRITTEN, Machine, clock_at, fixtures_named, save
 from support.waiting import wait_until
 from test_request_files import OPTIONS
 from test_warning_files import mailing
@@ -26,8 +26,8 @@ def propose_on_the_page(host: Machine, form: str) -> None:
         chair.post_form("/propose", f"kind=authorize-model&title=Title&approve=on&{form}", status=303)
 
 
-def found_with_a_chair(program: Path, home: Path) -> Machine:
-    host = tour.found_alone(program, home)
+def found_with_a_chair(program: Path, home: Path, moment: str = WRITTEN) -> Machine:
+    host = tour.found_alone(program, home, moment)
     (home / "token").write_text(host.run("token create chair --scope read --scope sign")["secret"])
     return host
 
@@ -59,7 +59,7 @@ def owners(program: Path, work: Path, saved: Path) -> None:
 
 def rejected_imports(program: Path, work: Path, saved: Path) -> None:
     """Two imported systems were rejected, and only Menu was switched off. Scribe was rejected before it ever ran."""
-    host = found_with_a_chair(program, work / "rejected")
+    host = found_with_a_chair(program, work / "rejected", "2025-01-24T01:00:00Z")
     import_row(host, "Sepsis,Ward,,Warning\nMenu,Kitchen,,Translation")
     with host.serve(OPTIONS) as chair:
         chair.token = (host.home / "token").read_text()
@@ -67,6 +67,9 @@ def rejected_imports(program: Path, work: Path, saved: Path) -> None:
         chair.post_form("/propose", form, status=303)
         for name in ("Scribe", "Sepsis", "Menu"):
             vote = host.run(f"vote urn:model:{name} reject")["proposal_id"]
+    host.env = clock_at(WRITTEN)
+    with host.serve(OPTIONS) as chair:
+        chair.token = (host.home / "token").read_text()
         chair.post_form(f"/proposals/{vote}/switched-off", f"use={vote}&note=Uninstalled", status=303)
     save(saved, rejected=host)
 
@@ -101,5 +104,14 @@ def test_an_owner_is_mailed_about_a_decision(restored, name, address):
 
 
 def test_a_rejected_use_needs_attention_if_it_was_running_and_is_not_switched_off(restored_in_use):
-    stops = restored_in_use("rejected").run("status")["not_switched_off"]
+    host = restored_in_use("rejected")
+    # Menu stays off through a second rejection.
+    host.env = clock_at("2025-02-09T03:00:00Z")
+    with host.serve(OPTIONS) as chair:
+        chair.token = (host.home / "token").read_text()
+        form = "kind=authorize-model&title=Again&subject=urn:model:Menu&display_name=Menu&owner=Kitchen"
+        chair.post_form("/propose", form, status=303)
+    host.run("vote urn:model:Menu reject")
+    host.env = clock_at("2025-02-17T03:00:00Z")
+    stops = host.run("status")["not_switched_off"]
     assert [(stop["use"]["subject"], stop["cause"]) for stop in stops] == [(SYSTEM, "rejection")]

@@ -52,12 +52,15 @@ pub fn assemble<'a>(
     );
     let mut unenforced = situation.unenforced_by(&decisions, None);
     unenforced.extend(situation.unenforced_without_stop(|at| period.contains(at)));
+    let mut switch_offs = situation.switch_offs(state.proposals.iter());
+    switch_offs.retain(|record| period.contains(record.at()));
 
     let outcomes = stops.into_iter().map(|stop| (stop.proposal, stop.members));
     Ok(Report {
         outcomes: (!situation.is_export()).then(|| outcomes.collect()),
         authorizer,
         unenforced,
+        switch_offs,
         unenforced_now: situation.unenforced(None),
         names: situation.names,
         period,

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::situation::Situation;
+use althing::records::RecordEvent;
 use althing::rules::state::ProposalState;
 use althing::{ProposalId, State, Subject, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
@@ -59,6 +60,20 @@ impl Situation<'_> {
         ended.extend(StoppedUse::unapproved(&self.state, &self.names, None));
         ended.retain(|one| is_wanted(one.decided_at));
         self.keep_unenforced(ended)
+    }
+
+    /// Every switch-off that was recorded for a use that began with one of these votes.
+    pub fn switch_offs<'v>(
+        &self,
+        votes: impl Iterator<Item = &'v ProposalState>,
+    ) -> Vec<RecordEvent> {
+        let Ok(records) = self.records() else {
+            return Vec::new();
+        };
+        votes
+            .flat_map(|vote| records.switch_offs(vote.id))
+            .cloned()
+            .collect()
     }
 
     /// The ids of those `stops` that apply to an unenforced use. Empty if the group keeps no inventory.

@@ -481,7 +481,7 @@ impl ProposalForm {
     #[must_use]
     pub fn change_facts(state: &State, id: GrantId) -> Option<Self> {
         let grant = state.grants.get(id)?;
-        Self::of_grant(&same_again(id, grant), approved_facts(state, id))
+        Self::of_grant(&same_again(id, grant), &approved_facts(state, id))
     }
 
     /// The same form with one more field filled in.

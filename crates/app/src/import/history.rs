@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::columns::{Field, Register};
 use super::row::Row;
 use super::terms::Change;
-use althing::guards::is_defeated;
+use althing::guards::UseKey;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
@@ -218,9 +218,6 @@ impl<'a> History<'a> {
 
         let proposed = SystemFacts::of(&latest.content.parameters);
         if latest.ended.is_none() {
-            if self.use_of(row).is_none() && is_defeated(self.state, latest) {
-                return Outcome::Refused("rejected", latest.id);
-            }
             let mut expected = self.use_of(row).map(|own| own.facts).unwrap_or_default();
             expected.update(proposed);
             return match expected.replaced_by(&row.facts).first() {
@@ -328,13 +325,16 @@ impl<'a> History<'a> {
         if !row.is_one_of_several {
             return self.latest.get(&row.subject).copied();
         }
-        let Some(own) = self.use_of(row) else {
-            return self.proposed_as(&row.subject, &row.facts.name);
-        };
-
-        let concerns_it = |vote: &&ProposalState| match self.known.use_of_vote(vote) {
-            Some(found) => found.id == own.id,
-            None => vote.content.action.revokes().is_some(),
+        let own = self.use_of(row);
+        let key = row.facts.key();
+        let concerns_it = |vote: &&ProposalState| {
+            let Some(own) = &own else {
+                return key.refers_to(&UseKey::of(&vote.content.parameters));
+            };
+            match self.known.use_of_vote(vote) {
+                Some(found) => found.id == own.id,
+                None => vote.content.action.revokes().is_some(),
+            }
         };
         let votes = self.state.proposals.about(row.subject.as_str());
         votes

@@ -59,13 +59,19 @@ pub(super) fn list(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 
 pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     source.asker.require_preparer()?;
-    let team: String = parameters.require("team")?;
-    let team: Name = team
-        .trim()
-        .parse()
-        .map_err(|problem| bad("team", problem))?;
-    let secret = Drafts::new(&source.asker.service.dir, &source.state, source.state.at)
-        .invite(team.to_string())?;
+    let drafts = Drafts::new(&source.asker.service.dir, &source.state, source.state.at);
+    let secret = if let Some(grant) = parameters.take("grant")? {
+        let form = RequestForm::for_use(&source.state, grant);
+        let form = form.ok_or_else(|| bad("grant", "there is no such approval"))?;
+        drafts.invite(format!("The team of {}", source.names.grant(grant)), form)?
+    } else {
+        let team: String = parameters.require("team")?;
+        let team: Name = team
+            .trim()
+            .parse()
+            .map_err(|problem| bad("team", problem))?;
+        drafts.invite(team.to_string(), RequestForm::default())?
+    };
     listed(source, 0, Some(&link(&secret)))
 }
 
@@ -182,9 +188,10 @@ pub(super) async fn submit(
         }
         _ => error,
     })?;
-    let form = RequestForm::from_pairs(form_urlencoded::parse(&bytes).into_owned());
+    let mut form = RequestForm::from_pairs(form_urlencoded::parse(&bytes).into_owned());
 
     with_request(&service, &secret, |state, mut request| {
+        form.keep_fixed(&request.form);
         let proposal = form
             .draft(state.at)
             .and_then(|_| form.draft_at(state, state.at));

@@ -132,6 +132,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         is_preparer,
         addresses: addresses.as_deref(),
         unenforced: &unenforced,
+        switch_offs: source.switch_offs(state.proposals.about(subject.as_str())),
         still_running: still_running(source, &stops),
         stops: stop::notices(source, &subject),
         enforcement: enforcement(source, &subject, only, &stops, &by_hand)?,

@@ -8,9 +8,9 @@ use std::time::Duration;
 use std::{env, fs};
 
 use althing::keys::{KeyStore, MlDsaVerifier};
-use althing::ledger::LedgerWriter;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
+use althing::ledger::{LedgerOptions, LedgerWriter};
 use althing::storage::{FileStore, LockTimeout};
 use althing::testing::{SignatureMode, TestGroup, actions, genesis};
 use althing::{
@@ -45,14 +45,37 @@ pub fn key_of(member: usize, dir: &Path) -> JournaledKey {
     JournaledKey::open(key(member), &dir.join("keys")).unwrap()
 }
 
+fn ago(days: u32) -> althing::Timestamp {
+    althing::Timestamp::from_micros(system_time().as_micros() - u64::from(days) * 86_400_000_000)
+        .unwrap()
+}
+
+fn ledger_behind(dir: &Path, days: u32) -> Ledger {
+    let options = LedgerOptions {
+        clock: Arc::new(move || ago(days)),
+        ..LedgerOptions::default()
+    };
+    Ledger::open_with(dir.join("ledger"), options).unwrap()
+}
+
 impl Group {
     pub fn new() -> Self {
+        Self::days_ago(0)
+    }
+
+    /// A group whose clock is behind, until [`set_days_ago`](Self::set_days_ago) moves it.
+    pub fn days_ago(days: u32) -> Self {
         let temporary = tempfile::tempdir().unwrap();
-        let group = Self::found(temporary.path());
+        let group = Self::found(temporary.path(), days);
         Self {
             _temporary: Some(temporary),
             ..group
         }
+    }
+
+    pub fn set_days_ago(&mut self, days: u32) {
+        self.ledger = ledger_behind(&self.dir, days);
+        self.ledger.trust_clock();
     }
 
     /// A group with this history, which may have any members and lie in the past.
@@ -68,15 +91,15 @@ impl Group {
     }
 
     /// Founds a group in an empty directory.
-    fn found(dir: &Path) -> Self {
+    fn found(dir: &Path, days: u32) -> Self {
         let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
         let genesis = genesis(&[1, 1, 1], Policy::default(), signatures);
         let store = FileStore::create(&dir.join("ledger")).unwrap();
         let verifier = Arc::new(MlDsaVerifier);
-        drop(LedgerWriter::found(store, &genesis, system_time(), verifier).unwrap());
+        drop(LedgerWriter::found(store, &genesis, ago(days), verifier).unwrap());
         let keys = (0..3).map(|it| key_of(it, dir));
         Self {
-            ledger: Ledger::open(dir.join("ledger")).unwrap(),
+            ledger: ledger_behind(dir, days),
             keys: keys.collect(),
             dir: dir.to_owned(),
             _temporary: None,
@@ -101,7 +124,7 @@ impl Group {
         let choice = (decision, "Because.".parse().unwrap());
         Command::Vote(
             self.keys[by]
-                .vote(choice, proposal, state, system_time())
+                .vote(choice, proposal, state, self.ledger.now())
                 .unwrap(),
         )
     }
@@ -169,7 +192,7 @@ fn serve_in_this_process() {
     };
     let ledger = dir.join("ledger");
     if !ledger.exists() {
-        let mut group = Group::found(&dir);
+        let mut group = Group::found(&dir, 0);
         group.pass(actions::authorize("triage"));
         group.open(actions::authorize("other"));
         fs::write(dir.join("token"), group.token(&TokenScope::ALL)).unwrap();

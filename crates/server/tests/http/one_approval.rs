@@ -27,7 +27,7 @@ const MEMBERS: usize = 5;
 const DEPARTMENTS: [(&str, &str); 3] = [
     ("Call summaries", "Libraries"),
     ("Call summaries", "Housing"),
-    ("Letters", "Parks"),
+    ("Bücher", "Parks"),
 ];
 
 struct Board {
@@ -78,18 +78,37 @@ impl Board {
     fn request(&mut self, department: usize) {
         let (name, owner) = DEPARTMENTS[department];
         let shouted = name.to_uppercase();
+        let decomposed = name.replace('ü', "u\u{308}");
+        // Only a name that no other department has says which use is meant without its owner.
+        let is_unique = DEPARTMENTS.iter().filter(|it| it.0 == name).count() == 1;
+        let owner = self.pick(&[owner, owner, if is_unique { "" } else { owner }]);
+        let is_known = !owner.is_empty()
+            && self
+                .approvals(department)
+                .iter()
+                .any(|id| self.group.proposal(*id).content.parameters["system"]["owner"] == owner);
+        let subject = self.pick(&[
+            "assistant",
+            "assistant",
+            if is_known { "gpt" } else { "assistant" },
+        ]);
         let fields = [
-            ("display_name", self.pick(&[name, &shouted])),
+            ("display_name", self.pick(&[name, &shouted, &decomposed])),
             ("owner", owner),
-            ("subject", "assistant"),
+            ("subject", subject),
             ("purpose", self.pick(&["Notes", "Drafts"])),
             ("address", "team@city.example"),
             ("duration", self.pick(&["", "30 days", "indefinitely"])),
             ("scope", self.pick(&["", "desk=front", "desk=back"])),
         ];
         let form = RequestForm::from_pairs(fields.map(|(name, value)| (name.into(), value.into())));
-        let draft = form.draft_at(&self.group.state, self.group.now).unwrap();
-        self.drafts.push((department, draft));
+        match form.draft_at(&self.group.state, self.group.now) {
+            Ok(draft) => self.drafts.push((department, draft)),
+            Err(problem) => {
+                assert_eq!(subject, "gpt", "{problem}");
+                self.seen.insert("another model");
+            }
+        }
     }
 
     fn import(&mut self) {
@@ -114,6 +133,7 @@ impl Board {
                 let has_name = row
                     .facts
                     .name
+                    .replace("u\u{308}", "ü")
                     .to_lowercase()
                     .starts_with(&name.to_lowercase());
                 has_name && row.facts.owner == *owner
@@ -278,6 +298,7 @@ fn no_sequence_of_requests_imports_and_reviews_gives_a_use_two_approvals() {
 
     let expected = [
         "again",
+        "another model",
         "changed",
         "failed",
         "follows a defeat",

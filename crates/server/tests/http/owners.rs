@@ -510,7 +510,7 @@ fn decide(group: &mut Group, id: ProposalId, decision: Decision) {
 
 #[test]
 fn a_rejected_use_that_is_in_use_may_be_running_until_someone_records_that_it_is_off() {
-    let mut group = Group::new();
+    let mut group = Group::days_ago(8);
     let rows = [
         ["Copilot", "gpt", "Police", "police@city.example", ""],
         ["Copilot", "gpt", "Parks", "parks@city.example", ""],
@@ -520,6 +520,7 @@ fn a_rejected_use_that_is_in_use_may_be_running_until_someone_records_that_it_is
     };
     decide(&mut group, police, Decision::Reject);
     decide(&mut group, parks, Decision::Approve);
+    group.set_days_ago(0);
     let (server, sent) = mailing(&group);
     let chair = member(&server, &group, 0);
 
@@ -562,7 +563,7 @@ fn a_rejected_use_that_is_in_use_may_be_running_until_someone_records_that_it_is
     assert!(endings()[0].is_null() && flagged().is_empty());
     assert!(text(own_page).contains("IT did") && text(report).contains("IT did"));
 
-    // It stays off through a second rejection, and its owner hears when it may run.
+    // It stays off while a second vote is lost, and its owner hears when it may run.
     for (title, decision) in [("Again", Decision::Reject), ("At last", Decision::Approve)] {
         let form = use_form("Copilot (Police)", "Police").and("title", title);
         let draft = form.draft_in(&group.ledger.view().unwrap().state).unwrap();
@@ -572,6 +573,67 @@ fn a_rejected_use_that_is_in_use_may_be_running_until_someone_records_that_it_is
     }
     await_mail(&sent, "police@city.example", "Copilot (Police) is approved");
     assert!(text(own_page).contains("Its approval") && text(report).contains("IT did"));
+    assert!(text(own_page).contains("IT did"));
+}
+
+#[test]
+fn one_departments_rejection_is_not_anothers() {
+    let mut group = Group::days_ago(8);
+    let row = |owner| ["Copilot", "gpt", owner, "", ""];
+    let police = import(&mut group, &[row("Police")])[0];
+    decide(&mut group, police, Decision::Reject);
+    group.set_days_ago(0);
+    group.pass(actions::authorize("other"));
+    assert!(imported_drafts(&group, &[row("Police")]).is_empty());
+    assert_eq!(imported_drafts(&group, &[row("Libraries")]).len(), 1);
+}
+
+#[test]
+fn a_switch_off_stays_in_the_report_when_its_ending_no_longer_counts() {
+    let mut group = Group::new();
+    let rows = [["Copilot", "gpt", "Police", "", ""]];
+    let draft = imported_drafts(&group, &rows).remove(0);
+    let view = group.ledger.view().unwrap();
+    let signed = group.keys[0].propose(draft, &view.state, group.ledger.now());
+    group
+        .ledger
+        .submit(Command::Propose(signed.unwrap()))
+        .unwrap();
+    let first = group
+        .ledger
+        .view()
+        .unwrap()
+        .state
+        .proposals
+        .iter()
+        .next()
+        .unwrap()
+        .id;
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    server
+        .post(
+            &format!("/proposals/{first}/withdraw"),
+            &group.token(&[TokenScope::Sign]),
+            "",
+        )
+        .is(303);
+    chair
+        .post(
+            &format!("/proposals/{first}/switched-off"),
+            &format!("use={first}&note=IT+did"),
+        )
+        .is(303);
+
+    let second = import(&mut group, &rows)[0];
+    decide(&mut group, second, Decision::Approve);
+    assert!(
+        chair
+            .get("/report?since=2020-01-01")
+            .text()
+            .contains("IT did")
+    );
+    assert!(page_of(&chair, second).contains("IT did"));
 }
 
 #[test]

@@ -415,3 +415,35 @@ fn revoking_a_use_with_two_approvals_ends_both_and_leaves_the_other_use() {
     }
     assert_eq!(approvals(&group), [menu]);
 }
+
+#[test]
+fn a_use_is_renewed_through_its_own_link_but_not_under_another_model() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    submit(&server, &invite(&chair), "Scribe", "").is(303);
+    let first = sign_first_draft(&group, &server, &chair);
+    vote(&mut group, first, 1, Decision::Approve);
+    let refusal = submit(&server, &invite(&chair), "Scribe", "&subject=other");
+    assert!(refusal.is(200).text().contains("a link from its page"));
+
+    let own_page = chair.get(&format!("/authorizations?grant={first}")).text();
+    assert!(own_page.contains("Create a link for its team"));
+    let page = chair
+        .post("/requests", &format!("grant={first}"))
+        .is(200)
+        .text();
+    let link = format!("/request/{}", after(&page, "/request/", 32));
+    for name in ["Menu", "Letters"] {
+        submit(&server, &link, name, "&subject=other&agent=on&fixed=").is(303);
+    }
+    let second = sign_first_draft(&group, &server, &chair);
+    vote(&mut group, second, 1, Decision::Approve);
+    assert_eq!(approvals(&group), [second]);
+    let view = group.ledger.view().unwrap();
+    let renewed = Names::of(&view.state).use_of_grant(second).unwrap();
+    assert_eq!(
+        (renewed.id, renewed.name(), &*renewed.facts.owner),
+        (first, "Scribe", "Scribe team")
+    );
+}

@@ -1,6 +1,6 @@
 //! The fields of each kind of proposal.
 
-use crate::model::facts::CONDITIONS;
+use crate::model::facts::FACTS;
 use althing::ProposalKind;
 
 /// A field of a form.
@@ -145,27 +145,19 @@ const FREEZE: FormField = FormField::needed("target", "Freeze", "").by(FieldInpu
 const POLICY: FormField =
     FormField::needed("policy", "Policy", "The complete new policy").by(FieldInput::Lines);
 
-const FACTS: [FormField; 6] = [
-    FormField::optional(
-        "display_name",
-        "Name of this use",
-        "Such as Clinical scribe. Another name for an approved model makes a separate use",
-    ),
-    FormField::optional("owner", "Owner", "The person or team responsible for it"),
-    FormField::optional("purpose", "Purpose", "What it is used for"),
-    FormField::optional("risk", "Risk class", "Such as high, limited or minimal"),
-    FormField::optional(
-        "review_date",
-        "Review date",
-        "Such as 31 March 2027, or in six months. This does not end the approval",
-    ),
-    FormField::optional(
-        "conditions",
-        CONDITIONS,
-        "Such as: A doctor signs every note",
-    )
-    .by(FieldInput::Lines),
-];
+pub(super) fn fact_fields() -> impl Iterator<Item = FormField> {
+    FACTS.iter().map(|fact| {
+        let field = FormField::optional(fact.key, fact.label, fact.help);
+        match fact.key {
+            "display_name" => FormField {
+                label: "Name of this use",
+                ..field
+            },
+            "conditions" => field.by(FieldInput::Lines),
+            _ => field,
+        }
+    })
+}
 
 /// The fields of a kind's form.
 #[must_use]
@@ -188,7 +180,7 @@ pub fn fields(kind: ProposalKind) -> Vec<FormField> {
     };
 
     if kind.grants().is_some() {
-        fields.extend(FACTS);
+        fields.extend(fact_fields());
     }
     fields.extend([TITLE, CASE]);
     fields

@@ -2,17 +2,17 @@
 
 use super::{EXTENDS, FormProblem, ProposalForm, lines};
 use crate::SettledState;
-use crate::model::facts::{Citation, SystemFacts};
+use crate::model::facts::{Citation, FACTS, SystemFacts};
 use crate::model::renewal;
 use crate::model::system_uses::{Use, UseIndex};
-use althing::guards::{Hazard, is_defeated};
+use althing::guards::{Hazard, gives_way};
 use althing::rules::preview::duration;
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, GrantId, ProposalStatus, State, Timestamp};
 
 impl ProposalForm {
     /// The form for an action that proposes a grant, with these facts.
-    pub(super) fn of_grant(action: &Action, facts: SystemFacts) -> Option<Self> {
+    pub(super) fn of_grant(action: &Action, facts: &SystemFacts) -> Option<Self> {
         let (_, terms) = action.grants()?;
         let parent = match action {
             Action::Delegation { parent, .. } => parent.to_string(),
@@ -31,20 +31,21 @@ impl ProposalForm {
             ("fresh_within", length(terms.fresh_within)),
             ("parent", parent),
             ("replaces", replaces.join("\n")),
-            ("display_name", facts.name),
-            ("owner", facts.owner),
-            ("purpose", facts.purpose),
-            ("risk", facts.risk),
-            ("review_date", facts.review_date),
-            ("conditions", facts.conditions),
         ];
-        Some(Self::with(action.kind(), values))
+        let facts = FACTS
+            .iter()
+            .map(|fact| (fact.key, (fact.value)(facts).clone()));
+        let pairs = values.into_iter().chain(facts);
+        Some(Self::from_pairs(
+            action.kind(),
+            pairs.map(|(name, value)| (name.to_owned(), value)),
+        ))
     }
 
     /// The form that proposes a grant again after its vote has failed, as it is or with changes.
     pub(crate) fn again(vote: &ProposalState) -> Option<Self> {
         let proposal = &vote.content;
-        let mut form = Self::of_grant(&proposal.action, SystemFacts::of(&proposal.parameters))?
+        let mut form = Self::of_grant(&proposal.action, &SystemFacts::of(&proposal.parameters))?
             .and("title", &proposal.title);
         if !proposal.description.as_str().is_empty() {
             form = form.and("description", proposal.description.as_str());
@@ -62,7 +63,7 @@ impl ProposalForm {
     /// use.
     pub(crate) fn after_failure(state: &SettledState<'_>, vote: &ProposalState) -> Option<Self> {
         let has_failed = match vote.status {
-            ProposalStatus::Open => is_defeated(state, vote),
+            ProposalStatus::Open => gives_way(state, vote),
             status => status == ProposalStatus::Rejected,
         };
         if !has_failed {

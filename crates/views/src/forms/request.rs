@@ -1,67 +1,63 @@
 //! The form with which a team asks for a use.
 //!
-//! It is filled in without a login. So it can only ask for an approval, has no Markdown fields, and is validated
-//! without the ledger, whose contents could otherwise leak through error messages.
+//! It is filled in without a login. So it can only ask for an approval, has no Markdown fields, and its error
+//! messages quote nothing from the ledger.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::fields::fact_fields;
 use super::{FieldInput, FormField, FormProblem, ProposalForm};
 use crate::input;
-use crate::model::facts::{CONDITIONS, Citation};
+use crate::model::facts::Citation;
 use crate::model::review;
 use crate::model::system_uses::UseIndex;
 use crate::text::date;
 use crate::wording::words::shortened;
 use althing::ledger::signing::ProposalDraft;
-use althing::{ProposalKind, State, Timestamp};
+use althing::{GrantId, GrantKind, ProposalKind, State, Timestamp};
 
-pub(crate) const FIELDS: [FormField; 9] = [
-    FormField::needed(
-        "display_name",
-        "Name of this use",
-        "Such as Clinical scribe",
-    ),
-    FormField::needed(
-        "subject",
-        "Model or agent",
-        "The product or model behind it, such as gpt-4o",
-    ),
-    FormField::needed(
-        "purpose",
-        "Purpose",
-        "What it does, for whom, and with which data",
-    )
-    .by(FieldInput::Lines),
-    FormField::needed(
-        "owner",
-        "Owner",
-        "The person or team that answers for it, and can switch it off",
-    ),
-    FormField::needed(
-        "address",
-        "Owner's mail address",
-        "For the members' questions, the decision and any stop",
-    ),
-    FormField::optional("risk", "Risk class", "Such as high, limited or minimal"),
-    FormField::optional(
-        "duration",
-        "For how long",
-        "Such as one year, until 31 December 2027, or indefinitely. For a new use, empty means no end",
-    ),
-    FormField::optional(
-        "conditions",
-        CONDITIONS,
-        "What you commit to, such as: A doctor signs every note",
-    )
-    .by(FieldInput::Lines),
-    FormField::optional(
-        "scope",
-        "Limits",
-        "What your software states when it asks Althing, such as app=scribe. If it never asks, leave this empty",
-    ),
-];
+const SUBJECT: FormField = FormField::needed(
+    "subject",
+    "Model or agent",
+    "The product or model behind it, such as gpt-4o",
+);
+const ADDRESS: FormField = FormField::needed(
+    "address",
+    "Owner's mail address",
+    "For the members' questions, the decision and any stop",
+);
+const DURATION: FormField = FormField::optional(
+    "duration",
+    "For how long",
+    "Such as one year, until 31 December 2027, or indefinitely. For a new use, empty means no end",
+);
+const SCOPE: FormField = FormField::optional(
+    "scope",
+    "Limits",
+    "What your software states when it asks Althing, such as app=scribe. If it never asks, leave this empty",
+);
+
+pub(crate) fn request_fields() -> Vec<FormField> {
+    let mut fields = Vec::new();
+    for field in fact_fields() {
+        let needed = FormField::needed(field.name, field.label, field.hint);
+        match field.name {
+            "display_name" => fields.extend([needed, SUBJECT]),
+            "owner" => fields.extend([needed, ADDRESS]),
+            "purpose" => fields.push(needed.by(FieldInput::Lines)),
+            // The board sets this date.
+            "review_date" => {}
+            _ => fields.push(field),
+        }
+    }
+    fields.extend([DURATION, SCOPE]);
+    fields
+}
+
+/// Lists the fields that the team can't change. It is stored with the form, but never read from a browser.
+const FIXED: &str = "fixed";
 pub(crate) const IS_AGENT: &str = "agent";
 pub(crate) const DOCUMENTS: usize = 3;
 const MAX_TEXT_CHARS: usize = 2_000;
@@ -83,7 +79,7 @@ pub struct RequestForm(BTreeMap<String, String>);
 impl RequestForm {
     /// The form as a browser posted it. Other names are ignored.
     pub fn from_pairs(pairs: impl IntoIterator<Item = (String, String)>) -> Self {
-        let mut known = Vec::from_iter(FIELDS.iter().map(|field| field.name.to_owned()));
+        let mut known = Vec::from_iter(request_fields().iter().map(|field| field.name.to_owned()));
         known.push(IS_AGENT.to_owned());
         for number in 1..=DOCUMENTS {
             known.extend(["name", "link", "sha256"].map(|part| format!("file.{number}.{part}")));
@@ -95,6 +91,38 @@ impl RequestForm {
                 .map(|(name, value)| (name, value.trim().replace("\r\n", "\n")))
                 .collect(),
         )
+    }
+
+    /// The form for a grant's use, with its name, model and owner fixed. The team may supply a missing owner.
+    pub fn for_use(state: &State, grant: GrantId) -> Option<Self> {
+        let found = UseIndex::of(state).use_of_grant(grant)?;
+        let is_agent = state.grants.get(grant)?.kind != GrantKind::Model;
+        let mut values = BTreeMap::from([
+            ("display_name".to_owned(), found.name().to_owned()),
+            ("subject".to_owned(), found.subject.to_string()),
+            (
+                IS_AGENT.to_owned(),
+                if is_agent { "on" } else { "" }.to_owned(),
+            ),
+        ]);
+        if !found.facts.owner.is_empty() {
+            values.insert("owner".to_owned(), found.facts.owner);
+        }
+        let fixed = Vec::from_iter(values.keys().cloned()).join(" ");
+        values.insert(FIXED.to_owned(), fixed);
+        values.insert("purpose".to_owned(), found.facts.purpose);
+        Some(Self(values))
+    }
+
+    /// Restores the fields that are fixed in the link's `stored` form.
+    pub fn keep_fixed(&mut self, stored: &Self) {
+        let pairs = stored.0.clone().into_iter();
+        self.0
+            .extend(pairs.filter(|(name, _)| name == FIXED || stored.is_fixed(name)));
+    }
+
+    pub(crate) fn is_fixed(&self, name: &str) -> bool {
+        self.value(FIXED).split(' ').any(|fixed| fixed == name)
     }
 
     pub(crate) fn value(&self, name: &str) -> &str {
@@ -124,7 +152,7 @@ impl RequestForm {
     /// # Errors
     /// [`FormProblem`] for the first invalid field.
     pub fn draft(&self, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
-        for field in &FIELDS {
+        for field in request_fields().iter().filter(|it| !self.is_fixed(it.name)) {
             let value = self.value(field.name);
             let problem = if field.is_needed && value.is_empty() {
                 "please fill this in".to_owned()
@@ -166,7 +194,14 @@ impl RequestForm {
     /// [`FormProblem`] for the first invalid field.
     pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
         let mut draft = self.dated(now).draft_at(state, now)?;
-        let known = UseIndex::of(state).facts_after(&draft);
+        let uses = UseIndex::of(state);
+        if uses.exists_elsewhere(&draft, now) {
+            return Err(FormProblem {
+                label: SUBJECT.label,
+                problem: "the board has this name and owner under another model. To renew or change that use, ask the board for a link from its page. For a separate use, choose another name".to_owned(),
+            });
+        }
+        let known = uses.facts_after(&draft);
         if known.review_date < date(now) {
             review::schedule(&mut draft, now.saturating_add(review::INTERVAL));
         }

@@ -1,7 +1,7 @@
 //! The forms that conclude a review, or revoke a use.
 
 use super::{FormProblem, NARROWS, ProposalForm};
-use crate::model::review::{Conclusion, INTERVAL, overlapping};
+use crate::model::review::{Conclusion, INTERVAL, also_revoked, overlapping};
 use crate::model::standing::live_grants;
 use crate::model::timeline::system_of;
 use crate::text::date;
@@ -41,10 +41,32 @@ impl Conclusion {
                 let replaces = Vec::from_iter(replaced.map(|id| id.to_string())).join("\n");
                 same_terms.and("replaces", replaces).and(NARROWS, "on")
             }
-            Self::Withdraw => revocation_of_use(names, id, now)?,
+            Self::Withdraw => revocation_of_approval(state, names, id, now)?,
         };
         Some(form.and("title", title))
     }
+}
+
+/// The form that revokes an approval, and those that are [`also_revoked`].
+fn revocation_of_approval(
+    state: &State,
+    names: &Names<'_>,
+    id: GrantId,
+    now: Timestamp,
+) -> Option<ProposalForm> {
+    let form = revocation_of_use(names, id, now)?;
+    let own = names.use_of_grant(id)?;
+    let others = also_revoked(state, &own, id, now);
+    let (ended, kept): (Vec<_>, Vec<_>) = own
+        .approvals(state, now)
+        .into_iter()
+        .partition(|it| *it == id || others.contains(it));
+    if kept.is_empty() {
+        return Some(form);
+    }
+    let kind = ProposalForm::recall(state.grants.get(*ended.first()?)?.kind, &own.subject).kind;
+    let ids = Vec::from_iter(ended.iter().map(GrantId::to_string)).join(" ");
+    Some(ProposalForm { kind, ..form }.and("grant", ids))
 }
 
 /// The form that revokes a grant's whole use, and no other.
@@ -105,6 +127,11 @@ pub(crate) fn revocation_after(
     vote: &ProposalState,
     now: Timestamp,
 ) -> Option<ProposalForm> {
+    if let Some((_, terms)) = vote.content.action.grants()
+        && let Some(id) = terms.replaces.first()
+    {
+        return revocation_of_approval(state, names, *id, now);
+    }
     match names.use_of_vote(vote) {
         Some(found) => revocation_of_use(names, found.id, now),
         None if vote.content.action.grants().is_some() => None,

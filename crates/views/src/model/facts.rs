@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::text::shortened;
 use althing::Digest;
+use althing::guards::UseKey;
 use althing::values::label::{Label, Name};
 
 pub const SYSTEM: &str = "system";
@@ -40,7 +41,67 @@ pub struct SystemFacts {
     pub conditions: String,
 }
 
+/// One field of [`SystemFacts`].
+pub(crate) struct Fact {
+    /// Its name in forms.
+    pub(crate) key: &'static str,
+    pub(crate) label: &'static str,
+    pub(crate) help: &'static str,
+    pub(crate) value: fn(&SystemFacts) -> &String,
+    pub(crate) value_mut: fn(&mut SystemFacts) -> &mut String,
+}
+
+/// Every fact, in the order in which forms and pages list them.
+pub(crate) const FACTS: &[Fact] = &[
+    Fact {
+        key: "display_name",
+        label: "Name",
+        help: "Such as Clinical scribe. Another name for an approved model makes a separate use",
+        value: |facts| &facts.name,
+        value_mut: |facts| &mut facts.name,
+    },
+    Fact {
+        key: "owner",
+        label: "Owner",
+        help: "The person or team that answers for it, and can switch it off",
+        value: |facts| &facts.owner,
+        value_mut: |facts| &mut facts.owner,
+    },
+    Fact {
+        key: "purpose",
+        label: "Purpose",
+        help: "What it does, for whom, and with which data",
+        value: |facts| &facts.purpose,
+        value_mut: |facts| &mut facts.purpose,
+    },
+    Fact {
+        key: "risk",
+        label: "Risk class",
+        help: "Such as high, limited or minimal",
+        value: |facts| &facts.risk,
+        value_mut: |facts| &mut facts.risk,
+    },
+    Fact {
+        key: "review_date",
+        label: "Review date",
+        help: "Such as 31 March 2027, or in six months. This does not end the approval",
+        value: |facts| &facts.review_date,
+        value_mut: |facts| &mut facts.review_date,
+    },
+    Fact {
+        key: "conditions",
+        label: CONDITIONS,
+        help: "Such as: A doctor signs every note",
+        value: |facts| &facts.conditions,
+        value_mut: |facts| &mut facts.conditions,
+    },
+];
+
 impl SystemFacts {
+    pub fn key(&self) -> UseKey {
+        UseKey::new(&self.name, &self.owner)
+    }
+
     /// Parameters are free-form, so any other shape counts as no facts.
     pub fn of(parameters: &Map<String, Value>) -> Self {
         let facts = parameters.get(SYSTEM).map(Self::deserialize);
@@ -55,24 +116,18 @@ impl SystemFacts {
     }
 
     /// Overwrites each fact that `newer` states and keeps the rest, so that a plain renewal loses no facts.
-    pub fn update(&mut self, newer: Self) {
-        for (old, new) in [
-            (&mut self.name, newer.name),
-            (&mut self.owner, newer.owner),
-            (&mut self.purpose, newer.purpose),
-            (&mut self.risk, newer.risk),
-            (&mut self.review_date, newer.review_date),
-            (&mut self.conditions, newer.conditions),
-        ] {
+    pub fn update(&mut self, mut newer: Self) {
+        for fact in FACTS {
+            let new = std::mem::take((fact.value_mut)(&mut newer));
             if !new.is_empty() {
-                *old = new;
+                *(fact.value_mut)(self) = new;
             }
         }
     }
 
     /// The facts that `newer` adds or changes.
     pub fn changes_to(&self, newer: &Self) -> Vec<FactChange> {
-        let pairs = self.labelled().into_iter().zip(newer.labelled());
+        let pairs = self.labelled().zip(newer.labelled());
         let changed = pairs.filter(|((_, old), (_, new))| !new.is_empty() && old != new);
         let changes = changed.map(|((label, old), (_, new))| FactChange {
             label,
@@ -93,20 +148,11 @@ impl SystemFacts {
 
     /// The facts that are stated, with their labels.
     pub fn stated(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        self.labelled()
-            .into_iter()
-            .filter(|(_, value)| !value.is_empty())
+        self.labelled().filter(|(_, value)| !value.is_empty())
     }
 
-    fn labelled(&self) -> [(&'static str, &String); 6] {
-        [
-            ("Name", &self.name),
-            ("Owner", &self.owner),
-            ("Purpose", &self.purpose),
-            ("Risk class", &self.risk),
-            ("Review date", &self.review_date),
-            (CONDITIONS, &self.conditions),
-        ]
+    fn labelled(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        FACTS.iter().map(|fact| (fact.label, (fact.value)(self)))
     }
 }
 

@@ -174,13 +174,28 @@ pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestam
     found
 }
 
+/// The other approvals that end if a review revokes `grant`. Approvals without a use's name may have nothing in common
+/// but their subject, so those end only if they overlap it.
+pub(crate) fn also_revoked(
+    state: &State,
+    of: &Use,
+    grant: GrantId,
+    now: Timestamp,
+) -> Vec<GrantId> {
+    if of.facts.name.is_empty() {
+        return overlapping(state, of, grant, now);
+    }
+    let mut others = of.approvals(state, now);
+    others.retain(|other| *other != grant);
+    others
+}
+
 /// The open vote that would replace a grant and can still pass. A review can't replace that grant meanwhile.
 pub(crate) fn rival(state: &State, grant: GrantId) -> Option<&ProposalState> {
     state.proposals.open().find(|vote| {
         let granted = vote.content.action.grants();
         granted.is_some_and(|(_, terms)| terms.replaces.contains(&grant))
-            && !althing::guards::is_defeated(state, vote)
-            && !althing::plan::outgrown::is_outgrown(state, vote)
+            && !althing::guards::gives_way(state, vote)
     })
 }
 

@@ -1,29 +1,15 @@
 //! From the names that people write to the subjects that are signed.
 
-use unicode_normalization::UnicodeNormalization as _;
-
+use althing::guards::normalized;
 use althing::{Digest, GrantKind, Subject, SubjectName};
 
 /// Converts a name to the form that subjects use: lower-case ASCII without spaces. Percent-encoding keeps non-ASCII
 /// names distinct.
 pub fn slug(name: &str) -> String {
-    // An inventory compares thousands of names, and most need neither normalizing nor encoding.
-    if name
-        .bytes()
-        .all(|byte| byte.is_ascii_graphic() || byte == b' ')
-    {
-        return Vec::from_iter(name.split_ascii_whitespace())
-            .join("-")
-            .to_ascii_lowercase();
+    let joined = normalized(name);
+    if joined.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return joined;
     }
-
-    // macOS saves "ö" as two characters.
-    let name: String = name.nfc().collect();
-    let joined = name
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join("-")
-        .to_lowercase();
     let encode = |byte: u8| match byte.is_ascii_graphic() {
         true => char::from(byte).to_string(),
         false => format!("%{byte:02x}"),

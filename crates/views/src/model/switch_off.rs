@@ -36,7 +36,7 @@ pub enum Ending {
     Expiry,
     /// The approval that it was delegated from was revoked or replaced.
     Parent,
-    /// It was running already, and its first approval was rejected or can no longer pass.
+    /// It was running already, and its first approval was rejected.
     Rejection,
     /// Like `Rejection`, but too few members voted.
     Lapse,

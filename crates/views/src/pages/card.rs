@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use crate::SettledState;
 use crate::model::conditions::has_conditions;
-use crate::model::defeat::decided_at;
 use crate::model::facts::{CONDITIONS, FactChange};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
@@ -46,6 +45,7 @@ pub struct Card {
     pub view: ProposalView,
     /// The proposer's title, which is never shown without the effect.
     pub heading: String,
+    has_suggested_title: bool,
     /// The effect in sentences, for text.
     pub effect: String,
     /// The effect as a verb, a name and a term, for pages.
@@ -95,7 +95,6 @@ impl Card {
             view.summary.preview,
             view.summary.total_weight,
         );
-        view.summary.ended_at = decided_at(state, proposal);
         view.summary.title = words::title_of(names, &proposal.content);
 
         let mut consequences =
@@ -124,7 +123,14 @@ impl Card {
         if let Some(displaced) = consequences::of_correction(state, names, proposal) {
             consequences = vec![displaced];
         }
-        let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
+        let summary = &mut view.summary;
+        let (approving, needed, decisive) = progress::shown_count(
+            state,
+            proposal,
+            summary.approve_weight,
+            summary.total_weight,
+        );
+        summary.approve_weight = approving;
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
 
         let model_files = ProposedFiles::of(state, action, &proposal.content.parameters).files;
@@ -141,6 +147,7 @@ impl Card {
 
         Self {
             heading: view.summary.title.clone(),
+            has_suggested_title: words::has_suggested_title(names, &proposal.content),
             effect: words::effect(state, names, proposal),
             overlaps: overlaps(state, names, proposal, outline.verb),
             added_warnings: Vec::new(),
@@ -281,18 +288,9 @@ impl Card {
             .iter()
             .find(|reason| reason.decision == Decision::Approve);
         let reason = approval.map(|reason| shortened(&reason.text, BRIEF_CHARS));
-        // A title that a form generated from the system's name explains nothing.
-        let starts = [
-            "Freeze ",
-            "Renew ",
-            "Revoke ",
-            "Review of ",
-            "Lift the freeze of ",
-        ];
-        let is_generated = starts.iter().any(|start| self.heading.starts_with(start));
         self.why()
             .or(reason)
-            .or_else(|| (!is_generated).then(|| self.heading.clone()))
+            .or_else(|| (!self.has_suggested_title).then(|| self.heading.clone()))
     }
 
     /// The first reason that anyone gave against the proposal.

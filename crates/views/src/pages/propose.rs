@@ -15,7 +15,7 @@ use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
 use crate::wording::rules::needs;
 use crate::wording::words;
-use althing::guards::{Hazard, is_defeated};
+use althing::guards::{Hazard, gives_way};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Caution, Plan};
 use althing::replay::UncheckedSignatures;
@@ -252,7 +252,7 @@ impl CheckedDraft {
         let same = state.proposals.open().find(|it| {
             it.content.action == draft.action
                 && system_name(&it.content.parameters) == system_name(&draft.parameters)
-                && !is_defeated(state, it)
+                && !gives_way(state, it)
         });
 
         Self {

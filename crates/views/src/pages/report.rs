@@ -7,7 +7,6 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::card::{Card, NOT_ENFORCED};
 use super::table::{sort, table};
 use crate::SettledState;
-use crate::model::defeat::decided_at;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
@@ -79,6 +78,8 @@ pub struct Report<'a> {
     pub unenforced: Vec<StoppedUse>,
     /// The unenforced stops that are still in force, from any period.
     pub unenforced_now: Vec<StoppedUse>,
+    /// The switch-offs that were recorded in the period.
+    pub switch_offs: Vec<althing::records::RecordEvent>,
 }
 
 type Decided<'a> = (Timestamp, &'a ProposalState);
@@ -119,7 +120,7 @@ impl Report<'_> {
         let ended = state
             .proposals
             .iter()
-            .filter_map(|proposal| Some((decided_at(state, proposal)?, proposal)));
+            .filter_map(|proposal| Some((proposal.ended.as_ref()?.at, proposal)));
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.sort_by_key(|(at, _)| *at);
@@ -340,6 +341,9 @@ impl Report<'_> {
         html! {
             @for row in rows { (row) }
             @for one in others { (self.other_ending(one)) }
+            @for sentence in endings::other_switch_offs(&self.names, &self.switch_offs, &self.unenforced) {
+                tr { td colspan="6" { (escaped(&sentence)) } }
+            }
         }
     }
 

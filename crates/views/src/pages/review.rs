@@ -6,15 +6,14 @@ use super::icons::Icon;
 use super::{LinkStyle, decision};
 use crate::SettledState;
 use crate::model::conditions::has_conditions;
-use crate::model::review::{Conclusion, link, overlapping, rival};
+use crate::model::review::{Conclusion, also_revoked, link, overlapping, rival};
 use crate::model::system_uses::Use;
 use crate::text::escaped;
 use crate::wording::words;
 use althing::GrantId;
 
 pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
-    let mut others = reviewed.approvals(state, state.at);
-    others.retain(|other| *other != id);
+    let others = also_revoked(state, reviewed, id, state.at);
     let also_limited = overlapping(state, reviewed, id, state.at);
     let open = rival(state, id);
     let is_possible = |it: &Conclusion| open.is_none() || *it == Conclusion::Withdraw;

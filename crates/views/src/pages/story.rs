@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::figure::{Change, figure};
 use super::icons::Icon;
 use crate::SettledState;
-use crate::model::defeat::decided_at;
+use crate::model::defeat::correction;
 use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
 use crate::model::notices::Notice;
@@ -285,8 +285,7 @@ impl<'a> Story<'a> {
     /// The past events, latest first, below a `figure`. The `link` is shown next to the heading.
     pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
         let mut events = Vec::from_iter(self.events.iter().filter(|event| event.is_past));
-        // A lost vote is dated at its defeat, which can be earlier than its formal end. Such a vote sorts before other
-        // events with the same timestamp.
+        // A corrected vote is listed before its correction, even if it closed later or has the same timestamp.
         events.sort_by_cached_key(|event| (self.date(event), event.at == self.date(event)));
         events.reverse();
         html! {
@@ -304,7 +303,8 @@ impl<'a> Story<'a> {
 
     fn date(&self, event: &Event<'_>) -> Timestamp {
         match event.kind {
-            EventKind::VoteEnds(_) => decided_at(self.state, event.proposal).unwrap_or(event.at),
+            EventKind::VoteEnds(_) => correction(self.state, self.names, event.proposal)
+                .map_or(event.at, |later| later.opened_at),
             _ => event.at,
         }
     }

@@ -104,7 +104,7 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
     };
 
     let mut text = match system.status {
-        // A vote that can't pass stays open until its deadline, but is not what the reader has to act on.
+        // A new vote is open, but the reader has to act on the one that failed.
         Status::Pending if system.may_be_running => "Not approved".to_owned(),
         status => status_words(status.name()),
     };

@@ -410,3 +410,38 @@ fn a_change_of_facts_can_not_be_approved_once_its_grant_is_replaced() {
     approve(&mut group, &[0, 1], rival);
     assert!(Hazard::check_approval(&group.state, group.proposal(facts)).is_err());
 }
+
+#[test]
+fn a_second_freeze_shows_how_many_votes_it_lacks() {
+    for (voters, last, expected) in [
+        (&[0, 1, 2][..], 3, "3 for · 4 of 7 needed"),
+        (&[3, 4], 5, "2 for · 3 of 7 needed"),
+    ] {
+        let mut group = TestGroup::of(&[1; 7]);
+        group.pass(&[0, 1, 2], actions::freeze("stroke", 1));
+        let second = group.propose(0, actions::freeze("stroke", 3));
+        super::approve(&mut group, voters, second);
+        let text = card(&group, second).text();
+        assert!(text.contains(expected), "{text}");
+        super::approve(&mut group, &[last], second);
+        assert_eq!(group.status(second), althing::ProposalStatus::Passed);
+    }
+}
+
+#[test]
+fn only_a_wholly_suggested_title_is_no_reason() {
+    for (title, is_reason) in [
+        ("Freeze urn:model:stroke", false),
+        ("Freeze stroke", false),
+        ("Freeze because it missed a stroke", true),
+    ] {
+        let mut group = TestGroup::of(&[1; 3]);
+        let mut proposal = group.draft(0, actions::freeze("stroke", 1));
+        proposal.title = title.parse().unwrap();
+        proposal.description = Default::default();
+        let signed = group.signers[0].sign(proposal);
+        group.submit(&althing::Command::Propose(signed)).unwrap();
+        let id = group.state.proposals.iter().next_back().unwrap().id;
+        assert_eq!(card(&group, id).cause().is_some(), is_reason, "{title}");
+    }
+}

@@ -78,7 +78,7 @@ fn a_corrected_request_takes_the_place_of_the_lost_one() {
 }
 
 #[test]
-fn the_date_of_a_rejection_does_not_move() {
+fn a_rejection_is_dated_by_the_close_of_its_vote_everywhere() {
     let mut group = TestGroup::of(&[1; 4]);
     let parameters = json!({"system": {"name": "Score"}, "use": "new", "in_use": true});
     let id = propose(&mut group, actions::authorize("gpt"), parameters);
@@ -90,11 +90,10 @@ fn the_date_of_a_rejection_does_not_move() {
     let ending = |group: &TestGroup| {
         StoppedUse::in_force(&settled(group), &Names::of(&group.state), None)[0].decided_at
     };
-    let lost_at = ending(&group);
+    let lost_at = group.proposal(id).deadline;
 
     group.wait_days(1);
     vote(&mut group, 3, id, Decision::Reject, "");
-    assert_eq!(ending(&group), lost_at);
     group.wait_days(8);
     assert_eq!(ending(&group), lost_at);
     assert_eq!(card(&group, id).view.summary.ended_at, Some(lost_at));
@@ -177,4 +176,22 @@ fn a_stop_of_a_shared_system_names_its_uses() {
     let freeze = group.propose(0, actions::freeze("gpt", 3));
     let head = card(&group, freeze).head(&maud::html! {}).0;
     assert!(head.contains("Menu") && head.contains("Care and Kitchen"));
+}
+
+#[test]
+fn the_review_page_offers_what_the_guards_accept() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let id = approved(&mut group, json!({"name": "Triage"}));
+    group.wait_days(8);
+    let open = change(&mut group, id, json!({"purpose": "Sorts permits"}));
+    for (decision, is_free) in [(Decision::Approve, false), (Decision::Reject, true)] {
+        vote(&mut group, 0, open, decision, "");
+        let (state, names) = (settled(&group), Names::of(&group.state));
+        let page = pages::review::page(&state, &names.use_of_grant(id).unwrap(), id).0;
+        assert_eq!(page.contains("conclusion=continue"), is_free);
+
+        let form = Conclusion::Continue.form(&state, &names, id, group.now);
+        let draft = form.unwrap().draft_in(&state).unwrap();
+        assert_eq!(pages::propose::check(&state, &draft, None).is_ok(), is_free);
+    }
 }

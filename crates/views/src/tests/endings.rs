@@ -56,7 +56,7 @@ fn must_stop(group: &TestGroup, id: ProposalId) -> bool {
 }
 
 #[test]
-fn a_running_use_ends_as_soon_as_its_vote_is_lost() {
+fn a_running_use_ends_only_when_its_lost_vote_closes() {
     let mut group = TestGroup::of(&[1; 3]);
     let running = import(&mut group, "Scribe", "Wards");
     let planned = request(&mut group, "Menu", "Kitchen");
@@ -72,10 +72,41 @@ fn a_running_use_ends_as_soon_as_its_vote_is_lost() {
     assert_eq!(endings(&group), []);
     reject(&mut group, planned);
     vote(&mut group, 2, running, Decision::Reject, "");
-    for days in [0, 8, 400] {
+    assert_eq!(endings(&group), []);
+    assert!(!must_stop(&group, running));
+    assert!(
+        card(&group, running)
+            .text()
+            .contains("It can't pass as it is")
+    );
+    for days in [8, 400] {
         group.wait_days(days);
         assert_eq!(endings(&group), [(Ending::Rejection, running)]);
         assert!(must_stop(&group, running) && !must_stop(&group, planned));
+    }
+}
+
+#[test]
+fn a_running_use_does_not_end_while_its_correction_is_open() {
+    for passes in [true, false] {
+        let mut group = TestGroup::of(&[1; 3]);
+        let lost = import(&mut group, "Scribe", "Wards");
+        reject(&mut group, lost);
+        group.wait_days(5);
+        let corrected = request(&mut group, "Scribe", "Wards");
+        group.wait_days(3);
+        assert!(group.proposal(lost).ended.is_some() && !must_stop(&group, lost));
+        assert_eq!(endings(&group), []);
+
+        if passes {
+            approve(&mut group, &[0, 1, 2], corrected);
+        }
+        group.wait_days(8);
+        assert_eq!(
+            endings(&group),
+            Vec::from_iter((!passes).then_some((Ending::Lapse, corrected)))
+        );
+        assert_eq!(must_stop(&group, lost), !passes);
     }
 }
 

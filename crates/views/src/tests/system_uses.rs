@@ -339,3 +339,32 @@ fn an_owner_is_told_that_a_freeze_was_lifted() {
     group.pass(&[0, 1], Action::LiftFreeze { target });
     assert_eq!(lifts(&group), 1);
 }
+
+#[test]
+fn a_review_revokes_an_unnamed_approval_alone_or_names_what_else_ends() {
+    for (name, other, ends_alone) in [
+        ("", "app=dictation", true),
+        ("", "task=dictation", false),
+        ("Notes", "app=dictation", false),
+    ] {
+        let mut group = TestGroup::of(&[1; 3]);
+        let [dictation, canteen] = [other, "app=canteen"].map(|scope| {
+            let id = request(&mut group, name, scope, None);
+            approve(&mut group, &[0, 1, 2], id);
+            id
+        });
+        let revocation = conclude(&mut group, canteen, Conclusion::Withdraw);
+        let action = &group.proposal(revocation).content.action;
+        let warnings = crate::wording::warnings::of_terms(
+            &group.state,
+            &Names::of(&group.state),
+            action,
+            group.now,
+        );
+        assert_eq!(warnings.concat().contains("dictation"), !ends_alone);
+
+        approve(&mut group, &[0, 1], revocation);
+        assert!(!group.state.grants.stands(canteen));
+        assert_eq!(group.state.grants.stands(dictation), ends_alone);
+    }
+}

@@ -8,7 +8,7 @@ use super::reasons::{REASON_CHARS, in_quotes};
 use super::words;
 use super::{changes, warnings};
 use crate::layout;
-use crate::model::defeat::{correction, decided_at};
+use crate::model::defeat::correction;
 use crate::model::outcome::Outcome;
 pub(crate) use crate::model::standing::covers;
 use crate::model::standing::end_of;
@@ -173,12 +173,7 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
         "*" => "everything".to_owned(),
         _ => names.grant(vote.proposal),
     };
-    let state = names.state();
-    let at = state
-        .proposals
-        .get(vote.proposal)
-        .and_then(|it| decided_at(state, it));
-    let (day, id) = (names.day(at.unwrap_or(vote.ends_at)), vote.proposal.short());
+    let (day, id) = (names.day(vote.ends_at), vote.proposal.short());
     if is_ended_freeze(names.state(), vote) {
         return format!("An earlier freeze of {system}, from {day} ({id}), has ended");
     }

@@ -4,6 +4,7 @@ use super::names::Names;
 use super::owners::OWNER_UNTOLD;
 use super::words::shortened;
 use crate::model::switch_off::{Ending, StoppedUse};
+use althing::records::RecordEvent;
 
 /// The words before the date of an ending.
 pub(crate) const fn label(cause: Ending) -> &'static str {
@@ -46,11 +47,7 @@ pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
     };
 
     match &stop.switched_off {
-        Some(record) => format!(
-            "{name} was recorded as switched off on {} ({}). That is a person's word: no software has confirmed it.",
-            names.moment(record.at()),
-            record.detail().unwrap_or_default()
-        ),
+        Some(record) => switched_off(names, &name, record),
         None if stop.is_in_force => {
             format!("{name} may still be running: {doubt}. Ask {owner} to switch it off.{untold}")
         }
@@ -58,4 +55,29 @@ pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
             "{name} may have kept running: {doubt}. There is no record that {owner} switched it off."
         ),
     }
+}
+
+fn switched_off(names: &Names<'_>, name: &str, record: &RecordEvent) -> String {
+    format!(
+        "{name} was recorded as switched off on {} ({}). That is a person's word: no software has confirmed it.",
+        names.moment(record.at()),
+        record.detail().unwrap_or_default()
+    )
+}
+
+/// Describes the records that none of the `shown` endings mentions. A switch-off outlasts the ending that caused it.
+pub(crate) fn other_switch_offs(
+    names: &Names<'_>,
+    records: &[RecordEvent],
+    shown: &[StoppedUse],
+) -> Vec<String> {
+    records
+        .iter()
+        .filter(|record| {
+            shown
+                .iter()
+                .all(|one| one.switched_off.as_ref() != Some(record))
+        })
+        .filter_map(|record| Some(switched_off(names, &names.grant(record.grant()?), record)))
+        .collect()
 }

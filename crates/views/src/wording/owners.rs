@@ -22,7 +22,7 @@ use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use althing::authorization::VoteBrief;
-use althing::guards::is_defeated;
+use althing::guards::gives_way;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
@@ -156,7 +156,7 @@ impl<'a> Ownership<'a> {
             return None;
         }
         let contact = self.names.person(vote.content.proposer);
-        if is_defeated(self.state, vote) {
+        if gives_way(self.state, vote) {
             return correction(self.state, self.names, vote).is_none().then(|| format!(
                 "The proposal can't pass as it is. If you sent it through a request link, correct it there and send it again. Otherwise, ask {contact} to propose a corrected version."
             ));
@@ -285,9 +285,6 @@ impl<'a> Ownership<'a> {
         let name = &self.name;
         let at = moment(stop.decided_at);
         let mut text = match stop.cause {
-            Ending::Rejection if vote.ended.is_none() => {
-                format!("So many members have rejected {name} that its vote can't pass.")
-            }
             Ending::Rejection => format!("The board rejected {name} on {at}."),
             Ending::Withdrawal => format!("The proposal to approve {name} was withdrawn on {at}."),
             _ => format!("Too few members voted to approve {name}, so its vote lapsed on {at}."),

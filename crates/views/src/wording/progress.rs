@@ -9,7 +9,7 @@ use crate::SettledState;
 use crate::model::outcome::Outcome;
 pub use crate::model::voters::awaited;
 use crate::text;
-use althing::guards::Hazard;
+use althing::guards::{Hazard, is_defeated};
 use althing::plan::Prospect;
 use althing::plan::dormant::{is_abandoned, is_dormant};
 use althing::rules::action::FreezeTarget;
@@ -68,6 +68,35 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
         .map(|rule| least(rule.weight).max(rule.assent.map_or(1, outweighs)))
         .fold(1, u64::max);
     (needed, decisive_weight(&rules, total))
+}
+
+/// The approving weight to show for a vote, followed by its [`thresholds`].
+///
+/// Members who recently supported a minority freeze count towards another freeze only as part of a majority (CON-23).
+/// The tally leaves them out until then, so this counts towards the majority if that is at least as near.
+pub(crate) fn shown_count(
+    state: &State,
+    vote: &ProposalState,
+    counted: u64,
+    total: u64,
+) -> (u64, u64, Option<u64>) {
+    let (needed, decisive) = thresholds(state, vote, total);
+    if vote.ended.is_none() && frozen_target(vote).is_some() {
+        let approvers = vote
+            .electorate
+            .iter()
+            .filter(|(node, _)| state.has_approved(vote, **node));
+        let cast: u64 = approvers
+            .filter_map(|(node, seat)| {
+                Some(seat.weight.min(state.members.get(*node)?.weight).get())
+            })
+            .sum();
+        let majority = needed.max(total / 2 + 1);
+        if cast > counted && majority.saturating_sub(cast) <= needed.saturating_sub(counted) {
+            return (cast, majority, decisive.map(|weight| weight.max(majority)));
+        }
+    }
+    (counted, needed, decisive)
 }
 
 /// Explains why a vote's total weight differs from the weight of the members who can vote on it, if it does.
@@ -219,6 +248,18 @@ pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {
     Some(format!("Further approving votes are refused: {hazard}."))
 }
 
+/// Says so if an open vote on an approval has too many rejections, and members can still take them back.
+pub(crate) fn defeat(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
+    vote.content.action.grants()?;
+    if vote.ended.is_some() || !is_defeated(state, vote) || refusal(state, vote).is_some() {
+        return None;
+    }
+    let deadline = names.moment(vote.deadline);
+    Some(format!(
+        "It can't pass as it is. Until {deadline}, it can be corrected, or members can change their votes."
+    ))
+}
+
 /// Why an open vote would not do what its terms suggest.
 pub(crate) fn caveat(state: &State, names: &Names<'_>, proposal: &ProposalState) -> Option<String> {
     let terms = proposal
@@ -226,7 +267,9 @@ pub(crate) fn caveat(state: &State, names: &Names<'_>, proposal: &ProposalState)
         .action
         .grants()
         .filter(|_| proposal.ended.is_none());
-    refusal(state, proposal).or_else(|| super::warnings::revived(state, names, terms?.1))
+    refusal(state, proposal)
+        .or_else(|| defeat(state, names, proposal))
+        .or_else(|| super::warnings::revived(state, names, terms?.1))
 }
 
 /// What a vote still needs, or what became of it.

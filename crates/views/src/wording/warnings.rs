@@ -35,6 +35,21 @@ pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp
         return found.into_iter().flatten().collect();
     }
 
+    // The effect names the uses that end, but not the approvals of a single use.
+    if let Some((kind, terms)) = action.revokes()
+        && terms.grant_id.is_none()
+        && !names.is_for_terminal()
+        && let [only] = names.uses(kind, &terms.subject).all()
+        && let ended @ [_, _, ..] = &only.approvals_of_kind(state, kind, at)[..]
+    {
+        let extents = ended
+            .iter()
+            .filter_map(|id| Some(names.extent(*id, &state.grants.get(*id)?.terms.scope)));
+        return Vec::from_iter(
+            super::words::listed(extents).map(|all| format!("This ends what is approved {all}.")),
+        );
+    }
+
     match action {
         Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
             vec![freeze_rule(state, names, at)]

@@ -133,6 +133,14 @@ pub fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
     )
 }
 
+/// Whether a proposal's whole title is one that Althing suggests, and so explains nothing.
+pub(crate) fn has_suggested_title(names: &Names<'_>, proposal: &Proposal) -> bool {
+    let subject = proposal.action.subject().unwrap_or_default();
+    title_of(names, proposal)
+        .strip_suffix(&names.system(&subject))
+        .is_some_and(|start| suggested_title(&subject, &format!("{start}{subject}")).is_some())
+}
+
 /// The effect of a proposal if it passes.
 pub fn effect(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
     let content = &proposal.content;

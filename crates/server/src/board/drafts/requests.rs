@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Applicant, Draft, Drafts, random_id};
 use crate::error::HttpError;
-use althing::guards::is_defeated;
+use althing::guards::gives_way;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalStatus, Seconds, State, Timestamp};
@@ -73,7 +73,7 @@ impl Request {
 
     pub(crate) fn can_be_corrected(&self, state: &State) -> bool {
         self.vote(state).is_none_or(|vote| match vote.status {
-            ProposalStatus::Open => is_defeated(state, vote),
+            ProposalStatus::Open => gives_way(state, vote),
             status => status != ProposalStatus::Passed,
         })
     }
@@ -104,7 +104,7 @@ impl Drafts<'_> {
     }
 
     /// Returns the secret of a new link.
-    pub(crate) fn invite(&self, team: String) -> Result<String, HttpError> {
+    pub(crate) fn invite(&self, team: String, form: RequestForm) -> Result<String, HttpError> {
         self.change(|content| {
             let unsigned = content
                 .requests
@@ -123,7 +123,7 @@ impl Drafts<'_> {
                 link: Some(Digest::of(secret.as_bytes())),
                 created_at: self.now,
                 submitted_at: Vec::new(),
-                form: RequestForm::default(),
+                form,
                 draft: None,
                 sent: BTreeSet::new(),
             });

@@ -1,6 +1,6 @@
 //! Uses that were already running when they were proposed, and got no approval.
 //!
-//! A board starts by importing what it has. For such a use, a vote that does not pass is an ending like any other.
+//! A board starts by importing what it has. For such a use, a vote that closes without passing is an ending.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,12 @@ use serde_json::{Map, Value};
 
 use super::{Ending, StoppedUse};
 use crate::SettledState;
-use crate::model::defeat::Settlement;
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
 use crate::model::standing::KINDS;
-use crate::model::subjects::{slug, system_kind};
-use crate::model::system_uses::{Use, UseIndex, Uses, is_same_name};
-use althing::guards::is_defeated;
+use crate::model::subjects::system_kind;
+use crate::model::system_uses::{Use, UseIndex, Uses};
+use althing::guards::UseKey;
 use althing::rules::state::ProposalState;
 use althing::{GrantKind, ProposalStatus, Subject, Timestamp};
 
@@ -40,22 +39,19 @@ struct Failure<'a> {
 impl<'a> Failure<'a> {
     fn of(state: &SettledState<'_>, vote: &'a ProposalState) -> Option<Self> {
         let cause = match Outcome::of(vote) {
-            // A vote that has too many rejections to pass stays open until its deadline. Treat it as rejected already,
-            // because members are not asked to vote on it in the meantime.
-            Outcome::Open if is_defeated(state, vote) => Ending::Rejection,
             Outcome::Open | Outcome::Passed => return None,
             Outcome::Rejected => Ending::Rejection,
             Outcome::Withdrawn => Ending::Withdrawal,
             Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Ending::Lapse,
         };
-        let at = Settlement::of(state, vote)?.at.min(state.at);
+        let at = vote.ended.as_ref()?.at.min(state.at);
         Some(Self { vote, cause, at })
     }
 }
 
 /// The proposals to approve one use, the oldest first. Without an approval, only its name and owner identify it.
 struct Attempts<'a> {
-    owner: String,
+    key: UseKey,
     votes: Vec<&'a ProposalState>,
 }
 
@@ -68,23 +64,28 @@ impl<'a> Attempts<'a> {
                 continue;
             }
 
-            // A name gets its owner appended once another department has the same system.
-            let SystemFacts { name, owner, .. } = SystemFacts::of(&vote.content.parameters);
-            let plain = name.strip_suffix(&format!(" ({owner})")).unwrap_or(&name);
-            let namesakes = by_name.entry(slug(plain)).or_default();
-
-            let is_same = |other: &&mut Self| {
-                owner.is_empty() || other.owner.is_empty() || is_same_name(&other.owner, &owner)
-            };
-            match namesakes.iter_mut().rfind(is_same) {
+            let key = UseKey::of(&vote.content.parameters);
+            let namesakes = by_name.entry(key.plain_name().to_owned()).or_default();
+            match namesakes
+                .iter_mut()
+                .rfind(|known| key.refers_to(&known.key))
+            {
                 Some(known) => known.votes.push(vote),
                 None => namesakes.push(Self {
-                    owner,
+                    key,
                     votes: vec![vote],
                 }),
             }
         }
         by_name.into_values().flatten().collect()
+    }
+
+    /// Whether a correction was open when this vote closed. The correction's result then counts instead.
+    fn has_correction(&self, vote: &ProposalState) -> bool {
+        let end = |vote: &ProposalState| vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
+        self.votes
+            .iter()
+            .any(|later| later.entry > vote.entry && (later.entry..end(later)).contains(&end(vote)))
     }
 
     /// When the use got its first approval. From then on, only a freeze, revocation or expiry ends it.
@@ -139,6 +140,7 @@ impl<'a> Attempts<'a> {
             return Vec::new();
         };
         let mut failures = Vec::from_iter(since_in_use.filter_map(|vote| Failure::of(state, vote)));
+        failures.retain(|failure| !self.has_correction(failure.vote));
         if failures.is_empty() {
             return Vec::new();
         }

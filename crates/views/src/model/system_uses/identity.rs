@@ -8,9 +8,9 @@ use super::{Use, UseIndex, Uses, is_same_name};
 use crate::model::facts::{SYSTEM, SystemFacts};
 use crate::model::subjects::short_name;
 use crate::model::subjects::slug;
-use althing::guards::{NEW_USE, USE};
+use althing::guards::{NEW_USE, USE, UseKey};
 use althing::ledger::signing::ProposalDraft;
-use althing::{GrantId, GrantKind, State, Subject};
+use althing::{GrantId, GrantKind, ProposalStatus, State, Subject};
 
 /// The use that a proposal says it is for.
 #[derive(Clone, Copy)]
@@ -75,7 +75,7 @@ pub fn identify(
 }
 
 /// Whether two owners may be the same. An empty owner matches any other.
-pub(super) fn may_be_same_owner(one: &str, other: &str) -> bool {
+fn may_be_same_owner(one: &str, other: &str) -> bool {
     one.is_empty() || other.is_empty() || is_same_name(one, other)
 }
 
@@ -100,18 +100,19 @@ impl UseIndex<'_> {
         // An approval with neither a name nor an owner may serve every team. A request that gives its use a name of its
         // own, rather than the subject's, must not match that approval and so replace it.
         let names_the_subject = is_same_name(plain, short_name(subject.as_str()));
-        let lacks_a_name = |found: &&Use| {
-            name.is_empty()
-                || found.facts.name.is_empty() && (found.is_described() || names_the_subject)
+        let key = UseKey::new(name, owner);
+        let is_meant = |found: &&Use| {
+            key.refers_to(&found.facts.key()) || !found.is_described() && names_the_subject
         };
 
+        // An exact owner comes first, and so does a name that the use had before it was renamed.
         let existing = uses
             .owned(plain, owner)
             .or_else(|| uses.owned(&qualified, owner))
             .or_else(|| uses.owned(plain.strip_suffix(&format!(" ({owner})"))?, owner))
             .and_then(|index| uses.all.get(index))
             .or_else(|| uses.named(plain).filter(is_available))
-            .or_else(|| uses.all.iter().filter(lacks_a_name).rfind(is_available));
+            .or_else(|| uses.all.iter().rfind(is_meant));
 
         let name = match existing {
             Some(found) if found.facts.name.is_empty() || is_same_name(found.name(), name) => name,
@@ -140,16 +141,17 @@ impl UseIndex<'_> {
             .sign(&mut draft.parameters);
     }
 
-    /// Whether another owner has this name, or has asked for it in an open vote.
+    /// Whether another owner has this name, or has asked for it in a vote that is open or was lost.
     fn is_taken(&self, uses: &Uses, subject: &Subject, name: &str, owner: &str) -> bool {
         let conflicts = |facts: &SystemFacts| {
             is_same_name(name_or_subject(facts, subject), name)
                 && !may_be_same_owner(&facts.owner, owner)
         };
         let votes = self.state.proposals.described_about(subject.as_str());
-        let mut open = votes.filter(|vote| vote.ended.is_none());
+        let mut asked = votes
+            .filter(|vote| matches!(vote.status, ProposalStatus::Open | ProposalStatus::Rejected));
         uses.all.iter().any(|other| conflicts(&other.facts))
-            || open.any(|vote| conflicts(&SystemFacts::of(&vote.content.parameters)))
+            || asked.any(|vote| conflicts(&SystemFacts::of(&vote.content.parameters)))
     }
 }
 

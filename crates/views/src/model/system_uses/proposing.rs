@@ -4,13 +4,14 @@
 //! on one use from both passing.
 
 use althing::authorization::Standings;
+use althing::guards::{UseKey, gives_way};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
 use althing::{Action, GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
 
-use super::identity::{Choice, may_be_same_owner};
-use super::{Use, UseIndex, is_same_name};
-use crate::model::facts::SystemFacts;
+use super::identity::Choice;
+use super::{Use, UseIndex};
+use crate::model::facts::{SYSTEM, SystemFacts, system_name};
 
 impl Use {
     /// The use's grants that have not ended, oldest first.
@@ -95,12 +96,7 @@ impl UseIndex<'_> {
             return None;
         }
 
-        let is_same_use = |earlier: &SystemFacts| {
-            let has_name = [&stated.name, &identity.name]
-                .into_iter()
-                .any(|name| name.is_empty() || is_same_name(name, &earlier.name));
-            has_name && may_be_same_owner(&earlier.owner, &stated.owner)
-        };
+        let key = stated.key();
         let votes = self.state.proposals.described_about(subject.as_str());
         votes
             .filter(|vote| vote.content.action.grants().is_some())
@@ -113,8 +109,31 @@ impl UseIndex<'_> {
             // A draft without a name may well be for a different use than a vote that is still open.
             .filter(|vote| vote.ended.is_some() || !stated.name.is_empty())
             .map(|vote| SystemFacts::of(&vote.content.parameters))
-            .filter(is_same_use)
+            .filter(|earlier| key.refers_to(&earlier.key()))
             .last()
+    }
+
+    /// Whether a draft would start a use that is already approved, or being voted on, under another subject.
+    pub(crate) fn exists_elsewhere(&self, draft: &ProposalDraft, now: Timestamp) -> bool {
+        if draft
+            .action
+            .grants()
+            .is_none_or(|(_, terms)| !terms.replaces.is_empty())
+        {
+            return false;
+        }
+        let key = UseKey::of(&draft.parameters);
+        let mut namesakes = self.state.proposals.with_parameter(SYSTEM).filter(|vote| {
+            system_name(&vote.content.parameters).is_some()
+                && vote.content.action.subject() != draft.action.subject()
+                && key.refers_to(&UseKey::of(&vote.content.parameters))
+        });
+        namesakes.any(|vote| match self.use_of_grant(vote.id) {
+            Some(found) => {
+                key.refers_to(&found.facts.key()) && !found.approvals(self.state, now).is_empty()
+            }
+            None => vote.ended.is_none() && !gives_way(self.state, vote),
+        })
     }
 
     /// Refuses a stale draft: its use has been approved since the draft was prepared, and the draft would not replace

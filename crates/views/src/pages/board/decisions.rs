@@ -112,8 +112,15 @@ impl Decisions<'_> {
     fn row(&self, proposal: &ProposalState) -> Markup {
         let effect = Effect::of(self.state, self.names, proposal);
         let outcome = Outcome::of(proposal);
-        let tally = Tally::of(&ProposalSummary::of(self.state, proposal));
-        let (needed, _) = progress::thresholds(self.state, proposal, tally.total);
+        let mut summary = ProposalSummary::of(self.state, proposal);
+        let (approving, needed, _) = progress::shown_count(
+            self.state,
+            proposal,
+            summary.approve_weight,
+            summary.total_weight,
+        );
+        summary.approve_weight = approving;
+        let tally = Tally::of(&summary);
         let seat = self
             .reader
             .and_then(|reader| proposal.electorate.get(&reader));

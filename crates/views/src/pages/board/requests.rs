@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use crate::forms::FieldInput;
-use crate::forms::request::{DOCUMENTS, FIELDS, IS_AGENT, RequestForm, max_chars};
+use crate::forms::request::{DOCUMENTS, IS_AGENT, RequestForm, max_chars, request_fields};
 use crate::forms::rows::FILE;
 use crate::model::inventory::Status;
 use crate::pages::icons::Icon;
@@ -12,8 +12,7 @@ use crate::pages::{inputs, parts};
 use crate::wording::owners::Ownership;
 use crate::wording::words::{capitalized, shortened};
 
-const DEFEATED: &str =
-    "Too many members have rejected this request. You can change it below, and send it again now.";
+const DEFEATED: &str = "Its vote is still open, but you need not wait. You can change the request below, and send it again now.";
 
 /// The status of a team's request.
 pub enum Progress<'a> {
@@ -155,8 +154,8 @@ fn comments(ownership: &Ownership<'_>, can_be_corrected: bool) -> Markup {
 }
 
 fn sent(form: &RequestForm) -> Markup {
-    let filled = FIELDS
-        .iter()
+    let filled = request_fields()
+        .into_iter()
         .filter(|field| !form.value(field.name).is_empty());
     let documents = (1..=DOCUMENTS).map(|number| form.value(&format!("{FILE}.{number}.name")));
     html! {
@@ -173,22 +172,23 @@ fn fields(form: &RequestForm) -> Markup {
 
     html! {
         form.card.slim.request method="post" {
-            p { "To renew or change an approved use, give the same name, model and owner. Whatever you leave empty then stays as it is." }
+            @if form.is_fixed("subject") { p { "This link renews or changes the use below, whose name, model and owner are fixed. Whatever you leave empty stays as it is." } }
+            @else { p { "To renew or change an approved use, ask the board for a link from that use's page." } }
 
-            @for field in &FIELDS {
+            @for field in &request_fields() {
                 @let value = form.value(field.name);
                 label.field {
                     (field.label) @if !field.is_needed { span.quiet { " (optional)" } }
                     @if field.input == FieldInput::Lines {
                         textarea name=(field.name) rows="4" required[field.is_needed] maxlength=(max_chars(field)) { "\n" (value) }
                     } @else {
-                        input type="text" name=(field.name) value=(value) required[field.is_needed] maxlength=(max_chars(field)) autocapitalize="none";
+                        input type="text" name=(field.name) value=(value) readonly[form.is_fixed(field.name)] required[field.is_needed] maxlength=(max_chars(field)) autocapitalize="none";
                     }
-                    small { (field.hint) }
+                    @if !form.is_fixed(field.name) { small { (field.hint) } }
                 }
             }
 
-            p { label { input type="checkbox" name=(IS_AGENT) checked[!form.value(IS_AGENT).is_empty()]; " It is an agent, which takes actions by itself" } }
+            p { label { input type="checkbox" name=(IS_AGENT) disabled[form.is_fixed(IS_AGENT)] checked[!form.value(IS_AGENT).is_empty()]; " It is an agent, which takes actions by itself" } }
             details.more open[!proposal.rows(FILE, 0).is_empty()] {
                 summary { "Documents" }
                 p { "A file stays on your device. The board gets its link, and a checksum that shows it has not changed." }

@@ -15,10 +15,10 @@ use crate::pages::{LinkStyle, agenda, parts, table};
 use crate::stops::StopReport;
 use crate::text::escaped;
 use crate::wording::names::Names;
-use crate::wording::{members, words};
+use crate::wording::{endings, members, progress, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{GroupOutcome, Outcome};
-use althing::records::UseCounts;
+use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -53,6 +53,8 @@ pub struct SystemPage<'a> {
     pub addresses: Option<&'a [String]>,
     /// The endings that no software is known to enforce.
     pub unenforced: &'a [StoppedUse],
+    /// The recorded switch-offs of all uses of the system.
+    pub switch_offs: Vec<RecordEvent>,
     pub still_running: Markup,
     pub stops: Markup,
     pub enforcement: Markup,
@@ -110,6 +112,22 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
         "Its history"
     };
 
+    let is_own = |vote: &ProposalState| only.is_none_or(|own| is_proposal_for(names, vote, own));
+    let open = state.proposals.open().filter(|vote| {
+        let granted = vote.content.action.grants();
+        granted.is_some_and(|(_, terms)| terms.subject == *subject) && is_own(vote)
+    });
+    let defeat = open
+        .last()
+        .and_then(|vote| progress::defeat(state, names, vote));
+    let mut switch_offs = page.switch_offs.clone();
+    switch_offs.retain(|record| {
+        record
+            .grant()
+            .and_then(|id| state.proposals.get(id))
+            .is_some_and(is_own)
+    });
+
     let badges = html! {
         (table::status(page.status()))
         @if let Some(problem) = row.and_then(|row| row.review_problem) { (parts::badge("bad", problem.name())) }
@@ -128,8 +146,10 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
         div.columns.system {
             div {
                 (warnings(state, names, page, &story))
+                @if row.is_some() && let Some(defeat) = defeat { p.notice.open { "A vote on this use is open. " (defeat) } }
                 (story.future())
                 (story.history(heading, &next_proposal(state, names, page), &figure))
+                @for sentence in endings::other_switch_offs(names, &switch_offs, page.unenforced) { p.soft { (escaped(&sentence)) } }
                 div.cards.folded {
                     (system_answer::folded(state, names, page))
                     (parts::folded("The name that programs use", &html! { code.hash { (subject) } }))
@@ -139,6 +159,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
                 @if let Some(row) = row {
                     (system_uses::facts(row))
                     (system_uses::address(page))
+                    (system_uses::team_link(page))
                     (system_uses::approvals(state, names, row))
                 }
                 (system_uses::others(state, names, page))

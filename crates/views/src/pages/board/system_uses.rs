@@ -82,6 +82,17 @@ pub(super) fn address(page: &SystemPage<'_>) -> Markup {
     html! { div.cards #address { (parts::folded(&summary, &form)) } }
 }
 
+pub(super) fn team_link(page: &SystemPage<'_>) -> Markup {
+    html! {
+        @if page.is_preparer && let Some(chosen) = page.chosen && chosen.is_described() && !chosen.grants.is_empty() {
+            form method="post" action="/requests" {
+                input type="hidden" name="grant" value=(chosen.id);
+                p { button.button type="submit" { "Create a link for its team" } }
+            }
+        }
+    }
+}
+
 /// The approvals that have not ended, each with what can be proposed about it.
 pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup {
     if row.grants.is_empty() {
