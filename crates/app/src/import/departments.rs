@@ -74,8 +74,25 @@ impl Departments {
 
         let qualified = format!("{} ({})", row.facts.name, row.facts.owner);
         let is_known_so = history.proposed_as(&row.subject, &qualified).is_some();
-        row.is_one_of_several =
-            is_known_so || row.has_other_owners || listing.in_use.len() > 1 || uses.are_several();
+        // A row may rename its owner's only use, but must not take over another name that has another owner or none.
+        let is_another = |known: &SystemFacts| {
+            !known.name.is_empty()
+                && !row.facts.owner.is_empty()
+                && !is_same_name(&known.owner, &row.facts.owner)
+                && !row.facts.key().refers_to(&known.key())
+        };
+        let latest = history.latest.get(&row.subject);
+        let has_another = match uses.all().first() {
+            Some(known) => is_another(&known.facts),
+            None => {
+                latest.is_some_and(|vote| is_another(&SystemFacts::of(&vote.content.parameters)))
+            }
+        };
+        row.is_one_of_several = is_known_so
+            || has_another
+            || row.has_other_owners
+            || listing.in_use.len() > 1
+            || uses.are_several();
         if !row.is_one_of_several {
             return row;
         }

@@ -586,6 +586,24 @@ fn one_departments_rejection_is_not_anothers() {
     group.pass(actions::authorize("other"));
     assert!(imported_drafts(&group, &[row("Police")]).is_empty());
     assert_eq!(imported_drafts(&group, &[row("Libraries")]).len(), 1);
+    assert_eq!(
+        imported_drafts(&group, &[["Letters", "gpt", "Parks", "", ""]]).len(),
+        1
+    );
+}
+
+#[test]
+fn a_row_does_not_take_over_another_use_that_has_no_owner() {
+    let mut group = Group::new();
+    let id = import(&mut group, &[["Copilot", "gpt", "", "", ""]])[0];
+    decide(&mut group, id, Decision::Approve);
+    for (name, replaces) in [("Copilot", true), ("Letters", false)] {
+        let drafts = imported_drafts(&group, &[[name, "gpt", "Parks", "", ""]]);
+        assert_eq!(
+            drafts[0].action.grants().unwrap().1.replaces.contains(&id),
+            replaces
+        );
+    }
 }
 
 #[test]
