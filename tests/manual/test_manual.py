@@ -1,9 +1,10 @@
-"""Checks the manual's links and error-code reference. `cargo test` runs the quick start, and .ci/manual the rest."""
+"""Checks the manual's links and generated lists. `cargo test` runs the quick start, and .ci/manual the rest."""
 
 import re
 import subprocess
 import unittest
 
+import lists
 from error_codes import PAGE, ROOT, generate
 
 MANUAL = sorted(ROOT.glob("docs/**/*.md"))
@@ -52,3 +53,8 @@ class Manual(unittest.TestCase):
         page = generate()
         self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/reference/error-codes.md")
         self.assertTrue(page == PAGE.read_text(), "run python3 tests/manual/error_codes.py")
+
+    def test_the_variables_and_health_states_are_current_and_complete(self):
+        for path, page in lists.pages().items():
+            self.assertEqual(path.read_text(), page, "run python3 tests/manual/lists.py")
+            self.assertEqual(re.findall(r"`(.*)` \|  \|", page), [], f"describe these in {path.relative_to(ROOT)}")
