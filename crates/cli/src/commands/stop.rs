@@ -36,7 +36,7 @@ use althing_views::wording::words::joined;
 
 This approves the open freeze, or proposes one and approves it. It works while the host is down.
 Exit code 0 means stopped, and 3 that more members have to run the same command.
-It covers every environment. To stop only one: althing propose revoke-model NAME --grant ID"
+It covers every environment. To stop only one, use `propose revoke-model` with --grant."
 ))]
 pub struct StopArgs {
     /// The model or agent, or '*' to freeze everything.

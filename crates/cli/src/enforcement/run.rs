@@ -92,6 +92,7 @@ pub(super) fn seconds(text: &str) -> Result<Duration, &'static str> {
     duration.ok_or("expected a number of seconds, such as 5 or 0.5")
 }
 
+#[allow(clippy::large_enum_variant, reason = "nearly all news is a decision")]
 enum News {
     Decided(Decision),
     /// Why there is no decision, and since when.
@@ -100,6 +101,7 @@ enum News {
     Stale(CliError),
 }
 
+#[allow(clippy::large_enum_variant, reason = "a run has only one")]
 enum Ending {
     Exited(u8),
     Daemonized,

@@ -86,7 +86,7 @@ impl From<RequestError> for HttpError {
             RequestError::Renewal(RenewalError::SeveralGrants(ref ids)) => {
                 let ids = Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");
                 Self::conflict("grant.ambiguous", format!("{error}: {ids}"))
-                    .hint("choose one with --where KEY=VALUE, or have members revoke one: `althing propose revoke-model NAME --grant ID`")
+                    .hint("choose one with --where KEY=VALUE. If they are for the same environment, members compare them with `althing grants`, and revoke one: `althing propose revoke-model NAME --grant ID --title TEXT`")
             }
             RequestError::Renewal(RenewalError::Scope(_)) | RequestError::Malformed(_) => {
                 Self::bad_request(codes::BODY_MALFORMED, error)

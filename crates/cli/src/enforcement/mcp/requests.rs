@@ -295,7 +295,10 @@ impl Requests {
 
         // The agent may have been stopped since the check, and a process on a stalled disk hears of that late.
         if began.elapsed() >= stalls::LIMIT {
-            return Err(failed("record", "the disk stalled, so repeat the call"));
+            return Err(failed(
+                "forward",
+                "the disk stalled while recording it, so repeat the call",
+            ));
         }
         Ok(())
     }

@@ -189,7 +189,7 @@ impl Node {
         }
         Err(CopyError::coded(
             UNDELIVERED,
-            "your approval could be neither stored nor passed on, so it counts on this machine at most",
+            "your approval could be neither stored nor passed on, so it stops nothing on other machines",
             "free space on the ledger's disk and repeat the stop, or sign it on another machine",
         )
         .into())
