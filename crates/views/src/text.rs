@@ -170,7 +170,7 @@ pub(crate) fn verdict_about(
         }
         CheckReason::OutOfScope => {
             let keys: Vec<&str> = verdict.outside.iter().map(|key| key.as_str()).collect();
-            format!("its {grant} is for another {}", keys.join(" and "))
+            format!("its closest {grant} is for another {}", keys.join(" and "))
         }
         CheckReason::Frozen => "it is frozen".to_owned(),
     };

@@ -55,7 +55,7 @@ fn an_answer_says_why_and_what_to_do() {
         (
             "other weights",
             "out-of-scope",
-            "urn:model:x may not run: its grant is for another artifact. Expected artifact sha256:aa, found sha256:bb."
+            "urn:model:x may not run: its closest grant is for another artifact. Expected artifact sha256:aa, found sha256:bb."
                 .to_owned(),
         ),
         (
