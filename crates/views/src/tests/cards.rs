@@ -429,6 +429,22 @@ fn a_second_freeze_shows_how_many_votes_it_lacks() {
 }
 
 #[test]
+fn a_passed_freeze_shows_what_it_needed_at_the_time() {
+    let mut group = TestGroup::of(&[1, 1, 1, 2]);
+    let first = group.pass(&[0, 1], actions::freeze("stroke", 1));
+    let second = group.pass(&[0, 1, 2], actions::freeze("stroke", 2));
+    group.pass(&[3], actions::freeze("other", 1));
+    let third = group.pass(&[2, 3], actions::freeze("stroke", 3));
+    group.wait_days(31);
+    let rested = group.pass(&[0, 3], actions::freeze("stroke", 1));
+
+    for (id, needed) in [(first, 2), (second, 3), (third, 3), (rested, 2)] {
+        let text = card(&group, id).standing().0;
+        assert!(text.contains(&format!("{needed} of 5 needed")), "{text}");
+    }
+}
+
+#[test]
 fn only_a_wholly_suggested_title_is_no_reason() {
     for (title, is_reason) in [
         ("Freeze urn:model:stroke", false),

@@ -7,6 +7,7 @@ use super::names::Names;
 use super::words;
 use crate::SettledState;
 use crate::model::outcome::Outcome;
+use crate::model::switch_off::passed_stops;
 pub use crate::model::voters::awaited;
 use crate::text;
 use althing::guards::{Hazard, is_defeated};
@@ -81,6 +82,10 @@ pub(crate) fn shown_count(
     total: u64,
 ) -> (u64, u64, Option<u64>) {
     let (needed, decisive) = thresholds(state, vote, total);
+    let majority = needed.max(total / 2 + 1);
+    if counted >= majority && minority_weight(state, vote).is_some_and(|weight| weight < needed) {
+        return (counted, majority, decisive);
+    }
     if vote.ended.is_none() && frozen_target(vote).is_some() {
         let approvers = vote
             .electorate
@@ -91,12 +96,31 @@ pub(crate) fn shown_count(
                 Some(seat.weight.min(state.members.get(*node)?.weight).get())
             })
             .sum();
-        let majority = needed.max(total / 2 + 1);
         if cast > counted && majority.saturating_sub(cast) <= needed.saturating_sub(counted) {
             return (cast, majority, decisive.map(|weight| weight.max(majority)));
         }
     }
     (counted, needed, decisive)
+}
+
+/// The weight that approved a closed freeze and had approved no recent minority freeze. This reads the history,
+/// because a member's record has only its last minority freeze.
+fn minority_weight(state: &State, vote: &ProposalState) -> Option<u64> {
+    frozen_target(vote)?;
+    let closed = vote.ended.as_ref()?.entry;
+    let mut seats = vote.electorate.clone();
+    seats.retain(|node, _| approves(vote, node));
+
+    for earlier in passed_stops(state, None) {
+        let end = earlier.ended.as_ref()?;
+        let count = end.decision.as_ref()?;
+        let is_minority = frozen_target(earlier).is_some() && count.approve <= count.total / 2;
+        let rest_ends = end.at.saturating_add(State::BRAKE_REST);
+        if is_minority && end.entry < closed && vote.opened_at < rest_ends {
+            seats.retain(|node, _| !approves(earlier, node));
+        }
+    }
+    Some(seats.values().map(|seat| seat.weight.get()).sum())
 }
 
 /// Explains why a vote's total weight differs from the weight of the members who can vote on it, if it does.
@@ -216,13 +240,6 @@ fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
 /// A note for when approvals are split between two freezes of one target. A member who joined after a freeze was
 /// proposed has to open another one, and the approvals of the two don't add up.
 fn split_note(proposal: &ProposalState, twin: &ProposalState, names: &Names<'_>) -> Option<String> {
-    let approves = |vote: &ProposalState, node: &NodeId| {
-        let cast = vote
-            .electorate
-            .get(node)
-            .and_then(|elector| elector.vote.as_ref());
-        cast.is_some_and(|cast| cast.ballot.content().decision == Decision::Approve)
-    };
     let mut elsewhere = twin.electorate.keys().filter(|node| approves(twin, node));
     if twin.entry > proposal.entry {
         return elsewhere
@@ -234,6 +251,14 @@ fn split_note(proposal: &ProposalState, twin: &ProposalState, names: &Names<'_>)
     let names = Vec::from_iter(missing.map(|node| names.person(*node))).join(", ");
     (!names.is_empty())
         .then(|| format!("Ask {names}, who approved an earlier freeze of it, to sign Stop again."))
+}
+
+fn approves(vote: &ProposalState, node: &NodeId) -> bool {
+    let cast = vote
+        .electorate
+        .get(node)
+        .and_then(|elector| elector.vote.as_ref());
+    cast.is_some_and(|cast| cast.ballot.content().decision == Decision::Approve)
 }
 
 pub const CANCELLED: &str =
