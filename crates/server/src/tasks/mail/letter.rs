@@ -140,8 +140,13 @@ impl Letter {
             .iter_mut()
             .find(|(known, _)| *known == heading)
         {
-            // Skip a duplicate item, which arises if the owner is the contact for two proposals about the same use.
-            Some((_, items)) if is_for_owner && items.iter().any(|(_, it)| *it == text) => {}
+            // The contact for two proposals about one use gets its news twice. Keep the item that says more.
+            Some((_, items)) if is_for_owner => {
+                if !items.iter().any(|(_, it)| it.starts_with(text.trim_end())) {
+                    items.retain(|(_, it)| !text.starts_with(it.trim_end()));
+                    items.push((rank, text));
+                }
+            }
             Some((_, items)) => items.push((rank, text)),
             None => self.sections.push((heading, vec![(rank, text)])),
         }
@@ -399,6 +404,21 @@ impl News<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_owner_with_two_requests_reads_a_decision_once() {
+        let short = "It has lapsed.\n";
+        let long = "It has lapsed. Scribe is approved.\n";
+        for texts in [[short, long], [long, short], [long, long]] {
+            let mut letter = Letter::to_owner();
+            let rank = Rank::of(false, false);
+            for text in texts {
+                letter.add(rank, "The decision", String::new(), text.to_owned());
+            }
+            assert_eq!(letter.text().matches("lapsed").count(), 1);
+            assert!(letter.text().contains("Scribe is approved"));
+        }
+    }
 
     #[test]
     fn what_is_urgent_opens_an_owners_letter() {
