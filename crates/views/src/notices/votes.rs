@@ -2,6 +2,7 @@
 
 use super::Notifier;
 use crate::model::notices::{Notice, OBJECTION, RECENT, Topic};
+use crate::model::switch_off::{correction_deadline, is_running};
 use crate::model::timeline::Event;
 use crate::wording::progress::{self, OUTGROWN, awaited};
 use crate::wording::reasons;
@@ -17,9 +18,14 @@ use althing::values::time::Seconds;
 impl Notifier<'_> {
     pub(super) fn open_vote(&self, event: &Event<'_>) -> Vec<Notice> {
         let (state, proposal) = (self.state, event.proposal);
+        let content = &proposal.content;
+        let awaits_correction = || {
+            is_running(state, &content.action, &content.parameters)
+                && correction_deadline(state, proposal).is_none()
+        };
         // A dormant vote is still open, but is not going to pass. Only the members who still approve it are notified,
-        // and only of the objections to it.
-        let is_dormant = is_dormant(state, proposal);
+        // and only of the objections to it. It stays in view, though, while a running use awaits its correction.
+        let is_dormant = is_dormant(state, proposal) && !awaits_correction();
         if outgrown::can_be_proposed_again(state, proposal)
             || is_dormant && state.tally(proposal).approving.is_empty()
         {

@@ -47,6 +47,25 @@ fn mail(group: &TestGroup, id: ProposalId) -> String {
 }
 
 #[test]
+fn a_rejections_mail_says_that_its_correction_is_open() {
+    for (owner, is_correction) in [("Permits", true), ("Parks", false)] {
+        let mut group = TestGroup::of(&[1; 3]);
+        let lost = request(&mut group, json!({"name": "Triage", "owner": "Permits"}));
+        reject(&mut group, lost);
+        group.wait_days(5);
+        request(
+            &mut group,
+            json!({"name": "Triage", "owner": owner, "risk": "high"}),
+        );
+        group.wait_days(3);
+
+        let told = mail(&group, lost);
+        assert!(told.contains("has rejected"), "{told}");
+        assert_eq!(told.contains("correction is still open"), is_correction);
+    }
+}
+
+#[test]
 fn a_corrected_request_takes_the_place_of_the_lost_one() {
     let mut group = TestGroup::of(&[1; 3]);
     let lost = request(&mut group, json!({"name": "Triage", "owner": "Permits"}));

@@ -1,17 +1,19 @@
 //! The endings that no stop names, and what a shared freeze means for each use.
 
+use althing::plan::Consequences;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::{TestGroup, actions};
 use althing::{Action, Decision, GrantKind, GrantTerms, ProposalId, Seconds};
 use serde_json::{Value, json};
 
-use super::cards::{card, propose, vote};
+use super::cards::{card, propose, today, vote};
 use super::{approve, settled};
-use crate::model::notices::Notice;
+use crate::model::notices::{Notice, Topic};
 use crate::model::standing::Status;
 use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::timeline::Timeline;
 use crate::pages::story::Story;
+use crate::wording::afterwards::Afterwards;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
 
@@ -108,6 +110,73 @@ fn a_running_use_does_not_end_while_its_correction_is_open() {
         );
         assert_eq!(must_stop(&group, lost), !passes);
     }
+}
+
+#[test]
+fn a_lost_vote_on_a_running_use_stays_in_view_until_it_is_corrected_or_closes() {
+    let listed = |group: &TestGroup| {
+        let mut notices = Timeline::for_notices(&settled(group)).notices(&Names::of(&group.state));
+        notices.retain(|notice| notice.topic == Topic::Vote);
+        Vec::from_iter(notices.iter().map(|notice| notice.proposal_id))
+    };
+    for passes in [true, false] {
+        let mut group = TestGroup::of(&[1; 3]);
+        let lost = import(&mut group, "Scribe", "Wards");
+        let planned = request(&mut group, "Menu", "Kitchen");
+        reject(&mut group, lost);
+        reject(&mut group, planned);
+        assert_eq!(listed(&group), [lost]);
+        assert!(today(&group).contains("pass as it is"));
+
+        let corrected = request(&mut group, "Scribe", "Wards");
+        assert_eq!(listed(&group), [corrected]);
+        if passes {
+            approve(&mut group, &[0, 1, 2], corrected);
+        } else {
+            reject(&mut group, corrected);
+            assert_eq!(listed(&group), [corrected]);
+            group.wait_days(8);
+        }
+        assert_eq!(listed(&group), []);
+    }
+}
+
+#[test]
+fn the_ballot_of_a_correction_warns_of_the_switch_off() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let lost = import(&mut group, "Scribe", "Wards");
+    let warning = card(&group, lost).if_rejected;
+    reject(&mut group, lost);
+    group.wait_days(5);
+    let corrected = request(&mut group, "Scribe", "Wards");
+    let other = request(&mut group, "Scribe", "Labs");
+    for days in [0, 3] {
+        group.wait_days(days);
+        assert_eq!(card(&group, corrected).if_rejected, warning);
+        assert_ne!(card(&group, other).if_rejected, warning);
+    }
+
+    // By now the use has ended, and may be off.
+    group.wait_days(8);
+    let again = request(&mut group, "Scribe", "Wards");
+    assert_ne!(card(&group, again).if_rejected, warning);
+}
+
+#[test]
+fn a_plan_says_that_a_lost_vote_cannot_pass() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let [lost, open, own] =
+        ["Scribe", "Menu", "Coder"].map(|name| request(&mut group, name, "Wards"));
+    reject(&mut group, lost);
+
+    let own = group.proposal(own);
+    let found = Consequences::of_vote(&group.state, own, None, group.now);
+    let names = Names::of(&group.state);
+    let mut list = Afterwards::default();
+    list.add(&names, &own.content.action, &found, false, group.now);
+    let outcome = |id| &list.row_of(id).unwrap().outcome;
+    assert!(outcome(lost).ends_with("can't pass as it is"));
+    assert!(outcome(open).ends_with("only if more members approve"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use super::changes;
 use super::names::Names;
 use super::words::{self, allows_any_tool};
 use crate::layout;
-use althing::plan::{Consequences, GrantChange, VoteForecast};
+use althing::plan::{Consequences, GrantChange, Prospect, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
 
 /// The most rows that show neither a change nor a vote that passes.
@@ -160,7 +160,12 @@ fn open_vote(
             layout::distance(now, at)
         ),
         (Some(at), None) => format!("the open vote {id} passes {}", layout::distance(now, at)),
-        (None, _) => format!("the open vote {id} passes only if more members approve"),
+        (None, _) => match Prospect::of(state, vote) {
+            Prospect::CannotPass { .. } | Prospect::Refused { .. } => {
+                format!("the open vote {id} can't pass as it is")
+            }
+            _ => format!("the open vote {id} passes only if more members approve"),
+        },
     };
     Some(AfterwardsRow {
         mark: forecast.passes_at.map(|_| '!'),

@@ -12,7 +12,7 @@ use crate::model::defeat::correction;
 use crate::model::outcome::Outcome;
 pub(crate) use crate::model::standing::covers;
 use crate::model::standing::end_of;
-use crate::model::switch_off::is_in_use;
+use crate::model::switch_off::{is_in_use, is_running};
 use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
 use althing::ledger::signing::ProposalDraft;
@@ -228,7 +228,7 @@ pub fn of_rejecting(
         Some(_) if is_approved => {
             format!("Reject does not stop it: {unchanged} To stop it now, propose to revoke it.")
         }
-        Some(_) if is_in_use(parameters) => {
+        Some(_) if is_in_use(parameters) || is_running(state, action, parameters) => {
             "It is already in use. If it is rejected, its owner has to switch it off.".to_owned()
         }
         // On a page, the choice is called "Keep it".

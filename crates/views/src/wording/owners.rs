@@ -18,7 +18,7 @@ use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
 use crate::model::standing::end_of;
-use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
+use crate::model::switch_off::{Ending, StoppedUse, correction_deadline, passed_stops};
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use althing::authorization::VoteBrief;
@@ -339,6 +339,11 @@ impl<'a> Ownership<'a> {
             return None;
         }
         let mut text = self.decision(vote);
+        if vote.status != ProposalStatus::Passed
+            && let Some(deadline) = correction_deadline(self.state, vote).map(moment)
+        {
+            text += &format!(" The vote on its correction is still open, until {deadline}.");
+        }
         if self.owned.is_some() {
             text += &format!(" {}", self.outcome());
         }

@@ -15,7 +15,7 @@ use crate::model::subjects::system_kind;
 use crate::model::system_uses::{Use, UseIndex, Uses};
 use althing::guards::UseKey;
 use althing::rules::state::ProposalState;
-use althing::{GrantKind, ProposalStatus, Subject, Timestamp};
+use althing::{Action, GrantKind, ProposalStatus, State, Subject, Timestamp};
 
 const IN_USE: &str = "in_use";
 
@@ -27,6 +27,28 @@ pub fn sign_in_use(parameters: &mut Map<String, Value>) {
 /// Whether a proposal says that its use is running already.
 pub fn is_in_use(parameters: &Map<String, Value>) -> bool {
     parameters.get(IN_USE) == Some(&Value::Bool(true))
+}
+
+/// Whether a proposal's use was said to be running, and no vote has approved or ended it since. A correction does not
+/// repeat that it is running.
+pub(crate) fn is_running(state: &State, action: &Action, parameters: &Map<String, Value>) -> bool {
+    let Some(attempts) = Attempts::of(state, action, parameters) else {
+        return false;
+    };
+    let latest_first = attempts.votes.iter().rev();
+    let mut undecided = latest_first.take_while(|vote| match Outcome::of(vote) {
+        Outcome::Open | Outcome::Withdrawn => true,
+        outcome => outcome != Outcome::Passed && attempts.has_correction(vote),
+    });
+    undecided.any(|vote| is_in_use(&vote.content.parameters))
+}
+
+/// The deadline of an open vote on the same use that was proposed while `vote` was open.
+pub(crate) fn correction_deadline(state: &State, vote: &ProposalState) -> Option<Timestamp> {
+    let attempts = Attempts::of(state, &vote.content.action, &vote.content.parameters)?;
+    let end = vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
+    let open = attempts.votes.iter().rfind(|other| other.ended.is_none())?;
+    (vote.entry < open.entry && open.entry < end).then_some(open.deadline)
 }
 
 /// A vote that gives its use no approval.
@@ -56,7 +78,7 @@ struct Attempts<'a> {
 }
 
 impl<'a> Attempts<'a> {
-    fn all(state: &'a SettledState<'_>, kind: GrantKind, subject: &Subject) -> Vec<Self> {
+    fn all(state: &'a State, kind: GrantKind, subject: &Subject) -> Vec<Self> {
         let mut by_name = BTreeMap::<String, Vec<Self>>::new();
         for vote in state.proposals.described_about(subject.as_str()) {
             let granted = vote.content.action.grants();
@@ -80,6 +102,13 @@ impl<'a> Attempts<'a> {
         by_name.into_values().flatten().collect()
     }
 
+    fn of(state: &'a State, action: &Action, parameters: &Map<String, Value>) -> Option<Self> {
+        let (kind, terms) = action.grants()?;
+        let key = UseKey::of(parameters);
+        let mut all = Self::all(state, system_kind(kind), &terms.subject).into_iter();
+        all.rfind(|known| key.plain_name() == known.key.plain_name() && key.refers_to(&known.key))
+    }
+
     /// Whether a correction was open when this vote closed. The correction's result then counts instead.
     fn has_correction(&self, vote: &ProposalState) -> bool {
         let end = |vote: &ProposalState| vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
@@ -89,12 +118,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// When the use got its first approval. From then on, only a freeze, revocation or expiry ends it.
-    fn approved_at(
-        &self,
-        state: &SettledState<'_>,
-        uses: &Uses,
-        first: &ProposalState,
-    ) -> Option<Timestamp> {
+    fn approved_at(&self, state: &State, uses: &Uses, first: &ProposalState) -> Option<Timestamp> {
         let granted_at = |id| Some(state.grants.get(id)?.granted_at);
         let own = self.votes.iter().filter_map(|vote| granted_at(vote.id));
 
