@@ -238,8 +238,7 @@ impl Node {
     }
 
     /// As [`pin`](Self::pin), for a caller that syncs the pins after it has answered.
-    #[doc(hidden)]
-    pub fn pin_unsynced(&self) -> Result<(), HeadError> {
+    pub(crate) fn pin_unsynced(&self) -> Result<(), HeadError> {
         let Some(pins) = &self.pins else {
             return Ok(());
         };

@@ -112,7 +112,7 @@ impl CliSession {
     pub fn node_for_records(&self) -> Result<&Arc<Node>, CliError> {
         self.sync_once(SyncOptions::default())?;
         let node = self.unsynced_node()?;
-        match node.pin_unsynced() {
+        match Replication::of(node).pin_unsynced() {
             Err(error) if error.is_rollback() => self.warn(&error.to_string()),
             _ => self.pin(node)?,
         }
@@ -138,7 +138,7 @@ impl CliSession {
     }
 
     fn pin(&self, node: &Node) -> Result<(), CliError> {
-        match node.pin_unsynced() {
+        match Replication::of(node).pin_unsynced() {
             Err(error) if error.is_mismatch() => return Err(error.into()),
             pinned => self.warn_unpinned(pinned.err()),
         }
@@ -269,7 +269,7 @@ impl CliSession {
     pub fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, CliError> {
         let node = self.node()?;
         let submitted = node.submit(commands);
-        self.warn_unpinned(node.pin_unsynced().err());
+        self.warn_unpinned(Replication::of(node).pin_unsynced().err());
         submitted.map_err(|error| self.not_recorded(error, commands))
     }
 
@@ -277,7 +277,7 @@ impl CliSession {
     pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, CliError> {
         let node = self.node()?;
         let committed = node.commit(key, plan);
-        self.warn_unpinned(node.pin_unsynced().err());
+        self.warn_unpinned(Replication::of(node).pin_unsynced().err());
         let committed = committed?;
 
         if let Err(error) = EnforcementPoints::of(node).confirm_if_decided(&committed.proposals) {

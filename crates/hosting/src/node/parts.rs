@@ -11,6 +11,7 @@ use crate::Follower;
 use crate::history::RestoredEntries;
 use crate::store::installation::roster::ReplicaId;
 use althing::State;
+use althing::authorization::HeadError;
 
 /// The ledger directory of `node`, for programs that keep side files of their own there.
 #[must_use]
@@ -37,6 +38,11 @@ impl<'a> Replication<'a> {
     #[must_use]
     pub fn instance(&self) -> Option<&'a str> {
         self.node.instance()
+    }
+
+    /// As [`Node::pin`], for a command, which syncs the pins after it has answered.
+    pub fn pin_unsynced(&self) -> Result<(), HeadError> {
+        self.node.pin_unsynced()
     }
 
     /// As [`Node::sync`], with options.

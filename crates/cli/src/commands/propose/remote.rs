@@ -1,4 +1,4 @@
-//! `althing propose --remote`: ask the server in `ALTHING_URL` to propose a grant.
+//! The option `--remote`, which asks the server in `ALTHING_URL` to propose a grant.
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
