@@ -320,7 +320,8 @@ impl Node {
     }
 
     /// Exchanges messages with one peer until neither side has more to send. `theirs` is the peer's last message from
-    /// an earlier exchange. Without it, only the statements on `stops` are sent unasked. Returns its new last message.
+    /// an earlier exchange. Without it, a command sends only the statements on `stops` unasked. Returns the peer's new
+    /// last message.
     pub(crate) fn exchange_with(
         &self,
         peer: &Peer,
@@ -391,7 +392,9 @@ impl Node {
         );
         // The peer may be fetching the entries from the host at this moment.
         message.entries = None;
-        if theirs.is_none() {
+        // A server leaves no stop out, because the host takes its request as proof that it has missed none.
+        let is_command = self.server.is_none() && !self.peers.is_relaying.load(SeqCst);
+        if theirs.is_none() && is_command {
             // The peer usually has the other stops, and its reply shows which it lacks.
             let is_meant = |hash| stops.contains(&hash);
             message

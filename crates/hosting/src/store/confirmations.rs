@@ -187,3 +187,6 @@ fn id_of(name: &str) -> String {
     id.truncate(16);
     id
 }
+
+#[cfg(test)]
+mod tests;

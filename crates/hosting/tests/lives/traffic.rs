@@ -3,8 +3,10 @@
 use std::sync::atomic::Ordering::SeqCst;
 
 use althing::Checkpoint;
-use althing::side_files::CHECKPOINT;
+use althing::side_files::{CHECKPOINT, CONFIRMATIONS};
+use althing::storage::files;
 use althing::testing::actions::{authorize, freeze, revoke};
+use althing_hosting::internal::{EnforcementPoints, Replication};
 use serde_json::Value;
 
 use crate::stops::stop;
@@ -80,6 +82,56 @@ fn a_peer_that_missed_a_stop_gets_it_with_the_next() {
     assert_eq!(authorizer.pending().len(), 3);
 }
 
+#[test]
+fn the_first_request_of_a_server_brings_a_returning_host_every_stop() {
+    let world = outage(2);
+    *world.wiretap.lock().unwrap() = Some(Vec::new());
+    world.gossip(1);
+    let requests = world.wiretap.lock().unwrap().take().unwrap();
+
+    // The host counts the request as contact, even if no second one follows.
+    world.start(0);
+    let host = world.node(0).unwrap();
+    let answered = requests.iter().find(|request| {
+        let request = serde_json::from_str(request).unwrap();
+        Replication::of(&host).exchange(&request).is_ok()
+    });
+    assert!(answered.is_some());
+    assert_eq!(host.authorizer().unwrap().pending().len(), 2);
+}
+
+#[test]
+fn a_relayed_confirmation_replaces_the_earlier_one() {
+    let world = outage(1);
+    let signer = world.ids[2].digest().to_string();
+    let stored_at = |member| {
+        let mut names = files::list(&CONFIRMATIONS.path(world.dir(member))).unwrap();
+        names.retain(|name| name.contains(&signer));
+        names
+    };
+    let confirm = || {
+        let node = world.node(2).unwrap();
+        EnforcementPoints::of(&node).confirm().unwrap();
+    };
+    confirm();
+    world.start(0);
+    world.wait(5);
+    world.settle();
+    let while_pending = stored_at(0);
+    assert_eq!(while_pending, stored_at(2));
+
+    world.cut_off(0, true);
+    confirm();
+    world.stop(2);
+    world.cut_off(0, false);
+    assert_eq!(stored_at(0), while_pending);
+    world.gossip(1);
+
+    assert_ne!(stored_at(0), while_pending);
+    assert_eq!(stored_at(0).len(), while_pending.len());
+    assert_eq!(stored_at(0), stored_at(2));
+}
+
 /// The bytes that this thread reads from files during `work`.
 #[cfg(target_os = "linux")]
 fn bytes_read(work: impl FnOnce()) -> u64 {
@@ -99,11 +151,7 @@ fn idle_rounds_read_neither_the_pending_stops_nor_the_reports_again() {
         let world = outage(count);
         let node = world.node(2).unwrap();
         let step = || drop(node.step().unwrap_err());
-        let confirm = || {
-            althing_hosting::internal::EnforcementPoints::of(&node)
-                .confirm()
-                .unwrap()
-        };
+        let confirm = || EnforcementPoints::of(&node).confirm().unwrap();
         step();
         confirm();
         confirm();
