@@ -233,6 +233,15 @@ impl Links {
         Timer::Background.duration() * fives.max(1)
     }
 
+    /// When the next background exchange may start. An attempt to reach a peer that is down does not delay it.
+    fn background_at(&self) -> Duration {
+        let is_busy = |link: &Link| link.is_exchanging && link.theirs.is_some();
+        if self.links.values().any(is_busy) {
+            return self.next_background + Timer::Overlap.duration();
+        }
+        self.next_background
+    }
+
     fn theirs(&mut self, peer: &Peer) -> Option<&mut (Summary, Digest)> {
         self.links.get_mut(peer)?.theirs.as_mut()
     }
@@ -312,11 +321,12 @@ impl Links {
 
         let background_pause = self.background_pause();
         for (urgency, _, peer) in wanted {
+            let background_at = self.background_at();
             let Some(link) = self.links.get_mut(&peer) else {
                 continue;
             };
             match (urgency, link.theirs) {
-                (Urgency::Background, _) if now < self.next_background => continue,
+                (Urgency::Background, _) if now < background_at => continue,
                 (Urgency::Background, _) => {
                     self.next_background = now + background_pause;
                 }
@@ -368,7 +378,7 @@ impl Links {
 
     /// The next time after `now` at which something may become due without an input.
     pub(crate) fn next_timeout(&self, now: Duration) -> Option<Duration> {
-        let mut times = vec![self.feed.not_before, self.next_background, self.next_probe];
+        let mut times = vec![self.feed.not_before, self.background_at(), self.next_probe];
         times.extend(self.publish_at);
         for link in self.links.values() {
             times.push(link.not_before);

@@ -84,8 +84,11 @@ fn confirmations_travel_one_exchange_at_a_time_and_hold_up_no_stop() {
     assert_eq!(exchanges(&mut links, 1_400), [peer(1)]);
     links.handle(Input::Polled(peer(3), summary(1, 3)), at(1_401));
     assert_eq!(exchanges(&mut links, 1_401), [peer(3)]);
-    assert_eq!(exchanges(&mut links, 1_899), []);
-    assert_eq!(exchanges(&mut links, 1_900), [peer(2)]);
+
+    // Exchanges that hang delay the next by two seconds.
+    assert_eq!(exchanges(&mut links, 3_899), []);
+    assert_eq!(links.next_timeout(at(3_899)), Some(at(3_900)));
+    assert_eq!(exchanges(&mut links, 3_900), [peer(2)]);
 }
 
 #[test]
