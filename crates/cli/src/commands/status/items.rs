@@ -396,6 +396,6 @@ fn for_voter(stop: &ConfirmedStop) -> Vec<String> {
     let stopped = members.with(Outcome::Stopped).map(|it| it.member.clone());
     let mut clauses =
         Vec::from_iter(joined(stopped, "and").map(|it| format!("it has stopped at {it}")));
-    clauses.push("not every member has confirmed yet".to_owned());
+    clauses.push("some members have not yet said whether they run it".to_owned());
     clauses
 }
