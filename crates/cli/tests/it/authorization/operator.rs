@@ -174,7 +174,7 @@ fn an_unhealthy_replica_shows_in_answers_metrics_pages_and_mail() {
             )
             .ok()
         });
-        bodies.any(|body| body.contains("free disk space"))
+        bodies.any(|body| body.says("has free space"))
     });
     Installation::at(replica.dir()).clear(Fault::CannotStore);
     assert_eq!(server.get("/readyz").0, 200);
