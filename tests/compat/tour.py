@@ -340,12 +340,13 @@ def upgrades(host: Machine, server: Server) -> None:
 
 
 def second_import(host: Machine) -> None:
-    """The file has a row that the board has refused, and lacks one that it has approved."""
+    """The file has a row that the board has revoked, and lacks one that it has approved."""
     (host.home / "systems.csv").write_text("name,owner\nMenu,Kitchen\nScribe,Ward\n")
     host.run("inventory import systems.csv --as ada")
     for member in ("ada", "bea"):
-        host.run(f"vote urn:model:Menu reject --reason Untested --as {member}")
+        host.run(f"vote urn:model:Menu approve --as {member}")
         host.run(f"vote urn:model:Scribe approve --as {member}")
+    decide(host, "revoke-model urn:model:Menu")
 
     (host.home / "systems.csv").write_text("name,owner\nMenu,Kitchen\n")
     report = host.run("inventory import systems.csv --as ada")
