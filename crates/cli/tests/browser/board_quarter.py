@@ -204,7 +204,7 @@ def a_review_fails(board):
     board.mail.await_mail(["asa"], "A colleague objects to what you approved", "王芳 rejects: Untested on infants.")
     board.inspect_wide(board.open("asa"), "today-objection")
     board.vote(["ben", "olga"], review, "reject")
-    board.mail.await_mail(board.phones, "URGENT: Sepsis warning failed its review, but stays approved")
+    board.mail.await_mail([*board.phones, "board"], "URGENT: Sepsis warning failed its review, but stays approved")
     board.go_to_day(15)
 
     board.go_to_day(19)
