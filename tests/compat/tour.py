@@ -341,9 +341,10 @@ def upgrades(host: Machine, server: Server) -> None:
 
 def second_import(host: Machine) -> None:
     """The file has a row that the board has revoked, and lacks one that it has approved."""
-    (host.home / "systems.csv").write_text("name,owner\nMenu,Kitchen\nScribe,Ward\n")
+    (host.home / "systems.csv").write_text("name,owner\nMenu,Kitchen\nScribe,Ward\nCoder,Billing\n")
     host.run("inventory import systems.csv --as ada")
     for member in ("ada", "bea"):
+        host.run(f"vote urn:model:Coder reject --reason Untested --as {member}")
         host.run(f"vote urn:model:Menu approve --as {member}")
         host.run(f"vote urn:model:Scribe approve --as {member}")
     decide(host, "revoke-model urn:model:Menu")
