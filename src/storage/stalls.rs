@@ -1,7 +1,7 @@
 //! Notices that a write to a local disk does not return.
 //!
 //! A thread that hangs in a write can neither receive a stop nor report a fault. So writes note their start in memory,
-//! and whoever answers a question looks at the oldest one. The write itself is left alone, because it may yet succeed.
+//! and each check looks at the oldest one. The write itself is left alone, because it may yet succeed.
 
 use std::cell::Cell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
