@@ -11,6 +11,7 @@ use althing::{KeyAlgorithm, KeyStore, Timestamp};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::history;
 use crate::operations::KEYS;
 
 pub const TRIAGE: &str = "did:example:triage";
@@ -44,10 +45,7 @@ impl Place {
     /// Four members; `dan` has the weight 2.
     pub fn founded() -> Self {
         let place = Self::empty();
-        for name in ["ada", "bea", "cid", "dan"] {
-            new_key(place.dir.path(), name);
-        }
-        place.ok("init --name Clinics --founder ada --founder bea --founder cid --founder dan:2");
+        history::found(&place, &[("ada", 1), ("bea", 1), ("cid", 1), ("dan", 2)]);
         place
     }
 
@@ -70,8 +68,17 @@ impl Place {
     }
 
     pub fn now(&self) -> String {
-        let now = Timestamp::from_micros(self.clock.get() * 1_000_000);
-        now.unwrap().to_string()
+        self.time().to_string()
+    }
+
+    fn time(&self) -> Timestamp {
+        Timestamp::from_micros(self.clock.get() * 1_000_000).unwrap()
+    }
+
+    /// Moves the clock on by the second that each command takes.
+    pub fn tick(&self) -> Timestamp {
+        self.clock.set(self.clock.get() + 1);
+        self.time()
     }
 
     /// A process as somebody starts it who has set nothing.
@@ -95,10 +102,10 @@ impl Place {
 
     /// As [`run`](Self::run), with something on standard input.
     pub fn run_with(&self, line: &str, input: &[u8]) -> Ran {
-        self.clock.set(self.clock.get() + 1);
+        let now = self.tick();
         let line = match line.contains("--now") {
             true => line.to_owned(),
-            false => format!("{line} --now {}", self.now()),
+            false => format!("{line} --now {now}"),
         };
         let mut child = self.command(&line).stdin(Stdio::piped()).spawn().unwrap();
         let mut pipe = child.stdin.take().unwrap();
@@ -138,9 +145,7 @@ impl Place {
     #[track_caller]
     pub fn pass(&self, what: &str) -> String {
         let id = self.propose(what);
-        for name in ["ada", "bea", "dan"] {
-            self.ok(&format!("vote {id} approve --as {name}"));
-        }
+        history::approve(self, &id, &["ada", "bea", "dan"]);
         id
     }
 

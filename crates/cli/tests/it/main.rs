@@ -23,6 +23,7 @@ mod first_release;
 mod gate;
 mod guesses;
 mod harness;
+mod history;
 mod hostile;
 mod import_headers;
 mod mistakes;
