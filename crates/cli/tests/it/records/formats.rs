@@ -379,12 +379,18 @@ fn exports_guard_formulas_after_any_separator() {
 #[cfg(target_os = "linux")]
 fn an_oversized_row_is_refused_within_a_gigabyte_of_memory() {
     let place = Place::founded();
-    for (item, count, expected) in [
+    let rows = [
         ("0,", 3 << 20, "2 million values"),
         ("{\"a\":0},", 2 << 20, "200,000 objects"),
         ("1", 63 << 20, "MiB of memory"),
         ("1", 65 << 20, "64 MiB"),
-    ] {
+    ];
+    let sample = if crate::support::is_full_sweep() {
+        rows.len()
+    } else {
+        1
+    };
+    for (item, count, expected) in rows.into_iter().take(sample) {
         let row = format!("{{\"attributes\":[{}0]}}\n", item.repeat(count));
         let unlimited = place.command(&format!("{RECORD} {}", place.file("log", row)));
         let mut limited = std::process::Command::new("sh");
