@@ -66,7 +66,7 @@ class Upgrade(GroupTest):
 
         for member in members:
             wait_until(lambda member=member: member.cluster()["weight_of_all"] == 4, "the role to apply")
-        members[1].run("checkpoint create --as node2")
+        members[1].output("checkpoint create --as node2")
         for member in members:
             member.output(f"--json cluster verify {member.ledger}")
 
