@@ -1,11 +1,18 @@
-//! File timestamps, by which the processes of a directory notice changes and see that another is alive. The clock
-//! arithmetic of `protocol::clocks` is re-exported here.
+//! File timestamps, by which the processes of a directory notice changes and see that another is alive, and the steps
+//! of the clock that distort them. The clock arithmetic of `protocol::clocks` is re-exported here.
 
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
+
+use althing::Timestamp;
+use althing::ledger::clock::system_time;
+use rustix::time::{ClockId, clock_gettime};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 pub(crate) use crate::protocol::clocks::{
     TOLERANCE, agree, difference, from_seconds, seconds, shifted,
@@ -37,4 +44,37 @@ pub(crate) fn stamp(path: &Path) -> Option<Stamp> {
     let since = found.modified().ok()?.elapsed();
     let is_new = since.is_ok_and(|since| since < Duration::from_millis(20));
     Some((found.ino(), found.ctime(), found.ctime_nsec(), is_new))
+}
+
+/// How the system clock is set, relative to a clock that advances only while processes run.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct ClockSetting {
+    /// The monotonic clock starts again at each boot. Only Linux names its boots.
+    boot: Option<Uuid>,
+    /// The system time at which the monotonic clock was zero.
+    origin: Timestamp,
+}
+
+impl ClockSetting {
+    pub(crate) fn current() -> Self {
+        static BOOT: LazyLock<Option<Uuid>> = LazyLock::new(|| {
+            let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+            id.trim().parse().ok()
+        });
+        let awake = Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default();
+        Self {
+            origin: shifted(system_time(), -(awake.as_micros() as i64)),
+            boot: *BOOT,
+        }
+    }
+
+    /// The microseconds by which the clock has jumped forward since, or back if negative. Sleep counts as a jump.
+    /// `None` after a reboot, when that is unknown.
+    pub(crate) fn step_since(self) -> Option<i64> {
+        let current = Self::current();
+        let step = difference(current.origin, self.origin);
+        // The two clocks can't be read at the same instant.
+        let step = if step.abs() < 1_000_000 { 0 } else { step };
+        (current.boot == self.boot).then_some(step)
+    }
 }

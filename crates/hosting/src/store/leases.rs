@@ -4,18 +4,19 @@
 //! overrides it, so a late renewal needs no lock. Both stay until the stop is recorded and counted, which makes the
 //! directory the spool as well.
 //!
-//! An expiry is worked out when the leases are read, and never written. After sleep or a step of the clock every lease
-//! looks expired, and the next renewal has to undo that.
+//! An expiry is worked out when the leases are read, and never written, so that the next renewal undoes it. After
+//! sleep or a step of the clock every lease looks silent, so its file also says how the clock was set.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::protocol::leases::{CLEARED, KILLED, LOST_AFTER, Lease, Point, Stored};
-use crate::time::{difference, shifted};
+use crate::time::{ClockSetting, difference, shifted};
 use althing::side_files::{self, LEASES};
 use althing::storage::files;
 use althing::{Seconds, Timestamp};
@@ -30,13 +31,21 @@ pub(crate) const MAX_LEASES: usize = 40_000;
 const SET_RETENTION: Seconds = Seconds::days(31);
 const MAX_BYTES: u64 = 64 << 10;
 
+/// The content of a lease's file. Earlier releases ignore `clock`, and don't write it.
+#[derive(Serialize, Deserialize)]
+struct LeaseFile {
+    #[serde(flatten)]
+    lease: Lease,
+    clock: Option<ClockSetting>,
+}
+
 fn path(dir: &Path, id: Uuid, state: &str) -> PathBuf {
     LEASES.path(dir).join(format!("{id}.{state}"))
 }
 
 /// Reads a lease. An empty file counts as none: a power cut can leave one of a gate's lease, which is written without
 /// fsync.
-fn read(path: &Path) -> io::Result<Option<Lease>> {
+fn read(path: &Path) -> io::Result<Option<LeaseFile>> {
     let advice = "make sure that its process has ended, and then move the file aside";
     let text = side_files::read(path, MAX_BYTES, advice)?.filter(|text| !text.is_empty());
     let parsed = text.map(|text| serde_json::from_str(&text)).transpose();
@@ -45,7 +54,7 @@ fn read(path: &Path) -> io::Result<Option<Lease>> {
 
 /// The lease as it was last stored while it was open.
 pub(crate) fn known(dir: &Path, id: Uuid) -> Option<Lease> {
-    read(&path(dir, id, "open")).ok()?
+    Some(read(&path(dir, id, "open")).ok()??.lease)
 }
 
 /// When an open lease was last renewed.
@@ -79,6 +88,9 @@ pub(crate) fn store(
     };
     if known != Some(lease) {
         write(&target, lease)?;
+    } else if read(&target)?.and_then(|file| file.clock?.step_since()) != Some(0) {
+        // A renewal has to succeed on a full disk. The next one tries again.
+        let _ = write(&target, lease);
     }
     touch(&target, at)
 }
@@ -120,7 +132,10 @@ pub(crate) fn clear(dir: &Path, lease: Lease, now: Timestamp) -> io::Result<()> 
 }
 
 fn write(path: &Path, lease: &Lease) -> io::Result<()> {
-    let bytes = serde_json::to_vec(lease)?;
+    let bytes = serde_json::to_vec(&LeaseFile {
+        lease: lease.clone(),
+        clock: Some(ClockSetting::current()),
+    })?;
     if bytes.len() as u64 > MAX_BYTES {
         let message = "expected a lease of at most 64 KiB";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
@@ -156,7 +171,7 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
     let mut all = Vec::new();
     for id in ids(dir)? {
         let open = path(dir, id, "open");
-        let Some(mut lease) = read(&path(dir, id, "ended"))
+        let Some(LeaseFile { mut lease, clock }) = read(&path(dir, id, "ended"))
             .transpose()
             .or_else(|| read(&open).transpose())
             .transpose()?
@@ -185,7 +200,9 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
             is_lost = false;
         }
 
-        let expiry = lease.expires_at().filter(|at| is_lost && *at < now);
+        let expiry = is_lost
+            .then(|| lease.expiry(now, clock.and_then(ClockSetting::step_since)))
+            .flatten();
         if let Some(at) = expiry {
             lease = lease.ended(at, KILLED, false);
             is_lost = false;

@@ -486,3 +486,36 @@ fn what_a_retired_installation_reported_survives_a_rotation() {
     laptop("rotate-key b2 --as b");
     assert_eq!(outcome(), "stopped");
 }
+
+/// The wrapper is paused, so that no renewal can hide an expiry.
+#[test]
+fn a_step_of_the_clock_does_not_count_a_running_model_as_stopped() {
+    let group = Year::begin(&["a"]);
+    group.ok("a", "key new a");
+    group.ok("a", "init --name N --founder a");
+    group.decide("authorize-model urn:m:x", &["a"]);
+
+    // The model starts under another setting than that of its last renewal.
+    group.set_clock("a", 3_600);
+    let model = group.start_model("a");
+    let leases = contents(&group.one("a").home.join("althing-ledger/leases-v1"));
+    let lease = leases.keys().next().unwrap();
+    let renewed_at = || fs::metadata(lease).unwrap().modified().unwrap();
+    group.set_clock("a", 0);
+    eventually(|| renewed_at().elapsed().is_ok());
+    group.pause("a", &model);
+
+    group.set_clock("a", 3_600);
+    group.ok("a", "stop urn:m:x --reason Incident");
+    let outcome = || group.json("a", "status")["confirmations"][0]["members"][0].take();
+    let paused = outcome();
+    assert_eq!([&paused["lost"], &paused["stopped"]], [1, 0], "{paused}");
+
+    // Silence before the step still counts.
+    let earlier = renewed_at() - std::time::Duration::from_secs(700);
+    fs::File::open(lease)
+        .unwrap()
+        .set_modified(earlier)
+        .unwrap();
+    assert_eq!(outcome()["outcome"], "nothing-running");
+}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::protocol::clocks::shifted;
+use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
 use althing::records::{EventKind, RecordEvent};
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
@@ -147,6 +147,15 @@ impl Lease {
         let term = Duration::from_millis(self.term_ms?);
         let silence = i64::try_from(term.saturating_add(LOST_AFTER).as_micros()).ok()?;
         Some(shifted(self.known_until(), silence))
+    }
+
+    /// When it expired, if it has by `now`. `step` is how many microseconds the clock has jumped since it was stored.
+    pub(crate) fn expiry(&self, now: Timestamp, step: Option<i64>) -> Option<Timestamp> {
+        // The holder had no chance to renew during a jump. One that is clearly longer than the silence came before it.
+        let longest = difference(now, self.known_until()) + LOST_AFTER.as_micros() as i64;
+        let skipped = step.filter(|step| (0..=longest).contains(step));
+        self.expires_at()
+            .filter(|at| shifted(*at, skipped.unwrap_or(0)) < now)
     }
 
     /// Ends it at `at`.
