@@ -64,8 +64,12 @@ def test_a_vote_elsewhere_cuts_a_running_stream(model_server, members, start):
 
     assert wrapper.wait(120) == 3
     assert status_of(port, "/health") is None
-    (report,) = birch.run("status")["stops"]
-    assert report["cause"] == "revoked" and report["stopped_at"] >= report["since"]
+    status = birch.run("status")
+    (report,) = status["stops"]
+    assert (report["cause"], report["unstopped"]) == ("revoked", 0)
+    # The pending stop can end the model before the entry's date, and only the confirmation covers that.
+    (stop,) = status["confirmations"]
+    assert [member["stopped"] for member in stop["members"] if member["member"] == "birch"] == [1]
     print(report)
 
 
