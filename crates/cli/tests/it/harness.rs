@@ -14,6 +14,10 @@ use tempfile::TempDir;
 use crate::history;
 use crate::operations::KEYS;
 
+/// The default ledger and state directories, relative to the home directory in which commands run.
+pub const LEDGER: &str = "althing-ledger";
+pub const STATE: &str = ".local/state/althing";
+
 pub const TRIAGE: &str = "did:example:triage";
 
 /// 2020-05-04, 08:00 UTC: long ago by any machine's clock.

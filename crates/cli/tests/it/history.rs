@@ -10,11 +10,8 @@ use althing::{Decision, Founding, KeyStore, Ledger, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
 
-use crate::harness::Place;
+use crate::harness::{LEDGER, Place, STATE};
 use crate::operations::KEYS;
-
-const LEDGER: &str = "althing-ledger";
-const STATE: &str = ".local/state/althing";
 
 /// Founds the group Clinics, with a new key for each name and weight.
 pub fn found(place: &Place, founders: &[(&str, u64)]) {

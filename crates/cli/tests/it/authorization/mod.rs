@@ -24,11 +24,10 @@ use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::Cosignature;
 use althing::{Checkpoint, KeyStore};
 
-use crate::harness::{Place, Ran, copy_dir, ran};
+use crate::harness::{LEDGER, Place, Ran, copy_dir, ran};
 use crate::server::Server;
 use crate::support::http::mock;
 
-const LEDGER: &str = "althing-ledger";
 const HOUR: u64 = 3_600;
 
 const NO_QUORUM: &str = r#"{"Err":{"code":"cluster.no-quorum","message":"no quorum"}}"#;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use crate::harness::Says as _;
+use crate::harness::{STATE, Says as _};
 use althing::KeyStore;
 use althing::ledger::clock::system_time;
 use althing_hosting::Node;
@@ -16,7 +16,6 @@ use crate::support::waiting::eventually;
 const CHECK: &str = "check urn:m:x --kind model";
 const GIVE_UP: &str = "restore --discard-history";
 const KEYS: &str = ".local/share/althing/keys";
-const STATE: &str = ".local/state/althing";
 
 /// Backs the installations up, and revokes the model. They all learn of it, and then the host goes down.
 fn back_up_and_revoke(group: &Year, names: &[&str]) {

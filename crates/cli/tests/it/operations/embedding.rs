@@ -4,13 +4,11 @@ use std::fs;
 use std::sync::Arc;
 
 use super::{KEYS, decide, lasting_address, recent_group, replica_of, run_now};
-use crate::harness::{Place, copy_dir};
+use crate::harness::{LEDGER, Place, copy_dir};
 use crate::server::Server;
 use althing::authorization::PinnedHeads;
 use althing::{Context, KeyStore};
 use althing_hosting::{Node, StopRequest};
-
-const LEDGER: &str = "althing-ledger";
 
 #[derive(Debug, PartialEq)]
 enum Seen {

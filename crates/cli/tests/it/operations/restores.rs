@@ -14,11 +14,9 @@ use super::{
     KEYS, await_check, contents, decide, lasting_address, propose, recent_group, replica_of,
     run_now, token,
 };
-use crate::harness::{Place, TRIAGE, copy_dir, ran};
+use crate::harness::{LEDGER, Place, TRIAGE, copy_dir, ran};
 use crate::server::Server;
 use crate::support::waiting::wait_until;
-
-const LEDGER: &str = "althing-ledger";
 
 fn json(place: &Place, line: &str) -> Value {
     run_now(place, &format!("{line} --json")).exits(0).json()
