@@ -46,7 +46,10 @@ pub(crate) fn stamp(path: &Path) -> Option<Stamp> {
     Some((found.ino(), found.ctime(), found.ctime_nsec(), is_new))
 }
 
-/// How the system clock is set, relative to a clock that advances only while processes run.
+/// How the system clock is set, relative to the monotonic clock.
+///
+/// On Linux that clock stops during sleep, unlike `running_time`, so sleep counts as a jump. That is intended, because
+/// a sleeping process can neither renew its lease nor end its work.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct ClockSetting {
     /// The monotonic clock starts again at each boot. Only Linux names its boots.
@@ -68,13 +71,13 @@ impl ClockSetting {
         }
     }
 
-    /// The microseconds by which the clock has jumped forward since, or back if negative. Sleep counts as a jump.
+    /// The microseconds by which the clock has jumped forward since, or back if negative.
     /// `None` after a reboot, when that is unknown.
     pub(crate) fn step_since(self) -> Option<i64> {
         let current = Self::current();
         let step = difference(current.origin, self.origin);
-        // The two clocks can't be read at the same instant.
-        let step = if step.abs() < 1_000_000 { 0 } else { step };
+        // The two clocks can't be read at the same instant. Rounding keeps the date of an expiry the same in each round.
+        let step = (step + 500_000).div_euclid(1_000_000) * 1_000_000;
         (current.boot == self.boot).then_some(step)
     }
 }

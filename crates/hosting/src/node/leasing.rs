@@ -105,8 +105,9 @@ impl EnforcementPoints<'_> {
             .map(|at| shifted(at, offset).min(now));
         let is_killed = lease.end.as_ref().is_some_and(|end| end.cause == KILLED);
 
-        let known = leases::known(self.node.dir(), lease.id);
-        if let Some(known) = &known {
+        let file = leases::known(self.node.dir(), lease.id);
+        let known = file.as_ref().map(|file| &file.lease);
+        if let Some(known) = known {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
             // A renewal that was still on its way must not bring back a term that its holder has withdrawn.
             lease.term_ms = known.term_ms.and(lease.term_ms);
@@ -133,13 +134,13 @@ impl EnforcementPoints<'_> {
                 let causes = stops.filter(|stop| stop.ends(&lease, end.at, &now));
                 Some(causes.min_by_key(|stop| stop.at)?.proposal)
             });
-            lease.grant = known.as_ref().map_or(lease.grant, |known| known.grant);
+            lease.grant = known.map_or(lease.grant, |known| known.grant);
             lease.end = Some(end);
         }
         Ok(leases::store(
             self.node.dir(),
             &lease,
-            known.as_ref(),
+            file.as_ref(),
             last_seen.unwrap_or(now),
         )?)
     }

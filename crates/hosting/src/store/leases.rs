@@ -33,9 +33,9 @@ const MAX_BYTES: u64 = 64 << 10;
 
 /// The content of a lease's file. Earlier releases ignore `clock`, and don't write it.
 #[derive(Serialize, Deserialize)]
-struct LeaseFile {
+pub(crate) struct LeaseFile {
     #[serde(flatten)]
-    lease: Lease,
+    pub(crate) lease: Lease,
     clock: Option<ClockSetting>,
 }
 
@@ -53,8 +53,8 @@ fn read(path: &Path) -> io::Result<Option<LeaseFile>> {
 }
 
 /// The lease as it was last stored while it was open.
-pub(crate) fn known(dir: &Path, id: Uuid) -> Option<Lease> {
-    Some(read(&path(dir, id, "open")).ok()??.lease)
+pub(crate) fn known(dir: &Path, id: Uuid) -> Option<LeaseFile> {
+    read(&path(dir, id, "open")).ok()?
 }
 
 /// When an open lease was last renewed.
@@ -73,7 +73,7 @@ pub(crate) fn renewed_at(dir: &Path, id: Uuid) -> Option<Timestamp> {
 pub(crate) fn store(
     dir: &Path,
     lease: &Lease,
-    known: Option<&Lease>,
+    known: Option<&LeaseFile>,
     at: Timestamp,
 ) -> io::Result<()> {
     let ended = path(dir, lease.id, "ended");
@@ -83,12 +83,12 @@ pub(crate) fn store(
 
     let target = match &lease.end {
         Some(end) if !end.is_inferred() => ended,
-        Some(_) if known.is_some_and(|known| known.end.is_some()) => return Ok(()),
+        Some(_) if known.is_some_and(|known| known.lease.end.is_some()) => return Ok(()),
         _ => path(dir, lease.id, "open"),
     };
-    if known != Some(lease) {
+    if known.is_none_or(|known| known.lease != *lease) {
         write(&target, lease)?;
-    } else if read(&target)?.and_then(|file| file.clock?.step_since()) != Some(0) {
+    } else if known.and_then(|known| known.clock?.step_since()) != Some(0) {
         // A renewal has to succeed on a full disk. The next one tries again.
         let _ = write(&target, lease);
     }
@@ -200,9 +200,10 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
             is_lost = false;
         }
 
-        let expiry = is_lost
-            .then(|| lease.expiry(now, clock.and_then(ClockSetting::step_since)))
-            .flatten();
+        if is_lost && let Some(step) = clock.and_then(ClockSetting::step_since) {
+            lease.add_clock_step(step, now);
+        }
+        let expiry = lease.expires_at().filter(|at| is_lost && *at < now);
         if let Some(at) = expiry {
             lease = lease.ended(at, KILLED, false);
             is_lost = false;

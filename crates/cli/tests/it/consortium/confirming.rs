@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::process::{Child, Stdio};
+use std::time::{Duration, SystemTime};
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde_json::{Value, json};
@@ -35,9 +36,15 @@ impl Year {
     }
 
     pub(super) fn start_model(&self, name: &str) -> Model {
+        self.start_model_through(name, None)
+    }
+
+    /// Starts a model that asks `server`, or without one its own ledger.
+    fn start_model_through(&self, name: &str, server: Option<&str>) -> Model {
         let line = "run urn:m:x --tolerance 600 -- sh -c 'touch started; exec sleep 600'";
         let model = Model(
             self.command(name, line)
+                .envs(server.map(|server| ("ALTHING_URL", self.url(server))))
                 .stderr(Stdio::null())
                 .spawn()
                 .unwrap(),
@@ -487,7 +494,40 @@ fn what_a_retired_installation_reported_survives_a_rotation() {
     assert_eq!(outcome(), "stopped");
 }
 
-/// The wrapper is paused, so that no renewal can hide an expiry.
+fn only_lease(group: &Year, name: &str) -> fs::File {
+    let leases = contents(&group.one(name).home.join("althing-ledger/leases-v1"));
+    let mut paths = leases.keys();
+    let open = paths.find(|path| path.extension().is_some_and(|it| it == "open"));
+    fs::File::open(open.unwrap()).unwrap()
+}
+
+/// Steps a member's clock forward, and lets `voters` revoke its model. The wrapper is paused, so that no renewal can
+/// hide an expiry.
+fn assert_counted_after_a_step(group: &Year, name: &str, model: &Model, voters: &[&str]) {
+    group.pause(name, model);
+    group.set_clock(name, 3_600);
+    group.decide("revoke-model urn:m:x", voters);
+
+    let index = group.all.iter().position(|it| it.name == name).unwrap();
+    let report = || group.json(name, "status")["confirmations"][0]["members"][index].take();
+    eventually(|| {
+        report()["outcome"]
+            .as_str()
+            .is_some_and(|it| it != "unconfirmed")
+    });
+    let paused = report();
+    assert_eq!([&paused["running"], &paused["stopped"]], [1, 0], "{paused}");
+
+    // The lease expires after 625 s of real silence. By the old clock, that would be an hour before the stop.
+    let renewed_at = SystemTime::now() - Duration::from_secs(624);
+    only_lease(group, name).set_modified(renewed_at).unwrap();
+    eventually(|| {
+        let report = report();
+        report["running"] == report["stopped"]
+    });
+    assert_eq!(report()["outcome"], "stopped");
+}
+
 #[test]
 fn a_step_of_the_clock_does_not_count_a_running_model_as_stopped() {
     let group = Year::begin(&["a"]);
@@ -498,24 +538,30 @@ fn a_step_of_the_clock_does_not_count_a_running_model_as_stopped() {
     // The model starts under another setting than that of its last renewal.
     group.set_clock("a", 3_600);
     let model = group.start_model("a");
-    let leases = contents(&group.one("a").home.join("althing-ledger/leases-v1"));
-    let lease = leases.keys().next().unwrap();
-    let renewed_at = || fs::metadata(lease).unwrap().modified().unwrap();
     group.set_clock("a", 0);
+    let renewed_at = || {
+        only_lease(&group, "a")
+            .metadata()
+            .unwrap()
+            .modified()
+            .unwrap()
+    };
     eventually(|| renewed_at().elapsed().is_ok());
-    group.pause("a", &model);
 
-    group.set_clock("a", 3_600);
-    group.ok("a", "stop urn:m:x --reason Incident");
-    let outcome = || group.json("a", "status")["confirmations"][0]["members"][0].take();
-    let paused = outcome();
-    assert_eq!([&paused["lost"], &paused["stopped"]], [1, 0], "{paused}");
+    assert_counted_after_a_step(&group, "a", &model, &["a"]);
+}
 
-    // Silence before the step still counts.
-    let earlier = renewed_at() - std::time::Duration::from_secs(700);
-    fs::File::open(lease)
-        .unwrap()
-        .set_modified(earlier)
-        .unwrap();
-    assert_eq!(outcome()["outcome"], "nothing-running");
+#[test]
+fn a_step_of_the_clock_hides_no_model_on_a_replica() {
+    let group = super::following::group();
+    let model = group.start_model("b");
+    assert_counted_after_a_step(&group, "b", &model, &["a", "c"]);
+}
+
+#[test]
+fn a_step_of_the_clock_hides_no_model_that_asks_a_server() {
+    let group = super::following::group();
+    group.serve_with("b", "--access open");
+    let model = group.start_model_through("z", Some("b"));
+    assert_counted_after_a_step(&group, "b", &model, &["a", "c"]);
 }

@@ -149,13 +149,15 @@ impl Lease {
         Some(shifted(self.known_until(), silence))
     }
 
-    /// When it expired, if it has by `now`. `step` is how many microseconds the clock has jumped since it was stored.
-    pub(crate) fn expiry(&self, now: Timestamp, step: Option<i64>) -> Option<Timestamp> {
-        // The holder had no chance to renew during a jump. One that is clearly longer than the silence came before it.
+    /// Lengthens the term by the `step`, in microseconds, that the clock has jumped since the lease was stored. Its
+    /// holder had no chance to renew during the jump, so the expiry comes later and has a later date.
+    pub(crate) fn add_clock_step(&mut self, step: i64, now: Timestamp) {
+        // A jump that is clearly longer than the silence came before it.
         let longest = difference(now, self.known_until()) + LOST_AFTER.as_micros() as i64;
-        let skipped = step.filter(|step| (0..=longest).contains(step));
-        self.expires_at()
-            .filter(|at| shifted(*at, skipped.unwrap_or(0)) < now)
+        if (0..=longest).contains(&step) {
+            let step_ms = step.unsigned_abs() / 1_000;
+            self.term_ms = self.term_ms.map(|term| term.saturating_add(step_ms));
+        }
     }
 
     /// Ends it at `at`.
