@@ -359,6 +359,6 @@ impl Node {
     }
 }
 
-fn lacks_proposal(outcome: &SubmitResult) -> bool {
+pub(super) fn lacks_proposal(outcome: &SubmitResult) -> bool {
     matches!(outcome, Err(NodeError::Ledger(error)) if matches!(**error, LedgerError::Refused(Refusal::UnknownProposal)))
 }

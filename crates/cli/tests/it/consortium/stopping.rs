@@ -240,6 +240,37 @@ fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
     );
 }
 
+const REVOKE: &str = "stop urn:m:x --revoke --reason Incident";
+
+/// `b` signs with a clock that is ten minutes fast, so the host makes a proposal of its own.
+fn split_by_a_fast_clock() -> Year {
+    let group = group();
+    group.set_clock("b", 600);
+    for name in ["b", "a"] {
+        group.run(name, REVOKE).exits(3);
+    }
+    group
+}
+
+#[test]
+fn a_proposer_with_a_fast_clock_completes_its_stop_by_repeating_it() {
+    let group = split_by_a_fast_clock();
+    group.ok("b", REVOKE);
+    for name in ["a", "b", "c"] {
+        eventually(|| group.run(name, CHECK).code == 3);
+    }
+}
+
+#[test]
+fn an_approval_of_a_twin_that_is_dated_ahead_is_not_reported_as_failed() {
+    let group = split_by_a_fast_clock();
+    group.stop("a");
+    group.set_clock("a", 545);
+    let status = group.ok("a", "status");
+    assert!(status.stderr.says("You also approved"), "{status:?}");
+    group.run("a", CHECK).exits(3);
+}
+
 #[test]
 fn a_key_rotation_lifts_no_pending_stop_and_signing_again_records_it() {
     for rotating in ["b", "c"] {

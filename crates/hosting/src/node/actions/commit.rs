@@ -3,6 +3,7 @@
 use std::io;
 
 use super::{AlsoSigned, Committed, Plans};
+use crate::node::submit::lacks_proposal;
 use crate::node::{Node, NodeError};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft, Wish};
@@ -190,9 +191,12 @@ impl Node {
     ) -> AlsoSigned {
         let submitted = self.sign_step(key, plan, step).and_then(|signed| {
             signed.commands.iter().try_for_each(log)?;
+            let id = id_of(&signed.vote);
             match self.submit(&signed.commands) {
+                // A ballot counts even while its stop is too far ahead of the host's clock to be recorded.
+                outcome if lacks_proposal(&outcome) && self.is_pending(id) => Ok(id),
                 Err(error) if !error.is_kept() => Err(error),
-                _ => Ok(id_of(&signed.vote)),
+                _ => Ok(id),
             }
         });
         let planned = step.vote.as_ref().map(|vote| vote.proposal);
