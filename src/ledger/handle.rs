@@ -437,21 +437,14 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }
 
         let live = &self.0.live;
-        let view = live.last().ok_or(LedgerError::Starting)?;
-        let (wait, verifier) = (live.options.wait, Arc::clone(&live.options.verifier));
-        let mut writer = LedgerWriter::open_after(&view, &live.files, wait, verifier)?;
-        if let Some(database) = live.cache.database.get() {
-            writer.attach(Arc::clone(database), wait)?;
-        }
-
-        let sender = start_thread(writer, live)?;
+        let sender = start_thread(live.open_writer(live.options.wait)?, live)?;
         *queue = Queue::Open(sender.clone());
         Ok(sender)
     }
 }
 
 /// Starts the writer thread, and returns the channel for its jobs.
-fn start_thread<S: Storage + Send + Sync + 'static>(
+fn start_thread<S: Storage + Clone + Send + Sync + 'static>(
     writer: LedgerWriter<FileStore<S>>,
     live: &Arc<LiveView<S>>,
 ) -> Result<Sender<Job>, LedgerError> {

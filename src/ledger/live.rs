@@ -26,7 +26,7 @@ use crate::chain::line::Head;
 use crate::rules::State;
 use crate::storage::backend::Storage;
 use crate::storage::stalls::{self, Receiving};
-use crate::storage::{Bookmark, FileStore, LedgerFiles, files};
+use crate::storage::{Bookmark, FileStore, LedgerFiles, LockTimeout, files};
 use crate::values::time::Timestamp;
 
 /// An error that several waiting callers can receive.
@@ -105,6 +105,23 @@ impl<S: Storage> LiveView<S> {
     /// The view as it was last published; `None` before the first.
     pub(super) fn last(&self) -> Option<Arc<LedgerView>> {
         lock(&self.view).clone()
+    }
+
+    /// Opens a writer that continues from the last view. It holds the write lock.
+    pub(super) fn open_writer(
+        &self,
+        wait: LockTimeout,
+    ) -> Result<LedgerWriter<FileStore<S>>, LedgerError>
+    where
+        S: Clone,
+    {
+        let view = self.last().ok_or(LedgerError::Starting)?;
+        let verifier = Arc::clone(&self.options.verifier);
+        let mut writer = LedgerWriter::open_after(&view, &self.files, wait, verifier)?;
+        if let Some(database) = self.cache.database.get() {
+            writer.attach(Arc::clone(database), wait)?;
+        }
+        Ok(writer)
     }
 
     /// Publishes the writer's view after it has taken the write lock. Until

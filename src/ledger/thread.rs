@@ -21,7 +21,7 @@ use crate::chain::entry::Entry;
 use crate::rules::{Command, due};
 use crate::storage::backend::Storage;
 use crate::storage::stalls::Receiving;
-use crate::storage::{EntryStore as _, FileStore, LockTimeout};
+use crate::storage::{EntryStore as _, FileStore, LockTimeout, OpenError};
 use crate::values::time::Timestamp;
 
 /// How often an idle writer polls for new entries, passed deadlines and retries.
@@ -46,7 +46,7 @@ pub(super) struct Job {
 }
 
 /// Starts the writer thread. It exits once every sender is dropped and all jobs are answered.
-pub(super) fn start<S: Storage + Send + Sync + 'static>(
+pub(super) fn start<S: Storage + Clone + Send + Sync + 'static>(
     writer: LedgerWriter<FileStore<S>>,
     live: Arc<LiveView<S>>,
     jobs: Receiver<Job>,
@@ -70,7 +70,7 @@ struct WriterThread<S: Storage> {
     tried: Option<Instant>,
 }
 
-impl<S: Storage> WriterThread<S> {
+impl<S: Storage + Clone> WriterThread<S> {
     fn new(writer: LedgerWriter<FileStore<S>>, live: Arc<LiveView<S>>) -> Self {
         let mut thread = Self {
             writer,
@@ -192,12 +192,26 @@ impl<S: Storage> WriterThread<S> {
 
     fn resume(&mut self, wait: LockTimeout, at: Option<Timestamp>) -> Result<(), LedgerError> {
         let begun = (self.live.options.clock)();
-        self.writer.resume(wait)?;
+        match self.writer.resume(wait) {
+            Err(LedgerError::Open(OpenError::Refused { .. } | OpenError::Io { .. }))
+                if self.has_missed_election() =>
+            {
+                self.writer = self.live.open_writer(wait)?;
+            }
+            resumed => resumed?,
+        }
         self.writer.recover()?;
         if self.writer.store().is_copy() {
             self.live.cache.freshness().record(begun, Ok(()));
         }
         at.map_or_else(|| self.check_clock(), |_| Ok(()))
+    }
+
+    /// Returns whether the files now hold a verified history of a later term. An election that another process records
+    /// can drop entries that this writer has. Any other change to those entries is damage.
+    fn has_missed_election(&self) -> bool {
+        let is_later = |view: Arc<LedgerView>| view.state.term > self.writer.state().term;
+        self.live.read_on().is_ok() && self.live.last().is_some_and(is_later)
     }
 
     /// Fails if the clock can't be trusted to date new entries.

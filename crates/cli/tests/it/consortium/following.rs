@@ -12,11 +12,14 @@ use std::time::Duration;
 
 use crate::harness::Says as _;
 use althing::authorization::{PinnedHeads, Question};
+use althing::side_files::CANDIDACY;
 use althing::{Context, GrantKind, KeyStore};
-use althing_hosting::{Follower, Node};
+use althing_hosting::internal::Elections;
+use althing_hosting::{Candidacy, Follower, MachineKey, Node};
 use serde_json::{Value, json};
 
 use super::Year;
+use super::restoring::{KEYS, open};
 use crate::harness::{Place, copy_dir, ran};
 use crate::support::http::{Request, forward, mock, response};
 use crate::support::waiting::eventually;
@@ -513,6 +516,51 @@ fn servers_that_have_only_their_machine_keys_elect_a_host() {
     group.ok("b", &format!("host stand --url {url}"));
     group.ok("c", &format!("host sign {url}"));
     eventually(|| group.json("b", "status")["health"]["role"] == "host");
+}
+
+/// The same happens to a lone founder whose server writes an anchor during `host stand`.
+#[test]
+fn a_server_writes_on_after_another_process_has_dropped_its_entries_for_an_election() {
+    // With one dropped entry the new history is longer than the old one at once, and with three it is shorter at first.
+    for dropped in [1, 3] {
+        let group = group();
+        group.ok("a", &format!("host stand --url {}", group.url("a")));
+        let host = open(&group, "a");
+        let state = host.ledger().state().unwrap();
+
+        // The server writes only until it sees the candidacy, so hiding that holds the race open.
+        let dir = group.one("a").home.join("althing-ledger");
+        let election = Candidacy::of(&dir).unwrap().unwrap();
+        Candidacy::withdraw(&dir).unwrap();
+        for number in 0..dropped {
+            group.run(
+                "b",
+                &format!("propose authorize-model urn:m:{number} --title Meanwhile"),
+            );
+        }
+        assert_eq!(
+            host.ledger().state().unwrap().entries,
+            state.entries + dropped
+        );
+        CANDIDACY.store(&dir, &election).unwrap();
+
+        let home = &group.one("c").home;
+        let key = MachineKey::of_member(&KeyStore::new(home.join(KEYS)), &state);
+        let mut key = key.unwrap().unwrap().open().unwrap();
+        let won = Candidacy::sign(
+            &home.join("althing-ledger"),
+            &state,
+            election,
+            None,
+            &mut key,
+        );
+        Elections::of(&host).elect(&won.unwrap()).unwrap();
+        assert_eq!(host.ledger().state().unwrap().term, state.term + 1);
+        drop((host, key));
+
+        group.decide("authorize-model urn:m:y", &["b", "c"]);
+        group.ok("b", "check urn:m:y");
+    }
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::support::waiting::eventually;
 
 const CHECK: &str = "check urn:m:x --kind model";
 const GIVE_UP: &str = "restore --discard-history";
-const KEYS: &str = ".local/share/althing/keys";
+pub(super) const KEYS: &str = ".local/share/althing/keys";
 
 /// Backs the installations up, and revokes the model. They all learn of it, and then the host goes down.
 fn back_up_and_revoke(group: &Year, names: &[&str]) {
@@ -48,7 +48,7 @@ fn serve(group: &Year, name: &str) {
     group.serve_with(name, &format!("--url {}", group.url(name)));
 }
 
-fn open(group: &Year, name: &str) -> Arc<Node> {
+pub(super) fn open(group: &Year, name: &str) -> Arc<Node> {
     let home = &group.one(name).home;
     let builder = Node::builder(home.join("althing-ledger"));
     builder.keys(KeyStore::new(home.join(KEYS))).open().unwrap()
