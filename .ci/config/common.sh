@@ -39,6 +39,16 @@ need() {
     command -v "$1" >/dev/null || debian_packages "${@:2}"
 }
 
+# slow_tests CARGO_ARGUMENT...
+# These tests mostly wait, so they get more threads than there are cores.
+slow_tests() {
+    # They clear the PATH, so Python has to be the system's.
+    need /usr/bin/python3 python3
+    need curl curl
+    need jq jq
+    RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))} cargo test --locked "$@"
+}
+
 need_postgres() {
     compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need initdb postgresql
 }

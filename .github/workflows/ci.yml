@@ -52,6 +52,7 @@ jobs:
         with:
           persist-credentials: false
       - run: cargo test --locked --no-fail-fast
+      - run: cargo test --locked --no-fail-fast --test cli --test lives
 
   release:
     name: build the release files

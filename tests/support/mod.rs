@@ -12,7 +12,7 @@
 pub mod http;
 pub mod waiting;
 
-/// Whether sweeps run at their full size, as in `.ci/sweeps`. A plain `cargo test` runs a sample of each.
+/// Whether sweeps run at their full size, as in `.ci/sweeps`. Otherwise each runs a sample.
 pub fn is_full_sweep() -> bool {
     std::env::var_os("ALTHING_SWEEPS").is_some()
 }

@@ -334,7 +334,7 @@ fn a_revoked_delegate_is_denied_and_counted_although_a_model_has_its_name() {
     let lead = group.decide("authorize-agent lead");
     group.decide(&format!("delegation {NAME} --parent {lead}"));
     let (server, url) = group.serve();
-    let run = || group.start_remote(&url, &format!("run {NAME} --kind agent -- /bin/true"));
+    let run = || group.start_remote(&url, &format!("run {NAME} --kind agent -- true"));
     assert_eq!(run().exit_code(), Some(0));
 
     group.decide(&format!("revoke-agent {NAME}"));
@@ -349,7 +349,7 @@ fn a_revoked_delegate_is_denied_and_counted_although_a_model_has_its_name() {
 fn the_exit_code_passes_through_although_the_parent_ignores_sigchld() {
     let group = Group::granting("authorize-model triage");
     let parent = "bash -c 'trap \"\" CHLD; exec \"$0\" run triage -- sh -c \"exit 7\"'";
-    let line = format!("run triage -- {parent} {}", env!("CARGO_BIN_EXE_althing"));
+    let line = format!("run triage -- {parent} '{}'", env!("CARGO_BIN_EXE_althing"));
     assert_eq!(group.start(&line).exit_code(), Some(7));
 }
 
@@ -362,7 +362,10 @@ fn socket_activation_reaches_the_command() {
         "test $LISTEN_PID$LISTEN_PIDFDID = $$ && cat <&3",
     );
     let systemd = "sh -c 'LISTEN_PID=$$ LISTEN_PIDFDID=9 LISTEN_FDS=1 exec \"$0\" run triage -- sh server.sh 3<socket'";
-    let line = format!("run triage -- {systemd} {}", env!("CARGO_BIN_EXE_althing"));
+    let line = format!(
+        "run triage -- {systemd} '{}'",
+        env!("CARGO_BIN_EXE_althing")
+    );
     assert_eq!(group.run(&line).exits(0).stdout, "activated\n");
 }
 

@@ -12,10 +12,10 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::history;
-use crate::operations::KEYS;
 
-/// The default ledger and state directories, relative to the home directory in which commands run.
+/// The default ledger, key and state directories, relative to the home directory in which commands run.
 pub const LEDGER: &str = "althing-ledger";
+pub const KEYS: &str = ".local/share/althing/keys";
 pub const STATE: &str = ".local/state/althing";
 
 pub const TRIAGE: &str = "did:example:triage";

@@ -10,8 +10,7 @@ use althing::{Decision, Founding, KeyStore, Ledger, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
 
-use crate::harness::{LEDGER, Place, STATE};
-use crate::operations::KEYS;
+use crate::harness::{KEYS, LEDGER, Place, STATE};
 
 /// Founds the group Clinics, with a new key for each name and weight.
 pub fn found(place: &Place, founders: &[(&str, u64)]) {

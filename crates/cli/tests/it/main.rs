@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! The program as its users run it. These tests are slow, so they run only with `cargo test --test cli`.
 
 #![allow(
     clippy::disallowed_methods,
@@ -11,15 +11,17 @@
 )]
 
 mod authorization;
-#[cfg(target_os = "linux")]
 mod board;
+#[cfg(target_os = "linux")]
 mod consortium;
+mod curl;
 mod daily;
 #[cfg(target_os = "linux")]
 mod demo_board;
 mod enforcement;
 mod explain;
 mod first_release;
+mod fixtures;
 mod gate;
 mod guesses;
 mod harness;
@@ -40,3 +42,12 @@ mod story;
 #[path = "../../../../tests/support/mod.rs"]
 mod support;
 mod typed;
+
+/// Other tests fail without these programs too, but don't say why.
+#[test]
+fn python3_curl_and_jq_are_installed() {
+    for tool in ["python3", "curl", "jq"] {
+        let ran = std::process::Command::new(tool).arg("--version").output();
+        assert!(ran.is_ok(), "install {tool}, which these tests need");
+    }
+}

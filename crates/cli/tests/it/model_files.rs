@@ -8,8 +8,8 @@ use althing::{Action, Command, Digest, GrantTerms, Timestamp};
 use serde_json::{Value, json};
 
 use crate::gate::{content_digest, write_folder};
-use crate::harness::{Place, copy_dir};
-use crate::operations::{KEYS, recent_group, run_now, token};
+use crate::harness::{KEYS, Place, copy_dir};
+use crate::operations::{recent_group, run_now, token};
 use crate::server::Server;
 
 const MODEL: [(&str, &str); 3] = [

@@ -1,119 +1,23 @@
-//! Files written by each release open, give the same answers and accept new writes.
+//! Files written by each release open and accept new writes. `smoke.rs` compares their answers.
 //!
 //! `tests/compat/tour.py` shows what the fixtures hold. Those that need a server are tested beside it.
 
-use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::Read as _;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::fs;
+use std::path::Path;
 
 use althing::values::digest::Digest;
 use serde_json::Value;
-use xz4rust::XzReader;
 
-use crate::harness::{Place, Ran, TRIAGE};
-
-const RELEASES: [&str; 7] = [
-    "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01", "f074793",
-];
-
-const ARCHIVE: &str = "fixtures.tar.xz";
-
-/// Two hours after the fixtures were written.
-const NOW: &str = "2025-02-01T03:00:00Z";
-
-/// The contents of every archived file, by a path such as `6b16a9d/host/token`.
-static FIXTURES: LazyLock<BTreeMap<PathBuf, Vec<u8>>> = LazyLock::new(|| {
-    let mut files = BTreeMap::new();
-    for release in RELEASES {
-        let packed = File::open(releases_dir().join(release).join(ARCHIVE)).unwrap();
-        let mut archive = tar::Archive::new(XzReader::new(packed));
-        for mut entry in archive.entries().unwrap().map(Result::unwrap) {
-            let mut contents = Vec::new();
-            entry.read_to_end(&mut contents).unwrap();
-            files.insert(Path::new(release).join(entry.path().unwrap()), contents);
-        }
-    }
-    files
-});
-
-fn releases_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/releases")
-}
-
-/// Unpacks one directory of an archive. It is made private, because secrets that others can read are refused.
-fn restored(fixture: &str) -> Place {
-    let place = Place::empty();
-    fs::set_permissions(place.dir.path(), Permissions::from_mode(0o700)).unwrap();
-    let mut private_dirs = DirBuilder::new();
-    private_dirs.recursive(true).mode(0o700);
-
-    for (path, contents) in FIXTURES.iter() {
-        let Ok(relative) = path.strip_prefix(fixture) else {
-            continue;
-        };
-        let target = place.dir.path().join(relative);
-        private_dirs.create(target.parent().unwrap()).unwrap();
-        fs::write(&target, contents).unwrap();
-        fs::set_permissions(&target, Permissions::from_mode(0o600)).unwrap();
-    }
-    place
-}
-
-fn host(release: &str) -> Place {
-    restored(&format!("{release}/host"))
-}
-
-fn run(host: &Place, line: &str) -> Ran {
-    host.run(&format!("{line} --json --now {NOW}"))
-}
-
-/// Objects may have gained fields, and previews may have gained warnings. Everything else must be equal.
-fn assert_contains(found: &Value, expected: &Value, path: &str) {
-    match (found, expected) {
-        (Value::Object(found), Value::Object(expected)) => {
-            for (name, expected) in expected {
-                assert!(found.contains_key(name), "{path}.{name} is missing");
-                assert_contains(&found[name], expected, &format!("{path}.{name}"));
-            }
-        }
-        (Value::Array(found), Value::Array(expected)) if found.len() == expected.len() => {
-            for (index, (found, expected)) in found.iter().zip(expected).enumerate() {
-                assert_contains(found, expected, &format!("{path}[{index}]"));
-            }
-        }
-        (Value::Array(_), _) if path.ends_with(".preview.warnings") => {}
-        _ => assert_eq!(found, expected, "{path}"),
-    }
-}
-
-fn assert_same_answers(host: &Place, release: &str) {
-    let answers = fs::read_to_string(releases_dir().join(release).join("answers.jsonl")).unwrap();
-    for line in answers.lines() {
-        let answer: Value = serde_json::from_str(line).unwrap();
-        let command = answer["command"].as_str().unwrap();
-        let ran = run(host, command);
-        assert_eq!(answer["exit"], ran.code, "{ran:#?}");
-        let documents = serde_json::Deserializer::from_str(&ran.stdout).into_iter::<Value>();
-        let output = documents.map(Result::unwrap).collect();
-        assert_contains(&output, &answer["output"], command);
-    }
-}
+use crate::fixtures::{
+    ARCHIVE, NOW, RELEASES, assert_same_answers, host, releases_dir, restored, run,
+};
+use crate::harness::TRIAGE;
 
 #[test]
 fn every_archived_release_is_tested() {
     let entries = fs::read_dir(releases_dir()).unwrap().map(Result::unwrap);
     let archived = entries.filter(|entry| entry.path().join(ARCHIVE).exists());
     assert_eq!(archived.count(), RELEASES.len());
-}
-
-#[test]
-fn every_answer_is_the_one_that_the_release_gave() {
-    for release in RELEASES {
-        assert_same_answers(&host(release), release);
-    }
 }
 
 /// The expectation was recorded before proposals could say which use they are for.

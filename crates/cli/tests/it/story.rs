@@ -339,43 +339,6 @@ fn a_vote_is_changed_within_one_instant() {
     assert_eq!(place.json("evidence list")["evidence"], json!([]));
 }
 
-#[test]
-fn the_demo_ends_as_told() {
-    let place = Place::empty();
-    let told = place.json("demo --keep story");
-    assert_eq!(told["states_equal"], true);
-    place.ok("verify --ledger story/ledger");
-    let replayed = place.json("replay --ledger story/ledger");
-    assert_eq!(replayed["state_hash"], told["state_hash"]);
-    // One can go on with it at once.
-    let vote = "propose emergency-freeze * --title Stop --as university --ledger story/ledger --keys story/keys";
-    place.ok(vote);
-}
-
-/// What newcomers copy first.
-#[test]
-fn the_quick_start_ends_with_a_vote_stopping_a_process() {
-    let place = Place::empty();
-    let readme = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
-    let readme = fs::read_to_string(readme).unwrap();
-    let (_, section) = readme.split_once("## Quick start").unwrap();
-    let (_, script) = section.split_once("```sh").unwrap();
-    let (script, _) = script.split_once("```").unwrap();
-    let (programs, _) = env!("CARGO_BIN_EXE_althing").rsplit_once('/').unwrap();
-    let output = std::process::Command::new("sh")
-        .args(["-c", script])
-        .env_clear()
-        .env(
-            "PATH",
-            format!("{programs}:{}", std::env::var("PATH").unwrap()),
-        )
-        .env("TMPDIR", place.dir.path())
-        .output();
-    let ran = crate::harness::ran("the quick start", output.unwrap()).exits(0);
-    assert!(ran.stderr.contains("[run.stopped]"), "{ran:#?}");
-    assert!(ran.stdout.ends_with("exit code 3\n"), "{ran:#?}");
-}
-
 fn each(list: &Value, part: impl Fn(&Value) -> Value) -> Value {
     list.as_array().unwrap().iter().map(part).collect()
 }

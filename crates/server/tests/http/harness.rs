@@ -20,6 +20,7 @@ use althing::{
 use althing_hosting::{HostLogin, MachineKey};
 use althing_server::tokens::TokenFile;
 use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScope, serve_with};
+use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -231,10 +232,10 @@ fn serve_in_this_process() {
                     program: program.into(),
                 });
             }
-            ("tls", dir) => {
+            ("tls", _) => {
                 config.tls = Some(TlsFiles {
-                    certificate: Path::new(dir).join("tls-certificate.pem"),
-                    key: Path::new(dir).join("tls-key.pem"),
+                    certificate: vector("tls-renewed-certificate.pem"),
+                    key: vector("tls-renewed-key.pem"),
                 });
             }
             _ => panic!("{option}"),
@@ -247,6 +248,23 @@ fn serve_in_this_process() {
     .unwrap();
 }
 
+/// The path of a file in `tests/vectors`.
+pub fn vector(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../tests/vectors")
+        .join(name)
+}
+
+/// Some tests hold hundreds of connections, and a Mac starts a process with a limit of 256 open files.
+fn allow_many_connections() {
+    const NEEDED: u64 = 4_096;
+    let mut limit = getrlimit(Resource::Nofile);
+    if limit.current.is_some_and(|files| files < NEEDED) {
+        limit.current = Some(limit.maximum.unwrap_or(NEEDED).min(NEEDED));
+        setrlimit(Resource::Nofile, limit).unwrap();
+    }
+}
+
 /// A running service; killed when it is dropped.
 pub struct Server {
     pub child: Child,
@@ -256,6 +274,7 @@ pub struct Server {
 impl Server {
     /// Starts a service on a group's ledger, with options such as `tokens` or `patience=1`.
     pub fn start(group: &Group, options: &str) -> Self {
+        allow_many_connections();
         let file = group.dir.join("address");
         let _ = fs::remove_file(&file);
         let mut child = Process::new(env::current_exe().unwrap())

@@ -2,15 +2,18 @@
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
-use std::process::Command as Process;
+use std::net::TcpStream;
 
 use althing::Decision;
 use althing::ledger::LedgerWriter;
 use althing::storage::LockTimeout;
 use althing::testing::actions;
 use althing_server::{ServerConfig, serve};
+use rustix::process::{Pid, Signal, kill_process};
+use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject as _};
+use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use super::harness::{Group, Server};
+use super::harness::{Group, Server, vector};
 use crate::support::waiting::eventually;
 
 #[test]
@@ -40,10 +43,7 @@ fn a_service_that_is_told_to_end_answers_what_it_has_taken() {
         assert_eq!(&interim, b"HTTP/1.1 100 Continue\r\n\r\n");
         (connection, body)
     });
-    let told = Process::new("kill")
-        .args(["-TERM", &server.child.id().to_string()])
-        .status();
-    assert!(told.unwrap().success());
+    kill_process(Pid::from_child(&server.child), Signal::TERM).unwrap();
     for (mut connection, body) in started {
         connection.write_all(body.as_bytes()).unwrap();
         let answer = io::read_to_string(connection).unwrap();
@@ -120,21 +120,29 @@ fn more_connections_than_there_may_be_and_clients_that_are_stuck_silence_nobody(
     drop(stuck);
 }
 
+/// A connection that trusts only the authority of the test certificate.
+fn tls_client(server: &Server) -> StreamOwned<ClientConnection, TcpStream> {
+    let authority = CertificateDer::from_pem_file(vector("tls-renewed-ca.pem")).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots.add(authority).unwrap();
+    let config = ClientConfig::builder()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let connection = ClientConnection::new(config.into(), "localhost".try_into().unwrap());
+    StreamOwned::new(connection.unwrap(), server.connect())
+}
+
 #[test]
 fn other_machines_are_listened_to_with_tls_alone() {
-    const VECTORS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors/");
     let group = Group::new();
-    let server = Server::start(&group, &format!("tls={VECTORS}"));
-    let port = server.address.rsplit(':').next().unwrap();
-    let curl = Process::new("curl")
-        .args(["-fsS", "--cacert", &format!("{VECTORS}tls-certificate.pem")])
-        .arg(format!("https://localhost:{port}/readyz"))
-        .output()
+    let server = Server::start(&group, "tls");
+    let mut client = tls_client(&server);
+    client
+        .write_all(b"GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
         .unwrap();
-    assert!(
-        String::from_utf8_lossy(&curl.stdout).contains("\"ready\""),
-        "{curl:?}"
-    );
+    let answer = io::read_to_string(client).unwrap();
+    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    assert!(answer.contains("\"ready\""), "{answer}");
     assert!(
         server
             .send(b"GET /readyz HTTP/1.1\r\nhost: localhost\r\n\r\n")

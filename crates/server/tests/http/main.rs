@@ -13,7 +13,6 @@ mod board;
 mod conformance;
 mod decisions;
 mod described;
-mod documents;
 mod due;
 mod error_pages;
 mod every_route;

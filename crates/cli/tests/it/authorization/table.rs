@@ -54,7 +54,7 @@ const DELEGATES: [(&str, &str); 5] = [
 /// A cause that only a member's machine without its host can have.
 const PENDING_STOP: (&str, &str) = ("stopped", "pending");
 
-/// The situations that a plain `cargo test` tries. The first has every cause, at every entrance.
+/// The situations that are tried outside a full sweep. The first has every cause, at every entrance.
 const SAMPLE: [&str; 5] = [
     "unreachable",
     "past --max-staleness",

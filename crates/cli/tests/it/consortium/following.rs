@@ -19,8 +19,8 @@ use althing_hosting::{Candidacy, Follower, MachineKey, Node};
 use serde_json::{Value, json};
 
 use super::Year;
-use super::restoring::{KEYS, open};
-use crate::harness::{Place, copy_dir, ran};
+use super::restoring::open;
+use crate::harness::{KEYS, Place, copy_dir, ran};
 use crate::support::http::{Request, forward, mock, response};
 use crate::support::waiting::eventually;
 

@@ -80,7 +80,7 @@ fn a_wrapper_that_started_in_an_outage_takes_over_from_one_that_lacks_the_ca() {
         command.env("ALTHING_CA_FILE", vectors.join("tls-renewed-ca.pem"));
     };
     let tls = format!(
-        "--tls-cert {0}/tls-renewed-certificate.pem --tls-key {0}/tls-renewed-key.pem",
+        "--tls-cert '{0}/tls-renewed-certificate.pem' --tls-key '{0}/tls-renewed-key.pem'",
         vectors.display()
     );
     let with_ca = |name: &str, line: &str| {

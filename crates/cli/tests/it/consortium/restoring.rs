@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use crate::harness::{STATE, Says as _};
+use crate::harness::{KEYS, STATE, Says as _};
 use althing::KeyStore;
 use althing::ledger::clock::system_time;
 use althing_hosting::Node;
@@ -15,7 +15,6 @@ use crate::support::waiting::eventually;
 
 const CHECK: &str = "check urn:m:x --kind model";
 const GIVE_UP: &str = "restore --discard-history";
-pub(super) const KEYS: &str = ".local/share/althing/keys";
 
 /// Backs the installations up, and revokes the model. They all learn of it, and then the host goes down.
 fn back_up_and_revoke(group: &Year, names: &[&str]) {

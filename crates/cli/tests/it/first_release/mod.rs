@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::harness::{Place, copy_dir};
-use crate::operations::{KEYS, contents};
+use crate::harness::{KEYS, Place, copy_dir};
+use crate::operations::contents;
 
 const OLD_SEGMENT: &str = "old/ledger/00000000000000000001.jsonl";
 

@@ -23,12 +23,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::harness::{Place, Ran, TRIAGE, copy_dir, new_key, ran};
+use crate::harness::{KEYS, Place, Ran, TRIAGE, copy_dir, new_key, ran};
 use crate::server::Server;
 use crate::support::waiting::wait_until;
-
-/// The default key directory, relative to the home directory.
-pub const KEYS: &str = ".local/share/althing/keys";
 
 /// Runs a command by the machine's clock, the only one that servers accept.
 pub fn run_now(place: &Place, line: &str) -> Ran {

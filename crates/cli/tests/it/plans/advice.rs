@@ -5,8 +5,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use crate::harness::{Place, Ran, Says as _, copy_dir, new_key};
-use crate::operations::KEYS;
+use crate::harness::{KEYS, Place, Ran, Says as _, copy_dir, new_key};
 
 const PRODUCTION: &str = "fraud --context env=prod --context version=1";
 

@@ -155,7 +155,7 @@ fn the_status_drops_a_finished_stop_and_a_vote_to_repeat_it() {
     let production = place.propose("authorize-model fraud --scope env=prod --approve");
     place.propose("authorize-model fraud --scope env=staging --approve");
     place.ok(&format!(
-        "--now {} run fraud --context env=prod -- /bin/true",
+        "--now {} run fraud --context env=prod -- true",
         place.now()
     ));
     let revocation = format!("revoke-model fraud --grant {production}");
