@@ -3,6 +3,7 @@
 //! Each property runs on generated histories, with proposals, votes, equivocations, changes of members and failovers.
 //! The expected state is the one that the rules built while the history was generated.
 
+use std::cell::Cell;
 use std::io::{self, Read};
 use std::path::Path;
 use std::process::Command as Program;
@@ -22,11 +23,13 @@ use proptest::test_runner::{RngSeed, TestRunner};
 use crate::rules::{read_step_by_step, story::story};
 use crate::snapshots;
 
+/// The seed is fixed, unless `PROPTEST_RNG_SEED` names another.
 fn seeded(cases: u32) -> ProptestConfig {
-    ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
-        ..crate::config(cases)
+    let mut config = crate::config(cases);
+    if config.rng_seed == RngSeed::Random {
+        config.rng_seed = RngSeed::Fixed(1);
     }
+    config
 }
 
 proptest! {
@@ -79,7 +82,10 @@ proptest! {
 
         for bytes in ledgers {
             let serial = replay(&bytes[..], &StandInVerifier).unwrap();
-            let parallel = replay_on_all_cores(|| Ok(&bytes[..]), &StandInVerifier, None).unwrap();
+            // The bytes can be read only once, because a parallel replay that fails starts again serially.
+            let unread = Cell::new(Some(&bytes[..]));
+            let open = || unread.take().ok_or_else(|| io::Error::other("the parallel replay failed"));
+            let parallel = replay_on_all_cores(open, &StandInVerifier, None).unwrap();
             prop_assert_eq!(&parallel.state, &group.state);
             prop_assert_eq!((parallel.head, parallel.merkle), (serial.head, serial.merkle));
         }
@@ -190,7 +196,7 @@ proptest! {
 
 #[test]
 fn the_same_events_give_the_same_state_from_files() {
-    let mut runner = TestRunner::deterministic();
+    let mut runner = TestRunner::new(seeded(1));
     let generated = (0..6).map(|_| {
         histories_with_grants(16)
             .new_tree(&mut runner)
@@ -221,7 +227,7 @@ const LEDGERS: &str = "ALTHING_TEST_LEDGERS";
 #[test]
 fn the_same_files_give_the_same_state_in_another_process() {
     let dir = tempfile::tempdir().unwrap();
-    let mut runner = TestRunner::deterministic();
+    let mut runner = TestRunner::new(seeded(1));
     let mut expected = Vec::new();
     for number in 0..12 {
         let story = stories(60).new_tree(&mut runner).unwrap().current();

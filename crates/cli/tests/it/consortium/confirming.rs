@@ -528,14 +528,13 @@ fn assert_counted_after_a_step(group: &Year, name: &str, model: &Model, voters: 
     assert_eq!(report()["outcome"], "stopped");
 }
 
-#[test]
-fn a_step_of_the_clock_does_not_count_a_running_model_as_stopped() {
+/// A group of one, whose model has started under another setting of the clock than that of its last renewal.
+fn alone_with_a_model() -> (Year, Model) {
     let group = Year::begin(&["a"]);
     group.ok("a", "key new a");
     group.ok("a", "init --name N --founder a");
     group.decide("authorize-model urn:m:x", &["a"]);
 
-    // The model starts under another setting than that of its last renewal.
     group.set_clock("a", 3_600);
     let model = group.start_model("a");
     group.set_clock("a", 0);
@@ -547,8 +546,32 @@ fn a_step_of_the_clock_does_not_count_a_running_model_as_stopped() {
             .unwrap()
     };
     eventually(|| renewed_at().elapsed().is_ok());
+    (group, model)
+}
 
+#[test]
+fn a_step_of_the_clock_does_not_count_a_running_model_as_stopped() {
+    let (group, model) = alone_with_a_model();
     assert_counted_after_a_step(&group, "a", &model, &["a"]);
+}
+
+#[test]
+fn a_step_of_the_clock_leaves_a_silent_lease_lost_unless_it_had_expired_before() {
+    let (group, model) = alone_with_a_model();
+    group.pause("a", &model);
+
+    group.set_clock("a", 3_600);
+    group.ok("a", "stop urn:m:x --reason Incident");
+    let report = || group.json("a", "status")["confirmations"][0]["members"][0].take();
+    let paused = report();
+    assert_eq!([&paused["lost"], &paused["stopped"]], [1, 0], "{paused}");
+
+    let lease = only_lease(&group, "a");
+    let renewed_at = lease.metadata().unwrap().modified().unwrap();
+    lease
+        .set_modified(renewed_at - Duration::from_secs(700))
+        .unwrap();
+    assert_eq!(report()["outcome"], "nothing-running");
 }
 
 #[test]
