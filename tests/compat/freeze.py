@@ -21,6 +21,7 @@ import test_import_files
 import test_installation_files
 import test_lease_files
 import test_local_files
+import test_pipeline_files
 import test_process_files
 import test_receipt_files
 import test_request_files
@@ -50,6 +51,7 @@ SCENARIOS = {
     ],
     "backups": [test_backup_files.archive, test_backup_files.unfinished_restore, test_backup_files.caches],
     "board": [test_board_files.board, test_board_files.notifications],
+    "clocks": [test_term_files.term],
     "cluster-term": [test_stop_files.cluster_term],
     "completeness": [
         test_completeness_files.gaps,
@@ -69,6 +71,7 @@ SCENARIOS = {
         test_lease_files.successors,
     ],
     "models": [test_folder_files.file_list],
+    "pipelines": [test_pipeline_files.pipeline],
     "processes": [test_process_files.waiting_wrapper, test_process_files.poller],
     "receipts": [test_receipt_files.changed_group],
     "requests": [test_request_files.requests],

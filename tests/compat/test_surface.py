@@ -11,7 +11,7 @@ def current(tmp_path_factory):
 
 
 def test_every_release_has_its_archive():
-    assert len(releases.names()) == 7
+    assert len(releases.names()) == 8
 
 
 def test_nothing_released_is_removed(release, current):

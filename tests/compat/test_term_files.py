@@ -1,5 +1,9 @@
 """A release's leases still expire, and its mark of a refused token still has its effect."""
 
+import json
+import time
+import uuid
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -45,6 +49,7 @@ def refused_token(program: Path, work: Path, saved: Path) -> None:
 
 
 restored = fixtures_named("terms")
+restored_with_clock = fixtures_named("clocks")
 
 
 # The expiry follows the last renewal by the tolerance, five seconds of grace and a margin of 20 seconds.
@@ -54,6 +59,21 @@ def test_a_silent_lease_expires_after_its_own_term(restored, renewed, expected):
     (lease,) = (host.home / LEASES).glob("*.open")
     renew(lease, renewed)
     assert [lease["expires_at"].removesuffix(".000000Z") for lease in host.run("leases")["leases"]] == expected
+
+
+@pytest.mark.parametrize(("is_same_boot", "expected"), [(True, ["2025-02-01T03:30:25.000000Z"]), (False, [])])
+def test_a_step_of_the_clock_lengthens_a_term_until_a_reboot(restored_with_clock, is_same_boot, expected):
+    host = restored_with_clock("killed")
+    (lease,) = (host.home / LEASES).glob("*.open")
+    text = lease.read_text()
+    stored = json.loads(text)["content"]["clock"]
+
+    # The values belong to the machine that wrote the fixture. These say that this one's clock has jumped by an hour.
+    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip() if is_same_boot else str(uuid.uuid4())
+    origin = datetime.fromtimestamp(time.time() - time.monotonic() + int(host.env["FAKETIME"]) - 3600, UTC)
+    lease.write_text(text.replace(stored["boot"], boot).replace(stored["origin"], f"{origin:%Y-%m-%dT%H:%M:%S.%fZ}"))
+    renew(lease, LATER)
+    assert [lease["expires_at"] for lease in host.run("leases")["leases"]] == expected
 
 
 def test_a_replica_does_not_send_an_expiry_again(restored):

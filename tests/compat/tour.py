@@ -25,6 +25,7 @@ QUERY = f"subject={MODEL}&kind=model&context=environment=prod"
 RECORD = f"record prediction --subject {MODEL} --context environment=prod --person patient --input input"
 LEDGER = "althing-ledger"
 FOLDER_MODEL = "urn:model:folder"
+RELEASED_MODEL = "urn:model:released"
 CHECK_FOLDER = f"check {FOLDER_MODEL} --kind model --artifact model"
 
 # Read-only commands for the host's fixture, with their exit codes.
@@ -129,6 +130,7 @@ def run(program, source, work):
         uses(host, server)
         refusals(host, server)
         second_import(host)
+        pipeline(host, server.url)
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
@@ -337,6 +339,27 @@ def upgrades(host: Machine, server: Server) -> None:
         for path in ("/v1/status", "/metrics"):
             server.ask(path)
     host.run(f"propose renew {FOLDER_MODEL} --artifact model --as ada")
+
+
+def request_release(server: Server, model: str, status: int = 200) -> dict:
+    body = {"title": "Title", "action": {"authorize-model": {"subject": model}}}
+    return server.ask("/v1/proposal-requests", body, status)
+
+
+def pipeline(host: Machine, url: str) -> None:
+    """A job without a key asks for a model through the route, and then for its renewal with the command."""
+    server = Server(url, host.transcript)
+    server.token = host.run(f"token create ci --propose {RELEASED_MODEL} --member ada")["secret"]
+    host.run("token list")
+    vote = request_release(server, RELEASED_MODEL)["proposal_id"]
+    request_release(server, MODEL, status=403)
+    for member in ("ada", "bea"):
+        host.run(f"vote {vote} approve --as {member}")
+    host.run(f"proposal show {vote}")
+
+    job = Machine(host.program, host.home, host.env | {"ALTHING_URL": url, "ALTHING_TOKEN": server.token})
+    job.transcript = host.transcript
+    assert job.run(f"propose renew {RELEASED_MODEL} --artifact model --duration 10d --remote")["outcome"] == "waiting"
 
 
 def second_import(host: Machine) -> None:

@@ -12,8 +12,8 @@ use xz4rust::XzReader;
 
 use crate::harness::{Place, Ran};
 
-pub const RELEASES: [&str; 7] = [
-    "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01", "f074793",
+pub const RELEASES: [&str; 8] = [
+    "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01", "f074793", "0bc1024",
 ];
 
 pub const ARCHIVE: &str = "fixtures.tar.xz";
