@@ -13,6 +13,9 @@ ARCHIVE = "fixtures.tar.xz"
 # People review these, so they stay outside the archive.
 LOOSE = ("surface.txt", "answers.jsonl")
 
+THIS_BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+EARLIER_BOOT = "00000000-0000-4000-8000-000000000000"
+
 
 def names() -> list[str]:
     return sorted(path.parent.name for path in DIRECTORY.glob(f"*/{ARCHIVE}"))
@@ -42,7 +45,8 @@ def restore(release: str, part: str, target: Path) -> Path:
     target.mkdir()
     for name, data in files.items():
         (target / name).parent.mkdir(parents=True, exist_ok=True)
-        (target / name).write_bytes(data)
+        # The machine that has just written a lease would take the tests' shifted clock for a step.
+        (target / name).write_bytes(data.replace(THIS_BOOT.encode(), EARLIER_BOOT.encode()))
     return make_private(target)
 
 

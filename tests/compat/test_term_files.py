@@ -2,11 +2,11 @@
 
 import json
 import time
-import uuid
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+import releases
 import tour
 from machine import WRITTEN, Machine, clock_at, fixtures_named, save
 from support.ports import free_port
@@ -66,10 +66,10 @@ def test_a_step_of_the_clock_lengthens_a_term_until_a_reboot(restored_with_clock
     host = restored_with_clock("killed")
     (lease,) = (host.home / LEASES).glob("*.open")
     text = lease.read_text()
-    stored = json.loads(text)["content"]["clock"]
+    stored = json.loads(text)["clock"]
 
     # The values belong to the machine that wrote the fixture. These say that this one's clock has jumped by an hour.
-    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip() if is_same_boot else str(uuid.uuid4())
+    boot = releases.THIS_BOOT if is_same_boot else stored["boot"]
     origin = datetime.fromtimestamp(time.time() - time.monotonic() + int(host.env["FAKETIME"]) - 3600, UTC)
     lease.write_text(text.replace(stored["boot"], boot).replace(stored["origin"], f"{origin:%Y-%m-%dT%H:%M:%S.%fZ}"))
     renew(lease, LATER)
