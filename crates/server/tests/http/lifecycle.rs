@@ -10,6 +10,7 @@ use althing::storage::LockTimeout;
 use althing::testing::actions;
 use althing_server::{ServerConfig, serve};
 use rustix::process::{Pid, Signal, kill_process};
+use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
@@ -125,7 +126,9 @@ fn tls_client(server: &Server) -> StreamOwned<ClientConnection, TcpStream> {
     let authority = CertificateDer::from_pem_file(vector("tls-renewed-ca.pem")).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(authority).unwrap();
-    let config = ClientConfig::builder()
+    let config = ClientConfig::builder_with_provider(default_provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_root_certificates(roots)
         .with_no_client_auth();
     let connection = ClientConnection::new(config.into(), "localhost".try_into().unwrap());

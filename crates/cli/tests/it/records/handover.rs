@@ -103,7 +103,7 @@ fn sign_anchor_unchecked(place: &Place) {
         .unwrap()
         .tree;
 
-    let keys = althing::KeyStore::new(place.path(crate::operations::KEYS));
+    let keys = althing::KeyStore::new(place.path(crate::harness::KEYS));
     let machine = althing_hosting::MachineKey::of_member(&keys, &view.state);
     let key = machine.unwrap().unwrap().open().unwrap();
     let now = place.now().parse().unwrap();
