@@ -86,11 +86,11 @@ fn a_stop_at_the_host_ends_a_process_at_a_replica() {
     let mut wrapper = replica.command(line).spawn().unwrap();
     wait_until("the model starts", || replica.path("started").exists());
 
-    run(&host, "stop triage --reason Unsafe --as ada").exits(3);
+    run(&host, "stop triage --revoke --reason Unsafe --as ada").exits(3);
     run(&replica, "check triage").exits(0);
     assert_eq!(wrapper.try_wait().unwrap(), None);
 
-    run(&host, "stop triage --reason Agreed --as bea").exits(0);
+    run(&host, "stop triage --revoke --reason Agreed --as bea").exits(0);
     wait_for("the model ends", || wrapper.try_wait().unwrap());
     let ended = ran(line, wrapper.wait_with_output().unwrap()).exits(3);
     assert!(ended.stderr.contains("[run.stopped]"), "{ended:#?}");
