@@ -137,6 +137,24 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
 /// The proposal whose id starts with `text`. A name means the only vote on it that can still pass, or else its only
 /// open vote, or else its latest one.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
+    preferred_proposal(state, text, |vote| {
+        ProposalOutcome::of(state, vote, state.now) == ProposalOutcome::Waiting
+    })
+}
+
+/// As [`proposal`], but a lost vote counts like any other open one, because it is the likelier one to be withdrawn.
+pub fn proposal_to_withdraw<'a>(
+    state: &'a State,
+    text: &str,
+) -> Result<&'a ProposalState, CliError> {
+    preferred_proposal(state, text, |_| true)
+}
+
+fn preferred_proposal<'a>(
+    state: &'a State,
+    text: &str,
+    is_preferred: impl Fn(&ProposalState) -> bool,
+) -> Result<&'a ProposalState, CliError> {
     let subjects = subjects(state, text);
     let is_about = |vote: &&ProposalState| {
         vote.content
@@ -146,9 +164,13 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
     };
     let mut matching: Vec<_> = state.proposals.with_id_prefix(text).collect();
     let open = Vec::from_iter(state.proposals.open().filter(is_about));
-    let mut viable = open.clone();
-    viable.retain(|vote| ProposalOutcome::of(state, vote, state.now) == ProposalOutcome::Waiting);
-    matching.extend(if viable.len() == 1 { viable } else { open });
+    let mut preferred = open.clone();
+    preferred.retain(|vote| is_preferred(vote));
+    matching.extend(if preferred.len() == 1 {
+        preferred
+    } else {
+        open
+    });
     if matching.is_empty() {
         matching = latest(state, text, |_| true);
     }

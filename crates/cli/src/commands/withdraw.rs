@@ -29,7 +29,7 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     sign(&withdraw.signing, session, output, &|state| {
         Ok(Intent::withdraw(
-            resolve::proposal(state, &withdraw.proposal)?.id,
+            resolve::proposal_to_withdraw(state, &withdraw.proposal)?.id,
         ))
     })
 }
