@@ -15,6 +15,9 @@ pub struct Intent {
     /// True if a person confirms the plan, at a prompt or on a page. Even a repeat is then a decision.
     #[doc(hidden)]
     pub is_confirmed: bool,
+    /// True for a change of a grant whose proposer gave no title. It repeats that change under any title.
+    #[doc(hidden)]
+    pub is_untitled_change: bool,
     /// True if the statement goes to a file. It then has no extras, and the rules judge it when it is submitted.
     #[doc(hidden)]
     pub is_for_file: bool,
@@ -58,6 +61,7 @@ impl From<Wish> for Intent {
             wish,
             skips_repeat: false,
             is_confirmed: false,
+            is_untitled_change: false,
             is_for_file: false,
         }
     }
@@ -105,7 +109,8 @@ impl Intent {
     ///
     /// A proposal then joins an identical open vote, and is not made again while an identical one that has passed is in
     /// force. Its approval is left out if the member has voted on that open vote, has rejected an identical proposal, or
-    /// if an identical grant was revoked or replaced by other terms. Use [`vote`](Self::vote) to approve it anyway.
+    /// if an identical grant was revoked or replaced by other terms. A replacement that goes back to a revoked version
+    /// gets no approval either. Use [`vote`](Self::vote) to approve it anyway.
     #[must_use]
     pub const fn unless_repeated(mut self) -> Self {
         self.skips_repeat = true;

@@ -18,8 +18,10 @@ pub mod outgrown;
 mod past;
 mod planner;
 mod prospect;
+mod releases;
 #[doc(hidden)]
 pub mod renewal;
+mod repeat;
 #[doc(hidden)]
 pub mod request;
 mod reversal;
@@ -53,6 +55,8 @@ pub use past::past_of;
 #[doc(hidden)]
 pub use planner::{PlanError, Planner, StopCounter, add_kept};
 pub use prospect::Prospect;
+#[doc(hidden)]
+pub use releases::only_retires;
 #[doc(hidden)]
 pub use reversal::{outlasting_grants, reversals};
 pub use wider::WiderVote;
@@ -213,7 +217,7 @@ pub enum Caution {
     CouldFreeze(Subject),
     /// The plan leaves out the approval, because the member has rejected this identical proposal, or abstains on it.
     VotedOtherwise(ProposalId),
-    /// The plan leaves out the approval, because this identical proposal's grant was revoked or replaced by other terms.
+    /// The plan leaves out the approval, because this grant for the same terms or version has been ended.
     GrantEnded(ProposalId),
 }
 

@@ -4,7 +4,7 @@
 //! imagined proposals leave it.
 
 mod extras;
-pub(super) mod repeats;
+mod repeats;
 mod steps;
 
 use super::{Caution, Intent, Plan, Prospect, Wish};
@@ -232,7 +232,7 @@ impl<'a> Planner<'a> {
     ) -> Result<ProposalId, PlanError> {
         // A file has to hold the statement that was asked for.
         if plan.intent.skips_repeat && !plan.intent.is_for_file {
-            if let Some(id) = self.passed_repeat(draft) {
+            if let Some(id) = self.passed_repeat(&plan.intent, draft) {
                 plan.cautions.push(Caution::AlreadyPassed(id));
                 plan.steps.push(self.step_on(id)?);
                 return Ok(id);

@@ -12,6 +12,7 @@ use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::grants::{CheckReason, Grant};
 use crate::rules::kind::GrantKind;
+use crate::rules::state::ProposalState;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::{ParseScopeError, Scope};
 use crate::values::time::{Seconds, Timestamp};
@@ -116,13 +117,36 @@ impl Renewal {
             .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
 
         let candidates = if current.is_empty() { expired } else { current };
+        let ids = Vec::from_iter(candidates.iter().map(|(id, _)| *id));
         match candidates[..] {
             [only] => Ok(only),
             [] => Err(RenewalError::NoGrant),
-            _ => Err(RenewalError::SeveralGrants(
-                candidates.iter().map(|(id, _)| *id).collect(),
-            )),
+            _ => match candidates.iter().rfind(|(_, it)| self.has_issued(it)) {
+                Some(own) if self.changes_one_deployment(state, &ids) => Ok(*own),
+                _ => Err(RenewalError::SeveralGrants(ids)),
+            },
         }
+    }
+
+    /// Whether this is an upgrade, and `grant` is what an earlier run of it would have issued.
+    fn has_issued(&self, grant: &Grant) -> bool {
+        let scope = &grant.terms.scope;
+        self.changes != self.changes.without_version()
+            && !grant.terms.replaces.is_empty()
+            && scope
+                .with_changes(&self.changes)
+                .is_ok_and(|changed| changed == *scope)
+    }
+
+    /// Whether this is a change, and the grants that it matches are for one deployment, as after two releases that
+    /// waited at once. A request that matches both staging and production is ambiguous, whatever it changes.
+    pub(super) fn changes_one_deployment(&self, state: &State, matching: &[GrantId]) -> bool {
+        let grants = matching.iter().filter_map(|id| state.grants.get(*id));
+        let limits = Vec::from_iter(grants.map(|grant| grant.terms.scope.without_version()));
+        !self.changes.is_unrestricted()
+            && limits
+                .iter()
+                .all(|one| limits.iter().all(|other| one.overlaps(other)))
     }
 
     fn action(&self, state: &State, id: GrantId, old: &Grant, scope: Scope) -> Action {
@@ -162,6 +186,21 @@ pub(super) fn successors(state: &State, grant: GrantId) -> impl Iterator<Item = 
         let old = state.grants.get(*id)?;
         let (by, _) = old.ended?;
         (state.grants.get(by)?.terms.subject == old.terms.subject).then_some(by)
+    })
+}
+
+/// The grant that has taken the place of one that `vote` replaces, and was proposed after `vote`. Renewing an older
+/// version does not make that version the newer one.
+#[must_use]
+pub fn overtaking_grant(state: &State, vote: &ProposalState) -> Option<GrantId> {
+    let (_, terms) = vote.content.action.grants()?;
+    let scope = |id| state.grants.get(id).map(|grant| &grant.terms.scope);
+    let mut replaced = terms.replaces.iter().flat_map(|id| successors(state, *id));
+    replaced.find_map(|old| {
+        let (by, _) = state.grants.get(old)?.ended?;
+        let new = scope(by)?;
+        let renews_other_version = new == scope(old)? && *new != terms.scope;
+        (state.proposals.get(by)?.entry > vote.entry && !renews_other_version).then_some(by)
     })
 }
 

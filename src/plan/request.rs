@@ -5,16 +5,19 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Map;
 
+use super::crossing::allows_again;
 use super::outcome::ProposalOutcome;
-use super::planner::repeats::open_revocations;
-use super::renewal::{Renewal, RenewalError, hides_file_names, is_half_over, last_renewal};
+use super::releases::retired_by;
+use super::renewal::{Renewal, RenewalError, hides_file_names};
+use super::repeat::{due_grant, is_same_grant, revocation_of};
 use crate::ledger::signing::ProposalDraft;
 use crate::model_files::{ModelContents, ModelFiles};
 use crate::names::SubjectName;
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::kind::GrantKind;
-use crate::rules::state::ProposalState;
+use crate::rules::state::{Elector, ProposalState, ProposalStatus};
+use crate::values::digest::Digest;
 use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
 use crate::values::label::{Label, Prose, Title};
 
@@ -36,6 +39,10 @@ pub struct GrantRequest {
     /// The files behind the scope's digests.
     #[serde(default)]
     pub model_files: Vec<ModelFiles>,
+    /// For `authorize-model`, the digests of the running and previous versions. The new grant replaces the other grants
+    /// with its limits that are older than the newest of these.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub keep: BTreeSet<Digest>,
 }
 
 /// The grant that a request asks for.
@@ -51,6 +58,13 @@ pub enum RequestedAction {
     Renew(Renewal<String>),
 }
 
+impl RequestedAction {
+    fn is_release(&self) -> bool {
+        matches!(self, Self::AuthorizeModel(terms)
+            if terms.replaces.is_empty() && !terms.scope.artifact_digests().is_empty())
+    }
+}
+
 /// The token that asks, and the member that would sign.
 pub struct Requester<'a> {
     pub token_name: &'a Label,
@@ -60,7 +74,11 @@ pub struct Requester<'a> {
 
 pub enum Resolution {
     Repeats(ProposalId),
-    Propose(Box<ProposalDraft>),
+    Propose {
+        draft: Box<ProposalDraft>,
+        /// A digest in `keep` that never had such a grant, so that the draft replaces nothing.
+        unknown_keep: Option<Digest>,
+    },
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -83,6 +101,10 @@ impl GrantRequest {
         requester: &Requester<'_>,
         default_title: fn(&State, &Renewal, GrantId) -> String,
     ) -> Result<Resolution, RequestError> {
+        if !self.keep.is_empty() && !self.action.is_release() {
+            let problem = "`keep` needs `authorize-model` with an artifact, and without `replaces`";
+            return Err(RequestError::Malformed(problem));
+        }
         let (terms, action): (_, fn(GrantTerms) -> Action) = match &self.action {
             RequestedAction::AuthorizeModel(terms) => (terms, Action::AuthorizeModel),
             RequestedAction::AuthorizeAgent(terms) => (terms, Action::AuthorizeAgent),
@@ -91,24 +113,29 @@ impl GrantRequest {
                 return self.resolve_renewal(state, requester, &renewal, default_title);
             }
         };
-        requester.check(state, &action(terms.clone()))?;
+        let asked = action(terms.clone());
+        requester.check(state, &asked)?;
 
-        let replacing = |replaces| {
-            action(GrantTerms {
-                replaces,
-                ..terms.clone()
-            })
-        };
-        let earlier = self.earlier(state, &terms.subject, |vote, proposed| {
-            vote.content.action == replacing(proposed.replaces.clone())
+        let earlier = self.earlier(state, &terms.subject, |vote, _| {
+            is_same_grant(&asked, &vote.content.action)
         });
-        let replaces = match earlier.map(|id| (id, due_grant(state, id))) {
-            None => terms.replaces.clone(),
-            // Renewing until the same date would gain nothing.
-            Some((_, Some(due))) if terms.expires_at.is_none() => BTreeSet::from([due]),
-            Some((id, _)) => return Ok(Resolution::Repeats(id)),
-        };
-        self.propose(state, requester, replacing(replaces), None)
+        let mut terms = terms.clone();
+        let mut unknown_keep = None;
+        if let Some(vote) = earlier.filter(|vote| !is_unanswered(state, vote)) {
+            match due_grant(state, vote.id, terms.expires_at, state.now) {
+                Some(due) => terms.replaces = BTreeSet::from([due]),
+                None => return Ok(Resolution::Repeats(vote.id)),
+            }
+        } else if !self.keep.is_empty() {
+            match retired_by(state, &terms, &self.keep) {
+                Ok(retired) => terms.replaces = retired,
+                Err(digest) => unknown_keep = Some(digest),
+            }
+        }
+        Ok(Resolution::Propose {
+            draft: self.draft(state, requester, action(terms), None)?,
+            unknown_keep,
+        })
     }
 
     fn resolve_renewal(
@@ -118,40 +145,46 @@ impl GrantRequest {
         renewal: &Renewal,
         default_title: fn(&State, &Renewal, GrantId) -> String,
     ) -> Result<Resolution, RequestError> {
-        let current = match renewal.resolve(state) {
-            Ok((id, action)) => {
-                requester.check(state, &action)?;
-                Some((id, action))
-            }
-            // An old job still gets its answer after a revocation.
-            Err(RenewalError::NoGrant) => None,
-            Err(error) => return Err(error.into()),
+        let earlier = |old| {
+            self.earlier(state, &renewal.subject, |vote, proposed| {
+                renewal.asks_for(state, old, vote.id, proposed)
+            })
         };
-
-        let old = current.as_ref().map(|(id, _)| *id);
-        let earlier = self.earlier(state, &renewal.subject, |vote, proposed| {
-            renewal.asks_for(state, old, vote.id, proposed)
-        });
-        if let Some(id) = earlier {
-            // If another grant has followed an expired one, replacing it would be a rollback.
-            let is_due = old.is_some() && due_grant(state, id) == old;
-            if !is_due || renewal.expires.is_some() {
-                return Ok(Resolution::Repeats(id));
+        let (old, action) = match renewal.resolve(state) {
+            Ok(current) => current,
+            Err(RenewalError::SeveralGrants(ids))
+                if !renewal.changes_one_deployment(state, &ids) =>
+            {
+                return Err(RenewalError::SeveralGrants(ids).into());
             }
+            // A job still gets its answer after a revocation, or after two other releases have both passed.
+            Err(error) => return Ok(Resolution::Repeats(earlier(None).ok_or(error)?.id)),
+        };
+        requester.check(state, &action)?;
+
+        // Only the job's own grant is renewed. If another has followed an expired one, replacing it would be a rollback.
+        if let Some(vote) = earlier(Some(old))
+            && !is_unanswered(state, vote)
+            && due_grant(state, vote.id, renewal.expires, state.now) != Some(old)
+        {
+            return Ok(Resolution::Repeats(vote.id));
         }
 
-        let (old, action) = current.ok_or(RenewalError::NoGrant)?;
         let title = default_title(state, renewal, old).parse().ok();
-        self.propose(state, requester, action, title)
+        Ok(Resolution::Propose {
+            draft: self.draft(state, requester, action, title)?,
+            unknown_keep: None,
+        })
     }
 
-    /// The proposal that this request repeats: one that is in force, or else one that is open, or else the latest.
-    fn earlier(
+    /// The proposal that this request repeats: one that is in force, or else one that is open, or else the latest that
+    /// was answered, or else the latest.
+    fn earlier<'a>(
         &self,
-        state: &State,
+        state: &'a State,
         subject: &Subject,
         has_same_terms: impl Fn(&ProposalState, &GrantTerms) -> bool,
-    ) -> Option<ProposalId> {
+    ) -> Option<&'a ProposalState> {
         let repeats = state.proposals.about(subject.as_str()).filter(|vote| {
             let content = &vote.content;
             let (Action::AuthorizeModel(terms) | Action::AuthorizeAgent(terms)) = &content.action
@@ -160,21 +193,21 @@ impl GrantRequest {
             };
             self.title.as_ref().is_none_or(|it| *it == content.title) && has_same_terms(vote, terms)
         });
-        let best = repeats.max_by_key(|vote| match ProposalOutcome::of(state, vote, state.now) {
-            ProposalOutcome::Approved if due_grant(state, vote.id).is_none() => 2,
-            ProposalOutcome::Waiting => 1,
+        repeats.max_by_key(|vote| match ProposalOutcome::of(state, vote, state.now) {
+            ProposalOutcome::Approved if due_grant(state, vote.id, None, state.now).is_none() => 3,
+            ProposalOutcome::Waiting => 2,
+            _ if !is_unanswered(state, vote) => 1,
             _ => 0,
-        });
-        best.map(|vote| vote.id)
+        })
     }
 
-    fn propose(
+    fn draft(
         &self,
         state: &State,
         requester: &Requester<'_>,
         action: Action,
         default_title: Option<Title>,
-    ) -> Result<Resolution, RequestError> {
+    ) -> Result<Box<ProposalDraft>, RequestError> {
         let member = state.members.get(requester.member);
         if member.is_none_or(|member| member.statements_left(state.now) <= RESERVED_STATEMENTS) {
             return Err(RequestError::Budget);
@@ -195,12 +228,12 @@ impl GrantRequest {
         }
 
         let title = self.title.clone().or(default_title);
-        Ok(Resolution::Propose(Box::new(ProposalDraft {
+        Ok(Box::new(ProposalDraft {
             action,
             title: title.ok_or(RequestError::Malformed("the proposal needs a title"))?,
             description: self.description.clone(),
             parameters,
-        })))
+        }))
     }
 }
 
@@ -235,11 +268,19 @@ impl Requester<'_> {
     }
 }
 
-/// A proposal's grant or latest renewal, if half of its term is over and nobody has ended it or proposed to revoke it.
-fn due_grant(state: &State, proposal: ProposalId) -> Option<GrantId> {
-    let id = last_renewal(state, proposal);
-    let is_due = state.grants.get(id)?.ended.is_none()
-        && is_half_over(state, id, state.now)
-        && open_revocations(state, id).next().is_none();
-    is_due.then_some(id)
+/// Whether a vote ended although nobody decided against it, so that a rerun asks again.
+fn is_unanswered(state: &State, vote: &ProposalState) -> bool {
+    if vote.electorate.values().any(Elector::rejects) {
+        return false;
+    }
+    match (vote.status, vote.content.action.grants()) {
+        (ProposalStatus::Rejected, _) => true,
+        // Revoking one old version also ends the vote on the release that would have retired it (CON-15).
+        (ProposalStatus::Superseded, Some((_, terms))) => terms.replaces.iter().any(|id| {
+            let old = state.grants.get(*id);
+            old.is_some_and(|old| !allows_again(&terms.scope, &old.terms.scope))
+                && revocation_of(state, *id).is_some_and(|revoked| revoked.grant_id.is_some())
+        }),
+        _ => false,
+    }
 }

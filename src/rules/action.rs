@@ -342,6 +342,15 @@ impl Action {
         }
     }
 
+    pub(crate) const fn grant_terms_mut(&mut self) -> Option<&mut GrantTerms> {
+        match self {
+            Self::AuthorizeModel(terms)
+            | Self::AuthorizeAgent(terms)
+            | Self::Delegation { terms, .. } => Some(terms),
+            _ => None,
+        }
+    }
+
     /// Returns whether it is a freeze or a revocation.
     #[doc(hidden)]
     #[must_use]

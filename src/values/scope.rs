@@ -291,6 +291,15 @@ impl Scope {
         Ok(changed)
     }
 
+    /// This scope without its files and version: the limits that one deployment's releases share.
+    pub(crate) fn without_version(&self) -> Self {
+        let mut limits = self.clone();
+        limits
+            .0
+            .retain(|key, _| ![ARTIFACT, "version"].contains(&key.as_str()));
+        limits
+    }
+
     /// The values that it lists for a key.
     #[doc(hidden)]
     #[must_use]

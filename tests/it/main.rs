@@ -31,6 +31,7 @@ mod notes;
 mod older_logs;
 mod receipts;
 mod records;
+mod releases;
 mod repair;
 mod replaying;
 mod rules;

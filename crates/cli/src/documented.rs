@@ -61,8 +61,9 @@ fn every_kind_has_its_own_options() {
         "scope version artifact no-file-list duration expires not-before replaces fresh-within";
     const MEMBER: &str = "weight name role no-roles domain";
     let requestable = format!("{GRANT} remote");
+    let release = format!("{requestable} keep");
     let expected = [
-        ("authorize-model", requestable.as_str()),
+        ("authorize-model", release.as_str()),
         ("revoke-model", "grant"),
         ("authorize-agent", requestable.as_str()),
         ("revoke-agent", "grant"),

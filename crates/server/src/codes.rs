@@ -4,7 +4,6 @@ pub(crate) use althing_hosting::internal::codes::*;
 pub(crate) use althing_logs::codes::RECORD_TOO_LARGE;
 
 pub(crate) const BODY_INCOMPLETE: &str = "body.incomplete";
-pub(crate) const BODY_MALFORMED: &str = "body.malformed";
 pub(crate) const BODY_SLOW: &str = "body.slow";
 pub(crate) const BODY_TOO_LONG: &str = "body.too-long";
 pub(crate) const BODY_TYPE: &str = "body.type";

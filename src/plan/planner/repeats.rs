@@ -6,9 +6,9 @@ use crate::guards::{is_defeated, is_outgrown};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_abandoned;
 use crate::plan::renewal::last_renewal;
+use crate::plan::repeat::{due_grant, is_same_grant, open_revocations, revocation_of};
 use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
-use crate::rules::State;
-use crate::rules::action::{Action, GrantTerms};
+use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, ProposalId};
@@ -48,7 +48,11 @@ impl Planner<'_> {
     }
 
     /// The passed vote that a draft repeats word for word, if what it decided is still in force.
-    pub(super) fn passed_repeat(&self, draft: &ProposalDraft) -> Option<ProposalId> {
+    pub(super) fn passed_repeat(
+        &self,
+        intent: &Intent,
+        draft: &ProposalDraft,
+    ) -> Option<ProposalId> {
         let mut identical = self.ledger.proposals.identical(&draft.action);
         let found = identical.find(|vote| {
             vote.status == ProposalStatus::Passed
@@ -57,7 +61,7 @@ impl Planner<'_> {
         });
         let id = found
             .map(|vote| vote.id)
-            .or_else(|| self.repeated_replacement(draft))?;
+            .or_else(|| self.repeated_replacement(intent, draft))?;
         (!self.imagined.contains(&id)).then_some(id)
     }
 
@@ -89,6 +93,9 @@ impl Planner<'_> {
         if intent.is_confirmed {
             return None;
         }
+        if let Some(id) = self.revoked_version(action) {
+            return Some(Caution::GrantEnded(id));
+        }
 
         // The latest vote that passed overrules whatever came before it.
         let identical = Vec::from_iter(self.signed.proposals.identical(action));
@@ -109,6 +116,25 @@ impl Planner<'_> {
         None
     }
 
+    /// The last grant of the version that a replacement goes back to, if it was revoked or is up for revocation. Its
+    /// terms need not be identical, because `renew` inherits them from today's grant.
+    fn revoked_version(&self, action: &Action) -> Option<GrantId> {
+        let (kind, terms) = action.grants()?;
+        let grants = &self.ledger.grants;
+        let is_same_version = |id: &GrantId| {
+            let old = grants.get(*id);
+            old.is_some_and(|old| crossing::allows_again(&terms.scope, &old.terms.scope))
+        };
+        if terms.replaces.is_empty() || terms.replaces.iter().any(is_same_version) {
+            return None;
+        }
+
+        let all = grants.of(kind, &terms.subject);
+        let last = all.iter().copied().rfind(is_same_version)?;
+        let is_contested = grants.stands(last) && self.was_ended(last);
+        (is_contested || revocation_of(&self.ledger, last).is_some()).then_some(last)
+    }
+
     /// Whether a grant, or its latest renewal, was revoked or replaced by other terms. An open revocation counts,
     /// because a second grant would outlast it.
     fn was_ended(&self, id: GrantId) -> bool {
@@ -127,8 +153,8 @@ impl Planner<'_> {
     }
 
     /// Once a renewal or an upgrade has passed, the same request would replace the grant that it has just issued. That
-    /// counts as a repeat during the first half of the grant's life, and as its renewal afterwards.
-    fn repeated_replacement(&self, draft: &ProposalDraft) -> Option<ProposalId> {
+    /// counts as a repeat until the grant is due for renewal.
+    fn repeated_replacement(&self, intent: &Intent, draft: &ProposalDraft) -> Option<ProposalId> {
         let (_, terms) = draft.action.grants()?;
         let id = *terms.replaces.first()?;
         let earlier = &self.ledger.proposals.get(id)?.content;
@@ -137,36 +163,19 @@ impl Planner<'_> {
             return None;
         }
 
-        let mut again = draft.clone();
-        let (Action::AuthorizeModel(asked)
-        | Action::AuthorizeAgent(asked)
-        | Action::Delegation { terms: asked, .. }) = &mut again.action
-        else {
-            return None;
-        };
-        *asked = GrantTerms {
-            replaces: grant.terms.replaces.clone(),
-            // A renewal that adds its term to the old end computes another date each time.
-            expires_at: match draft.parameters.contains_key(ADDED_TERM) {
-                true => grant.terms.expires_at,
-                false => terms.expires_at,
-            },
-            ..terms.clone()
-        };
+        let mut action = draft.action.clone();
+        let mut fixed_end = terms.expires_at;
+        // A renewal that adds its term to the old end computes another date each time.
+        if draft.parameters.contains_key(ADDED_TERM) {
+            action.grant_terms_mut()?.expires_at = grant.terms.expires_at;
+            fixed_end = None;
+        }
 
-        let is_recent = grant.expires_at.is_none_or(|end| {
-            self.now.as_micros() < grant.granted_at.as_micros().midpoint(end.as_micros())
-        });
-        (again.is_said_by(earlier) && is_recent && self.still_allows(id)).then_some(id)
+        let is_repeat = is_same_grant(&action, &earlier.action)
+            && (intent.is_untitled_change || draft.title == earlier.title)
+            && draft.description == earlier.description
+            && draft.has_parameters_of(earlier);
+        let is_due = due_grant(&self.ledger, id, fixed_end, self.now).is_some();
+        (is_repeat && !is_due && self.still_allows(id)).then_some(id)
     }
-}
-
-/// The open votes that would revoke a grant.
-pub fn open_revocations(state: &State, id: GrantId) -> impl Iterator<Item = &ProposalState> {
-    let grant = state.grants.get(id).into_iter();
-    let open = grant.flat_map(|it| state.proposals.open_about(it.terms.subject.as_str()));
-    open.filter(move |vote| {
-        let revoked = vote.content.action.revokes();
-        revoked.is_some_and(|(_, terms)| terms.grant_id.is_none_or(|only| only == id))
-    })
 }

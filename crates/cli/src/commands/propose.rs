@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Map, Value};
 
 use super::planning::PlanArgs;
+use crate::artifact;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
@@ -42,13 +43,15 @@ pub const EXAMPLES: &str = help!(
 /// The kinds of proposals.
 #[derive(Debug, Subcommand)]
 pub enum ProposeCommand {
-    /// Let an AI model run.
+    /// Let an AI model run, or a new version beside the running one.
     #[command(after_long_help = help!(
         "  althing propose authorize-model triage --title 'Triage 1.2' --approve
   althing propose authorize-model triage --artifact ./triage-1.2 --scope environment=prod \\
-      --scope max_rate_qps=50 --duration 90d --title 'Triage 1.2' --approve"
+      --scope max_rate_qps=50 --duration 90d --title 'Triage 1.2' --approve
+  althing propose authorize-model triage --artifact ./triage-1.4 --scope environment=prod \\
+      --duration 90d --title 'Triage 1.4' --keep ./triage-1.3 --keep ./triage-1.2 --remote"
     ))]
-    AuthorizeModel(Requestable<Proposed<GrantArgs>>),
+    AuthorizeModel(ModelArgs),
     /// Revoke a model's grants, or one of them.
     #[command(after_long_help = help!(
         "  althing propose revoke-model triage --title 'Too many false alarms' --as clinic"
@@ -76,13 +79,15 @@ pub enum ProposeCommand {
         "  althing propose revoke-delegation helper --title 'Ward 7 is closed' --as clinic"
     ))]
     RevokeDelegation(Proposed<RevocationArgs>),
-    /// Renew, upgrade or roll back a grant, or change one of its limits.
+    /// Renew a grant, change one of its limits, or switch it to another version.
     #[command(after_long_help = help!(
         "  althing propose renew triage --approve --as clinic
   althing propose renew triage --where environment=prod --artifact ./triage-1.3 --approve
-  althing propose renew triage --where environment=prod --artifact ./build --remote --json
   althing propose renew porter --scope max_amount=50 --approve
-  althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'"
+  althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'
+
+To upgrade without an outage, give the new version its own grant with `authorize-model`.
+With --artifact or --version, `renew` stops the old version at the deciding vote."
     ))]
     Renew(Requestable<RenewalArgs>),
     /// Stop a model or agent, or everything, for a while.
@@ -132,11 +137,28 @@ It takes effect as soon as more than a third of the weight approves."
 impl ProposeCommand {
     pub const fn is_remote(&self) -> bool {
         match self {
-            Self::AuthorizeModel(it) | Self::AuthorizeAgent(it) => it.remote,
+            Self::AuthorizeModel(it) => it.grant.remote,
+            Self::AuthorizeAgent(it) => it.remote,
             Self::Renew(it) => it.remote,
             _ => false,
         }
     }
+}
+
+/// Arguments of `propose authorize-model`.
+#[derive(Debug, Args)]
+pub struct ModelArgs {
+    #[command(flatten)]
+    grant: Requestable<Proposed<GrantArgs>>,
+    /// With --remote, the running or previous version, which stays allowed. Older versions with the same limits end.
+    /// Repeatable.
+    #[arg(
+        long,
+        value_name = "PATH|SHA-256",
+        requires = "artifact",
+        conflicts_with = "replaces"
+    )]
+    keep: Vec<String>,
 }
 
 /// A proposal: what it is about, and the case for it.
@@ -184,9 +206,16 @@ pub fn run(
     use ProposeCommand as Kind;
     let desk = Desk { session, output };
     match propose {
-        Kind::AuthorizeModel(args) => desk.grant(args, GrantKind::Model, Action::AuthorizeModel),
+        Kind::AuthorizeModel(args) => desk.grant(
+            &args.grant,
+            &args.keep,
+            GrantKind::Model,
+            Action::AuthorizeModel,
+        ),
         Kind::RevokeModel(args) => desk.revoke(args, GrantKind::Model, Action::RevokeModel),
-        Kind::AuthorizeAgent(args) => desk.grant(args, GrantKind::Agent, Action::AuthorizeAgent),
+        Kind::AuthorizeAgent(args) => {
+            desk.grant(args, &[], GrantKind::Agent, Action::AuthorizeAgent)
+        }
         Kind::RevokeAgent(args) => desk.revoke(args, GrantKind::Agent, Action::RevokeAgent),
         Kind::Delegation(args) => desk.propose_files(args, &args.terms.terms, |state, files| {
             args.terms.action(state, files)
@@ -196,9 +225,11 @@ pub fn run(
         }
         Kind::Renew(it) if it.remote => remote::send(|| it.args.request(session), session, output),
         Kind::Renew(Requestable { args, .. }) => {
-            let files = args.files()?;
-            desk.sign(args.approve, &args.signing, |state| {
-                args.draft(state, &files, session)
+            let files = args.files(session)?;
+            args.signing.run(session, output, &|state| {
+                let mut intent = desk.intent(args.draft(state, &files, session)?, args.approve);
+                intent.is_untitled_change = args.is_untitled_change();
+                Ok(intent)
             })
         }
         Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
@@ -220,12 +251,21 @@ impl Desk<'_> {
     fn grant(
         &self,
         grant: &Requestable<Proposed<GrantArgs>>,
+        keep: &[String],
         kind: GrantKind,
         action: fn(GrantTerms) -> Action,
     ) -> Result<ExitReason, CliError> {
         let proposed = &grant.args;
         if grant.remote {
-            return remote::send(|| self.request(proposed, kind), self.session, self.output);
+            return remote::send(
+                || self.request(proposed, keep, kind),
+                self.session,
+                self.output,
+            );
+        }
+        if !keep.is_empty() {
+            return Err(CliError::usage("usage", "--keep needs --remote")
+                .hint("with your own key, name each grant that should end with --replaces; the others stay"));
         }
         self.propose_files(proposed, &proposed.terms, |state, files| {
             proposed.terms.terms(Some(state), kind, files).map(action)
@@ -235,10 +275,14 @@ impl Desk<'_> {
     fn request(
         &self,
         proposed: &Proposed<GrantArgs>,
+        keep: &[String],
         kind: GrantKind,
     ) -> Result<GrantRequest, CliError> {
-        let files = proposed.terms.files()?;
+        let files = proposed.terms.files(self.session)?;
         let terms = proposed.terms.terms(None, kind, &files)?;
+        let keep = keep
+            .iter()
+            .map(|kept| artifact::read(kept).map(|it| it.digest()));
         Ok(GrantRequest {
             model_files: files.lists(&terms.scope, proposed.terms.lists_names(), self.session),
             action: match kind {
@@ -247,6 +291,7 @@ impl Desk<'_> {
             },
             title: Some(proposed.case.title.clone()),
             description: proposed.case.description.clone(),
+            keep: keep.collect::<Result<_, _>>()?,
         })
     }
 
@@ -257,8 +302,8 @@ impl Desk<'_> {
         grant: &GrantArgs,
         action: impl Fn(&State, &NamedFiles) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        let files = grant.files()?;
-        self.sign(proposed.case.approve, &proposed.case.signing, |state| {
+        let files = grant.files(self.session)?;
+        self.sign(&proposed.case, |state| {
             let action = action(state, &files)?;
             let parameters = files.parameters(&action, grant.lists_names(), self.session);
             Ok(proposed.case.draft(action, parameters))
@@ -279,7 +324,7 @@ impl Desk<'_> {
         proposed: &Proposed<T>,
         action: impl Fn(&T, &State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        self.sign(proposed.case.approve, &proposed.case.signing, |state| {
+        self.sign(&proposed.case, |state| {
             Ok(proposed
                 .case
                 .draft(action(&proposed.terms, state)?, Map::new()))
@@ -288,25 +333,27 @@ impl Desk<'_> {
 
     fn sign(
         &self,
-        approve: bool,
-        signing: &PlanArgs,
+        case: &CaseArgs,
         draft: impl Fn(&State) -> Result<ProposalDraft, CliError>,
     ) -> Result<ExitReason, CliError> {
-        signing.run(self.session, self.output, &|state| {
-            let draft = draft(state)?;
-            let is_stop = draft.action.is_stop();
-            let mut intent = match approve {
-                true => Intent::propose_and_approve(draft, Prose::default()),
-                false => Intent::propose(draft),
-            };
-            intent.is_confirmed = self.session.may_ask() && self.session.has_shown();
-            // A stop is proposed even if it repeats an older one, which may not cover the latest grant. Approving the
-            // new stop also approves its duplicates.
-            Ok(if is_stop {
-                intent
-            } else {
-                intent.unless_repeated()
-            })
+        case.signing.run(self.session, self.output, &|state| {
+            Ok(self.intent(draft(state)?, case.approve))
         })
+    }
+
+    fn intent(&self, draft: ProposalDraft, approve: bool) -> Intent {
+        let is_stop = draft.action.is_stop();
+        let mut intent = match approve {
+            true => Intent::propose_and_approve(draft, Prose::default()),
+            false => Intent::propose(draft),
+        };
+        intent.is_confirmed = self.session.may_ask() && self.session.has_shown();
+        // A stop is proposed even if it repeats an older one, which may not cover the latest grant. Approving the new
+        // stop also approves its duplicates.
+        if is_stop {
+            intent
+        } else {
+            intent.unless_repeated()
+        }
     }
 }

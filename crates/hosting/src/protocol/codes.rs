@@ -5,6 +5,7 @@ pub use althing::codes::*;
 pub const ACCESS_SCOPE: &str = "access.scope";
 pub const ACCESS_TOKEN_INVALID: &str = "access.token-invalid";
 pub const ACCESS_TOKEN_MISSING: &str = "access.token-missing";
+pub const BODY_MALFORMED: &str = "body.malformed";
 pub const ENTRIES_AFTER: &str = "entries.after";
 pub const HOST_KEPT: &str = "host.kept";
 pub const HOST_STANDING: &str = "host.standing";

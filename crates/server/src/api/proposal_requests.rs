@@ -10,10 +10,10 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
-use althing::ProposalId;
 use althing::plan::outcome::ProposalOutcome;
 use althing::plan::renewal::RenewalError;
 use althing::plan::request::{GrantRequest, RequestError, Requester, Resolution};
+use althing::{Digest, ProposalId};
 use althing_hosting::internal::Plans;
 use althing_views::View;
 use althing_views::wording::renewals::default_title;
@@ -25,6 +25,9 @@ pub(crate) struct RequestedProposal {
     proposal_id: ProposalId,
     /// What has become of it.
     outcome: ProposalOutcome,
+    /// A digest in `keep` that never had a grant with these limits. The new proposal then replaces nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unknown_keep: Option<Digest>,
 }
 
 impl View for RequestedProposal {
@@ -57,12 +60,18 @@ pub(crate) async fn request(
             subjects: binding.proposes(),
             member,
         };
-        let proposal_id = match request.resolve(&state, &requester, default_title)? {
-            Resolution::Repeats(id) => id,
-            Resolution::Propose(draft) => {
-                plans.propose_only(&key, *draft, |it| log_signature(&asker, member, it))?
-            }
-        };
+        let (proposal_id, unknown_keep) =
+            match request.resolve(&state, &requester, default_title)? {
+                Resolution::Repeats(id) => (id, None),
+                Resolution::Propose {
+                    draft,
+                    unknown_keep,
+                } => {
+                    let id =
+                        plans.propose_only(&key, *draft, |it| log_signature(&asker, member, it))?;
+                    (id, unknown_keep)
+                }
+            };
         let outcome = match state.proposals.get(proposal_id) {
             Some(earlier) => ProposalOutcome::of(&state, earlier, now),
             None => ProposalOutcome::Waiting,
@@ -70,6 +79,7 @@ pub(crate) async fn request(
         Ok(Shown::of(&RequestedProposal {
             proposal_id,
             outcome,
+            unknown_keep,
         }))
     })
 }
@@ -86,7 +96,7 @@ impl From<RequestError> for HttpError {
             RequestError::Renewal(RenewalError::SeveralGrants(ref ids)) => {
                 let ids = Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");
                 Self::conflict("grant.ambiguous", format!("{error}: {ids}"))
-                    .hint("choose one with --where KEY=VALUE. If they are for the same environment, members compare them with `althing grants`, and revoke one: `althing propose revoke-model NAME --grant ID --title TEXT`")
+                    .hint("choose one with --where KEY=VALUE. If they are for the same environment, release with `authorize-model --keep` instead, or have members revoke one: `althing propose revoke-model NAME --grant ID --title TEXT`")
             }
             RequestError::Renewal(RenewalError::Scope(_)) | RequestError::Malformed(_) => {
                 Self::bad_request(codes::BODY_MALFORMED, error)

@@ -333,7 +333,7 @@ impl WordedPlan {
                 id.short()
             ),
             Caution::VotedOtherwise(id) => format!("This adds no approval, because you voted otherwise on the identical proposal {}. To approve it after all, use `althing vote`.", id.short()),
-            Caution::GrantEnded(id) => format!("This adds no approval, because the identical grant {} was replaced or revoked, or is up for revocation. To allow it again, use `althing vote`.", id.short()),
+            Caution::GrantEnded(id) => format!("This adds no approval, because grant {}, which allowed this, was replaced or revoked, or is up for revocation. To allow it again, use `althing vote`.", id.short()),
             Caution::Wider(wider) => warnings::wider_vote(state, names, wider),
             Caution::Repeat(id) => format!("An identical proposal, {}, is already open.", id.short()),
             Caution::RepeatedBallot(_) => "You have already cast this vote.".to_owned(),

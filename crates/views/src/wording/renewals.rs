@@ -2,7 +2,6 @@
 
 use super::words::suggested_title;
 use crate::layout;
-use crate::model::renewal::is_half_over;
 use althing::plan::renewal::Renewal;
 use althing::values::label::Title;
 use althing::{GrantId, State};
@@ -15,15 +14,12 @@ pub fn default_title(state: &State, renewal: &Renewal, old: GrantId) -> String {
     let title = state.proposals.get(old).map(|it| it.content.title.as_str());
     let own = title.filter(|title| suggested_title(renewal.subject.as_str(), title).is_none());
 
-    let change = title_of_change(state, renewal);
     let keeps_scope = state.grants.get(old).is_some_and(|grant| {
         let mut changes = renewal.changes.dimensions();
         changes.all(|new| grant.terms.scope.dimensions().any(|old| old == new))
     });
-    // A change that is run again after it has passed keeps its title, so that it is recognized as a repeat.
-    let is_rerun = own == Some(&change) && !is_half_over(state, old, state.now);
-    if !keeps_scope || is_rerun {
-        return change;
+    if !keeps_scope {
+        return title_of_change(state, renewal);
     }
 
     // Earlier releases gave every renewal the title "Renewal".

@@ -1,6 +1,8 @@
 //! The model files that `--artifact` names in a proposal.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
@@ -20,6 +22,9 @@ pub const ARTIFACT: &str = "artifact";
 /// The number of digits that screens print of a digest.
 const SHORT_DIGEST: usize = 8;
 
+/// How a Git LFS pointer begins.
+const LFS_POINTER: &[u8] = b"version https://git-lfs.github.com/spec/v1";
+
 /// The values of `--artifact`.
 #[derive(Clone)]
 pub struct NamedFiles {
@@ -31,7 +36,7 @@ pub struct NamedFiles {
 
 impl NamedFiles {
     /// Hashes the named files. That can take minutes, so it is done before the proposal gets its timestamp.
-    pub fn read(values: &[String]) -> Result<Self, CliError> {
+    pub fn read(values: &[String], session: &CliSession) -> Result<Self, CliError> {
         let mut read = Vec::new();
         let mut prefixes = Vec::new();
         for value in values {
@@ -40,7 +45,9 @@ impl NamedFiles {
             if is_prefix && !Path::new(value).exists() {
                 prefixes.push(value.to_ascii_lowercase());
             } else {
-                read.push((value.clone(), artifact::read(value)?));
+                let artifact = artifact::read(value)?;
+                warn_of_lfs_pointers(Path::new(value), &artifact, session);
+                read.push((value.clone(), artifact));
             }
         }
         Ok(Self { read, prefixes })
@@ -111,6 +118,32 @@ impl NamedFiles {
         }
         lists
     }
+}
+
+/// A checkout can leave pointers in place of the weights. That may be deliberate for formats that the model doesn't
+/// load, so they are not refused.
+fn warn_of_lfs_pointers(path: &Path, artifact: &Artifact, session: &CliSession) {
+    let mut pointers = match artifact.layout() {
+        Some(_) => Vec::from_iter(artifact.files().map(|(name, _)| path.join(name))),
+        None => vec![path.to_owned()],
+    };
+    pointers.retain(|file| {
+        let mut start = [0; LFS_POINTER.len()];
+        let read = File::open(file).and_then(|mut file| file.read_exact(&mut start));
+        read.is_ok() && start == LFS_POINTER
+    });
+
+    let Some((first, others)) = pointers.split_first() else {
+        return;
+    };
+    let first = escaped(&first.to_string_lossy());
+    let found = match others.len() {
+        0 => format!("{first} is a Git LFS pointer"),
+        more => format!("{first} and {more} more are Git LFS pointers"),
+    };
+    session.warn(&format!(
+        "{found}, so this proposal does not cover the real content; run `git lfs pull`, and propose again"
+    ));
 }
 
 /// Returns the only digest in the ledger that begins with `prefix`, together with its layouts: the scope values that

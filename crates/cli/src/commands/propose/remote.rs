@@ -11,7 +11,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::plan::outcome::ProposalOutcome;
 use althing::plan::request::GrantRequest;
-use althing::{GrantId, ProposalId};
+use althing::{Digest, GrantId, ProposalId};
 use althing_hosting::internal::codes;
 use althing_views::layout::Text;
 
@@ -29,6 +29,8 @@ pub struct Requestable<T: Args> {
 struct RequestReport {
     proposal_id: ProposalId,
     outcome: ProposalOutcome,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unknown_keep: Option<Digest>,
 }
 
 impl CommandReport for RequestReport {
@@ -60,12 +62,20 @@ pub fn send(
     };
 
     let server = Server::new(&url, None, session)?;
-    let sent = server.send("/v1/proposal-requests", &[], Some(&json!(request()?)));
+    let request = request()?;
+    let sent = server.send("/v1/proposal-requests", &[], Some(&json!(request)));
     let answer = sent.map_err(|error| match error.code.as_str() {
         codes::REQUEST_UNKNOWN_PATH => {
             let message = format!("{url} is too old for --remote");
             CliError::new(ExitReason::Failure, "server.outdated", message)
                 .hint("upgrade the server, and check that ALTHING_URL has no extra path")
+        }
+        // A server of 0.1.6 refuses the field that it does not know.
+        codes::BODY_MALFORMED if !request.keep.is_empty() => {
+            let message = format!("{url} is too old for --keep");
+            CliError::new(ExitReason::Failure, "server.outdated", message).hint(
+                "upgrade the server; until then, leave --keep out, and old versions stay allowed",
+            )
         }
         _ => error,
     })?;
@@ -73,6 +83,12 @@ pub fn send(
         let message = format!("{url} returned an invalid response: {error}");
         CliError::new(ExitReason::Failure, "host.malformed", message)
     })?;
+    if let Some(digest) = report.unknown_keep {
+        session.warn(&format!(
+            "this release retires no old version, because the files {} in --keep never had a grant with the same limits",
+            digest.short()
+        ));
+    }
     output.show(&report)?;
     Ok(ExitReason::Ok)
 }

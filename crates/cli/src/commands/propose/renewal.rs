@@ -1,5 +1,7 @@
 //! `althing propose renew`: replace a grant, and keep whatever the options don't change.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 
 use super::files::NamedFiles;
@@ -60,8 +62,13 @@ pub struct RenewalArgs {
 }
 
 impl RenewalArgs {
-    pub fn files(&self) -> Result<NamedFiles, CliError> {
-        NamedFiles::read(&self.artifact)
+    pub fn files(&self, session: &CliSession) -> Result<NamedFiles, CliError> {
+        NamedFiles::read(&self.artifact, session)
+    }
+
+    pub fn is_untitled_change(&self) -> bool {
+        let changes = [&self.scope, &self.version, &self.artifact];
+        self.title.is_none() && changes.iter().any(|values| !values.is_empty())
     }
 
     pub fn draft(
@@ -95,13 +102,14 @@ impl RenewalArgs {
 
     pub fn request(&self, session: &CliSession) -> Result<GrantRequest, CliError> {
         let grant = self.grant.as_deref().map(whole_id).transpose()?;
-        let files = self.files()?;
+        let files = self.files(session)?;
         let renewal = self.renewal(None, grant, &files)?;
         Ok(GrantRequest {
             model_files: files.lists(&renewal.changes, true, session),
             action: RequestedAction::Renew(renewal),
             title: self.title.clone(),
             description: self.description.clone(),
+            keep: BTreeSet::new(),
         })
     }
 

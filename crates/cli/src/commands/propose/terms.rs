@@ -8,6 +8,7 @@ use super::files::{ARTIFACT, NamedFiles};
 use super::remote::whole_id;
 use crate::error::CliError;
 use crate::resolve;
+use crate::session::CliSession;
 use althing::names::NameError;
 use althing::rules::State;
 use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
@@ -52,8 +53,8 @@ pub struct GrantArgs {
 }
 
 impl GrantArgs {
-    pub fn files(&self) -> Result<NamedFiles, CliError> {
-        NamedFiles::read(&self.artifact)
+    pub fn files(&self, session: &CliSession) -> Result<NamedFiles, CliError> {
+        NamedFiles::read(&self.artifact, session)
     }
 
     pub const fn lists_names(&self) -> bool {

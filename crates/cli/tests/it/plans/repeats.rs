@@ -174,3 +174,26 @@ fn a_rerun_does_not_outrun_an_open_revocation() {
     let rerun = place.json("propose authorize-model triage --title Test --approve --as bea");
     assert_ne!(rerun["decision"], "approve");
 }
+
+#[test]
+fn a_rerun_of_an_upgrade_does_not_approve_a_version_that_was_revoked() {
+    for is_decided in [true, false] {
+        let place = Place::founded();
+        place.pass("authorize-model triage --version 1 --duration 30d");
+        let faulty = place.pass("renew triage --version 2");
+        let fix = place.pass("authorize-model triage --version 3 --duration 60d");
+        let revocation = format!("revoke-model triage --grant {faulty}");
+        if is_decided {
+            place.pass(&revocation);
+        } else {
+            place.propose(&revocation);
+        }
+
+        for (version, approves) in [(2, false), (1, true)] {
+            let report = place.json(&format!(
+                "propose renew {fix} --version {version} --approve --as ada"
+            ));
+            assert_eq!(report["decision"] == "approve", approves, "{report}");
+        }
+    }
+}
