@@ -4,14 +4,16 @@
 //! computes the [`Mismatch`].
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::{FileList, ModelContents, ModelFiles, proposed};
 use crate::rules::State;
-use crate::rules::action::Action;
+use crate::rules::action::{Action, GrantTerms};
 use crate::rules::ended_grant::EndedGrant;
 use crate::rules::kind::GrantKind;
+use crate::rules::state::ProposalState;
 use crate::values::artifact_scope::ARTIFACT;
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, Subject};
@@ -168,27 +170,60 @@ fn closest(found: &FileList, approved: &[ApprovedFiles]) -> Option<Differences> 
     Some(closest)
 }
 
+/// The grants that a proposal follows: the last one with its limits, or else those that it replaces. What a release
+/// replaces can be several versions old.
+fn previous_grants(
+    state: &State,
+    kind: GrantKind,
+    terms: &GrantTerms,
+    vote: Option<&ProposalState>,
+) -> BTreeSet<GrantId> {
+    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    if replaced.any(|old| old.terms.scope.artifact_digests() == terms.scope.artifact_digests()) {
+        return terms.replaces.clone();
+    }
+
+    let limits = terms.scope.without_version();
+    let end = vote.and_then(|vote| vote.ended.as_ref());
+    let last = state.grants.of(kind, &terms.subject).iter().rfind(|id| {
+        state.grants.get(**id).is_some_and(|old| {
+            end.is_none_or(|end| old.granted_at < end.at)
+                && (terms.replaces.contains(id) || old.terms.scope.without_version() == limits)
+        })
+    });
+    match last {
+        Some(id) if !terms.replaces.contains(id) => BTreeSet::from([*id]),
+        _ => terms.replaces.clone(),
+    }
+}
+
 impl Differences {
-    /// How a proposed folder differs from the most similar one that the proposal replaces, if both are listed.
+    /// How a proposed folder differs from the most similar one that it follows, if both are listed. `vote` is `None`
+    /// for a draft.
     #[doc(hidden)]
     #[must_use]
-    pub fn from_replaced(state: &State, action: &Action, model: &ModelFiles) -> Option<Self> {
-        let (_, terms) = action.grants()?;
+    pub fn from_previous(
+        state: &State,
+        action: &Action,
+        vote: Option<&ProposalState>,
+        model: &ModelFiles,
+    ) -> Option<Self> {
+        let (kind, terms) = action.grants()?;
         let ModelContents::Folder { files } = &model.contents else {
             return None;
         };
 
-        let mut replaced = Vec::new();
-        for &grant in &terms.replaces {
+        let mut previous = Vec::new();
+        for grant in previous_grants(state, kind, terms, vote) {
             let old = &state.grants.get(grant)?.terms;
             let known = proposed::of_scope(state, &old.subject, &old.scope);
-            replaced.extend(
+            previous.extend(
                 known
                     .into_iter()
                     .map(|files| ApprovedFiles { grant, files }),
             );
         }
-        closest(files, &replaced)
+        closest(files, &previous)
     }
 
     fn between(found: &FileList, expected: &FileList, grant: GrantId, digest: Digest) -> Self {

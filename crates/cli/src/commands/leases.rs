@@ -93,11 +93,6 @@ fn table(leases: &[OpenLease]) -> Table {
     ]);
 
     for lease in leases {
-        let mut context = Context::default();
-        for (key, value) in &lease.context {
-            // An invalid pair can't have affected the decision, so it is left out.
-            let _ = context.set(key, value);
-        }
         table.row([
             dim(&lease.id),
             layout::bare_name(&lease.subject),
@@ -105,7 +100,7 @@ fn table(leases: &[OpenLease]) -> Table {
             escaped(&lease.machine),
             lease.grant.map(|grant| grant.short()).unwrap_or_default(),
             silence(lease).unwrap_or_else(|| format!("since {}", layout::time(lease.started_at))),
-            layout::context(&context),
+            context_of(lease),
         ]);
     }
     table
@@ -227,6 +222,15 @@ fn advice_on_overdue(machines: &[OtherMachine]) -> Text {
     text
 }
 
+fn context_of(lease: &OpenLease) -> String {
+    let mut context = Context::default();
+    for (key, value) in &lease.context {
+        // An invalid pair can't have affected the decision, so it is left out.
+        let _ = context.set(key, value);
+    }
+    layout::context(&context)
+}
+
 /// The first `most` leases, as a section of `althing status`. The name of `subject` is left out of its own leases.
 pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>) -> Text {
     let mut text = Text::new();
@@ -247,6 +251,12 @@ pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>
         );
         if let Some(grant) = lease.grant {
             line += &format!(", under grant {}", grant.short());
+        }
+        // Staging and production, or two versions, can run on one machine.
+        let differs =
+            |other: &OpenLease| other.subject == lease.subject && other.context != lease.context;
+        if !lease.context.is_empty() && leases.iter().any(differs) {
+            line += &format!(", with {}", context_of(lease));
         }
         if let Some(silence) = silence(lease) {
             line += &format!(". Lease {} {silence}", lease.id);

@@ -9,6 +9,7 @@ use crate::model::timeline::Event;
 use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
 use althing::plan::dormant::is_dormant;
+use althing::plan::renewal::overtaking_grant;
 use althing::plan::{Prospect, outlasting_grants, reversals};
 use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalId, ProposalStatus, Subject, Timestamp};
@@ -132,16 +133,10 @@ impl Notifier<'_> {
         }
     }
 
-    /// For a vote that can still pass, although another decision has replaced the grant that it replaces.
+    /// For a vote that can still pass, although a newer proposal has replaced the grant that it replaces.
     fn overtaken_headline(&self, event: &Event<'_>) -> Option<String> {
         let vote = event.proposal;
-        let grants = &self.state.grants;
-        let (_, terms) = vote.content.action.grants()?;
-        let mut ends = terms
-            .replaces
-            .iter()
-            .filter_map(|id| grants.get(*id)?.ended);
-        let (newer, _) = ends.find(|(by, _)| grants.get(*by).is_some())?;
+        let newer = overtaking_grant(self.state, vote)?;
         if !can_pass(self.state, vote) {
             return None;
         }

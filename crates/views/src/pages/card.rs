@@ -60,7 +60,7 @@ pub struct Card {
     pub outlook: Option<String>,
     /// The files behind the digests that the proposal approves.
     pub model_files: Vec<ModelFiles>,
-    /// How each folder differs from the one that it replaces.
+    /// How each folder differs from the one that it follows.
     pub file_changes: BTreeMap<Digest, String>,
     /// The other uses that software can't tell from this one.
     overlaps: Vec<String>,
@@ -136,7 +136,7 @@ impl Card {
         let model_files = ProposedFiles::of(state, action, &proposal.content.parameters).files;
         let file_changes = model_files
             .iter()
-            .map(|model| (model.digest, changes(state, action, model)));
+            .map(|model| (model.digest, changes(state, action, Some(proposal), model)));
         let file_changes = file_changes
             .filter_map(|(digest, changes)| Some((digest, changes?)))
             .collect();

@@ -4,6 +4,7 @@ use crate::layout::{Text, escaped, plural, shell_word};
 use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES, changes};
 use crate::wording::words::shortened;
 use althing::model_files::{ModelContents, ModelFiles};
+use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
 use althing::{Action, Scope, State};
 
@@ -12,10 +13,15 @@ pub fn all_files(action: &Action, known: &[ModelFiles]) -> Text {
     listed(action, known, usize::MAX, |_| None)
 }
 
-/// Like [`all_files`], but shows only a folder's first files, or only the changes if it replaces another folder.
-pub(super) fn first_files(state: &State, action: &Action, known: &[ModelFiles]) -> Text {
+/// Like [`all_files`], but shows only a folder's first files, or only the changes if it follows another folder.
+pub(super) fn first_files(
+    state: &State,
+    action: &Action,
+    vote: Option<&ProposalState>,
+    known: &[ModelFiles],
+) -> Text {
     listed(action, known, SHOWN_FILES, |model| {
-        changes(state, action, model)
+        changes(state, action, vote, model)
     })
 }
 

@@ -29,7 +29,12 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text
         text.append(signed(plan, step, state, names));
     }
     match plan.steps.first() {
-        Some(step) => text.append(first_files(state, &step.action, &plan.model_files)),
+        Some(step) => text.append(first_files(
+            state,
+            &step.action,
+            vote_of(step, state),
+            &plan.model_files,
+        )),
         None => text.line("It is stopped already."),
     };
 

@@ -4,6 +4,7 @@ use super::{Detail, effect_of, quotes};
 use crate::SettledState;
 use crate::layout::{self, Text, escaped};
 use crate::model::facts::member_name;
+use crate::model::notices::{Notice, Topic};
 use crate::model::register::changed_facts;
 use crate::wording::margin::deciders;
 use crate::wording::members::namesake_warning;
@@ -18,11 +19,13 @@ use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, State};
 
 /// What a vote would do, who asked for it, who objects, its warnings, and what it needs from `reader` or others.
+/// `notices` are those on the same screen.
 pub fn open_vote(
     state: &SettledState<'_>,
     names: &Names<'_>,
     vote: &ProposalState,
     reader: Option<NodeId>,
+    notices: &[Notice],
 ) -> Text {
     let subject = vote.content.action.subject();
     let mut text = Text::of(effect_of(state, vote, Detail::Brief));
@@ -43,12 +46,16 @@ pub fn open_vote(
         let id = layout::id(state, revocation.id);
         warnings.push(format!("It would undo the revocation {id}."));
     }
+    let is_doubtful = (vote.content.action.grants().is_some() && !warnings.is_empty())
+        || notices
+            .iter()
+            .any(|it| it.topic == Topic::Returning && it.proposal_id == vote.id);
     for warning in warnings {
         text.warning(escaped(warning.trim_start()));
     }
 
     let closes = layout::distance(state.at, vote.deadline);
-    let next = next_step(state, names, vote, reader);
+    let next = next_step(state, names, vote, reader, is_doubtful);
     text.line(format!("Closes {closes}. {}", escaped(&next)));
     text
 }
@@ -58,22 +65,27 @@ fn next_step(
     names: &Names<'_>,
     vote: &ProposalState,
     reader: Option<NodeId>,
+    is_doubtful: bool,
 ) -> String {
     if outgrown::is_outgrown(state, vote) {
         return OUTGROWN.to_owned();
     }
-    let command = format!("althing vote {} approve", layout::id(state, vote.id));
+    let id = layout::id(state, vote.id);
+    let command = format!("althing vote {id} approve");
     let freeze_status = progress::freeze_status(state, vote, state.at, names);
     let decides = reader.is_some_and(|reader| deciders(state, vote).contains(&reader));
     let is_short = matches!(Prospect::of(state, vote), Prospect::NeedsMore { .. });
-    if decides && is_short && freeze_status.is_none() {
+    if decides && is_short && freeze_status.is_none() && !is_doubtful {
         return format!("Your vote decides it: {command}");
     }
 
     let needs = freeze_status.unwrap_or_else(|| progress::needs(state, names, vote));
-    if decides {
+    let is_awaited = reader.is_some_and(|reader| progress::awaited(state, vote).contains(&reader));
+    if is_doubtful && (decides || is_awaited) {
+        format!("{needs} Before you vote: althing proposal show {id}")
+    } else if decides {
         format!("{needs} Your vote passes it now: {command}")
-    } else if reader.is_some_and(|reader| progress::awaited(state, vote).contains(&reader)) {
+    } else if is_awaited {
         format!("{needs} To vote: {command}")
     } else {
         needs

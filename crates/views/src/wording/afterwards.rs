@@ -6,6 +6,7 @@ use super::changes;
 use super::names::Names;
 use super::words::{self, allows_any_tool};
 use crate::layout;
+use althing::plan::dormant::is_dormant;
 use althing::plan::{Consequences, GrantChange, Prospect, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
 
@@ -63,8 +64,17 @@ impl Afterwards {
 
         let grants = found.unchanged.iter().rev();
         let grants = grants.filter_map(|grant| unchanged_grant(names, action, grant, found));
-        let votes = found.open_votes.iter();
-        let votes = votes.filter_map(|vote| open_vote(names, action, vote, found, now));
+        let mut votes = Vec::from_iter(&found.open_votes);
+        // The list is cut short, so a lost vote must not hide a live one.
+        votes.sort_by_cached_key(|it| {
+            state
+                .proposals
+                .get(it.proposal)
+                .is_some_and(|vote| is_dormant(state, vote))
+        });
+        let votes = votes
+            .into_iter()
+            .filter_map(|vote| open_vote(names, action, vote, found, now));
         for row in grants.chain(votes) {
             let others = self.rows.iter().filter(|row| row.mark.is_none());
             if row.mark.is_none() && others.count() >= SHOWN_OTHERS {

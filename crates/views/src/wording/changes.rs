@@ -9,7 +9,7 @@ use crate::layout::duration;
 use crate::model::inventory::short_name;
 use crate::model::standing::covers;
 use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
-use althing::plan::{Consequences, GrantChange};
+use althing::plan::{Consequences, GrantChange, only_retires};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -354,9 +354,18 @@ fn interruption(
     };
     Some(if new.terms.subject != old.terms.subject {
         format!("{system} loses the replaced {noun} {when}, and stops where it relies on it.")
-    } else if is_other_version && names.is_for_terminal() {
-        // A terminal lists the grants instead. A page's card has no such list.
+    } else if only_retires(state, &new.terms, old.grant?) {
         return None;
+    } else if is_other_version && names.is_for_terminal() {
+        // A terminal lists the grants, but there the end of the latest files looks like the retirement of idle ones.
+        if keeps_files || new.kind != GrantKind::Model {
+            return None;
+        }
+        format!(
+            "{system} stops {when} wherever it runs under grant {}. To avoid an outage, propose the new files with \
+             `authorize-model`, without replacing that grant.",
+            old.grant?.short()
+        )
     } else if is_other_version && let Some(renewal) = open_renewal(state, old) {
         format!(
             "The running version of {system} stops {when}, unless vote {} passes too.",
@@ -512,6 +521,9 @@ pub(super) fn gap(
 ) -> Option<String> {
     let (_, terms) = action.grants()?;
     let ends = terms.replaces.iter().filter_map(|id| {
+        if only_retires(state, terms, *id) {
+            return None;
+        }
         let future = state.forecast([&state.grants.get(*id)?.terms.subject]);
         end_with_successors(&future, *id, now, deadline)
     });

@@ -177,7 +177,24 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
     if is_ended_freeze(names.state(), vote) {
         return format!("An earlier freeze of {system}, from {day} ({id}), has ended");
     }
-    format!("The group {verb} {system} on {day} ({id})")
+    let heading = format!("The group {verb} {system} on {day} ({id})");
+    match is_about_other_files(names.state(), action, vote) {
+        Some(true) => heading + ", for other files",
+        _ => heading,
+    }
+}
+
+/// Whether a rejection or revocation was about none of the files that `action` approves. `None` unless both are about
+/// a single grant.
+fn is_about_other_files(state: &State, action: &Action, vote: &VoteBrief) -> Option<bool> {
+    let past = &state.proposals.get(vote.proposal)?.content.action;
+    let terms = match past.revokes() {
+        Some((_, revoked)) => &state.grants.get(revoked.grant_id?)?.terms,
+        None => past.grants()?.1,
+    };
+    let old = terms.scope.artifact_digests();
+    let new = action.grants()?.1.scope.artifact_digests();
+    Some(!old.is_empty() && !new.is_empty() && old.is_disjoint(&new))
 }
 
 /// Whether a vote froze something that is no longer frozen, by that vote or by a later one.

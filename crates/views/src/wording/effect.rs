@@ -277,9 +277,9 @@ impl Effect {
         if let Action::Delegation { parent, .. } = action {
             effect.note(format!("It acts for {}.", names.grant(*parent)));
         }
-        // The verb alone is clear only if the proposal replaces a single approval of the same use.
+        // The verb alone is clear only if the proposal replaces a single approval of the same use and files.
         let is_own = |id| own.as_ref().is_some_and(|own| own.grants.contains(id));
-        if terms.replaces.len() > 1 || !terms.replaces.iter().all(is_own) {
+        if words::needs_replaced_limits(state, terms) || !terms.replaces.iter().all(is_own) {
             effect.note(words::replacements(state, names, terms, false));
         } else if verb == Verb::Renew {
             let old = terms.replaces.first().and_then(|id| state.grants.get(*id));

@@ -9,6 +9,7 @@ use crate::text::plural;
 use althing::model_files::{
     Differences, FileList, Mismatch, ModelContents, ModelFiles, ProposedFiles,
 };
+use althing::rules::state::ProposalState;
 use althing::{Action, Digest, State};
 
 /// How many files are named before the rest are only counted.
@@ -81,13 +82,25 @@ fn names<'a>(all: impl ExactSizeIterator<Item = &'a str>) -> String {
     }
 }
 
-/// What a proposed folder changes, if it replaces one whose files are listed.
-pub fn changes(state: &State, action: &Action, model: &ModelFiles) -> Option<String> {
-    let found = Differences::from_replaced(state, action, model)?;
-    let (new, old) = (model.digest.short(), found.digest.short());
+/// What a proposed folder changes, if it follows one whose files are listed.
+pub fn changes(
+    state: &State,
+    action: &Action,
+    vote: Option<&ProposalState>,
+    model: &ModelFiles,
+) -> Option<String> {
+    let found = Differences::from_previous(state, action, vote, model)?;
+    let (_, terms) = action.grants()?;
+    let new = model.digest.short();
+    let old = found.digest.short();
+    let comparison = if terms.replaces.contains(&found.grant) {
+        format!("Folder {new} replaces {old}")
+    } else {
+        format!("Compared with {old}, approved last")
+    };
     Some(match lists(&found, "removed").as_str() {
         "" => format!("Folder {new} has the same files as before."),
-        lists => format!("Folder {new} replaces {old}; {lists}. Any other files are the same."),
+        lists => format!("{comparison}; {lists}. Any other files are the same."),
     })
 }
 

@@ -180,7 +180,7 @@ fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
     if names.is_for_terminal() {
         let id = grant.short();
         format!(
-            "run `althing propose renew {id}` instead, with --artifact, --version or --scope for what changes."
+            "repeat the old options here, or run `althing propose renew {id}` instead, which ends that grant at the deciding vote."
         )
     } else {
         "renew it instead.".to_owned()

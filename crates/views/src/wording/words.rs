@@ -256,7 +256,15 @@ fn described(
     }
 }
 
-/// The approvals that a grant ends. If there are several, their limits tell them apart.
+/// Whether a use's name does not say which approvals a grant ends: there are several, or one is for other files.
+pub(super) fn needs_replaced_limits(state: &State, terms: &GrantTerms) -> bool {
+    let files = terms.scope.artifact_digests();
+    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    terms.replaces.len() > 1
+        || replaced.any(|old| !old.terms.scope.artifact_digests().is_subset(&files))
+}
+
+/// The approvals that a grant ends.
 pub(super) fn replacements(
     state: &State,
     names: &Names<'_>,
@@ -270,7 +278,7 @@ pub(super) fn replacements(
         };
 
         let mut name = names.grant(*id);
-        if terms.replaces.len() > 1 {
+        if needs_replaced_limits(state, terms) {
             name += &format!(" that holds {}", names.extent(*id, &old.terms.scope));
         }
 

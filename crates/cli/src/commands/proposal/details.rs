@@ -57,7 +57,7 @@ pub(super) fn text(
 
     text.gap();
     for model in &files.files {
-        if let Some(changes) = model_files::changes(state, action, model) {
+        if let Some(changes) = model_files::changes(state, action, Some(vote), model) {
             text.line(escaped(&changes));
         }
     }
@@ -203,12 +203,13 @@ fn warnings(
             sentences.extend(revived(state, names, terms));
         }
         sentences.extend(consequences::of_vote(state, names, local, vote, state.at));
-        sentences.push(consequences::of_rejecting(
-            state, names, action, parameters, state.at,
-        ));
     }
     for sentence in sentences {
         text.warning(escaped(&sentence));
+    }
+    if vote.ended.is_none() {
+        let if_rejected = consequences::of_rejecting(state, names, action, parameters, state.at);
+        text.line(escaped(&if_rejected));
     }
     text
 }

@@ -263,7 +263,7 @@ impl StatusReport<'_> {
                 for item in shown {
                     let lines = match (section.title, items::proposal_of(state, item)) {
                         (StatusSection::YOURS | StatusSection::OTHERS | OPEN_VOTES, Some(vote)) => {
-                            terminal::open_vote(state, names, vote, member)
+                            terminal::open_vote(state, names, vote, member, &self.status.notices)
                         }
                         (FROZEN | FREEZE_ENDING, Some(vote)) => {
                             let until = item.time.map_or(state.at, |(_, until)| until);

@@ -131,7 +131,7 @@ impl CommandReport for SubjectReport<'_> {
             if let Some(vote) = state.proposals.get(brief.proposal)
                 && !group.is_outdated(vote)
             {
-                let item = terminal::open_vote(state, names, vote, None);
+                let item = terminal::open_vote(state, names, vote, None, &group.notices);
                 votes.hanging(items::id_label(state, vote.id), item);
             }
         }

@@ -1,14 +1,14 @@
 //! A pipeline that has a token, but no key and no replica, asks for grants.
 
 use std::fs;
+use std::io::Write as _;
 
 use serde_json::{Value, json};
 
 use super::Year;
 use super::following::group;
-use crate::harness::{Ran, Says as _, copy_dir, ran};
-use crate::support::http::{Answer, Request};
-use crate::support::is_full_sweep;
+use crate::harness::{Ran, Says as _, ran};
+use crate::support::http::{Answer, Request, mock, response};
 use crate::support::waiting::eventually;
 
 const FIRST: &str = "authorize-model fraud --scope env=prod --duration 90d --title First";
@@ -110,13 +110,10 @@ impl Pipeline {
         log.unwrap_or_default().lines().count()
     }
 
-    /// Writes a version of the model, and returns its option. `ALTHING_TEST_MODEL` names a real folder to start from.
+    /// Writes a version of the model, and returns its option.
     fn build(&self, version: usize) -> String {
         let dir = self.group.dir.path().join(format!("v{version}"));
-        match std::env::var_os("ALTHING_TEST_MODEL") {
-            Some(model) => copy_dir(model.as_ref(), &dir),
-            None => fs::create_dir(&dir).unwrap(),
-        }
+        fs::create_dir(&dir).unwrap();
         fs::write(dir.join("README.md"), "Fraud").unwrap();
         fs::write(dir.join("head.bin"), version.to_string()).unwrap();
         format!("--artifact ../v{version}")
@@ -147,15 +144,12 @@ fn rerun_all(ci: &Pipeline, jobs: &[Job]) {
 
 #[test]
 fn no_rerun_of_a_release_opens_a_vote_or_deploys_what_is_not_allowed() {
-    let fates = match is_full_sweep() {
-        true => "pass pass reject pass roll-back pass pass revoke pass pass",
-        false => "pass pass roll-back reject revoke",
-    };
+    let fates = ["pass", "pass", "roll-back", "reject", "revoke"];
     let ci = Pipeline::against("a");
     let mut jobs = Vec::new();
     let mut live: Option<usize> = None;
 
-    for (version, fate) in fates.split(' ').enumerate() {
+    for (version, fate) in fates.into_iter().enumerate() {
         let files = ci.build(version);
         let request = format!("{} {files}", if live.is_some() { RENEW } else { FIRST });
         let id = ci.ask(&request, "waiting");
@@ -424,5 +418,71 @@ fn a_wrong_token_or_server_is_named_as_the_cause() {
     assert!(
         ci.fails(FIRST, "access.token-invalid")
             .says("the token has expired")
+    );
+}
+
+#[test]
+fn voters_see_which_files_a_release_follows_and_ends_and_get_no_warning() {
+    let ci = Pipeline::against("a");
+    // The retired grant expires during the vote, which leaves no gap.
+    let oldest = ci.release(&format!("{} {}", FIRST.replace("90d", "5d"), ci.build(1)));
+    let second = ci.release(&format!("{FIRST} {}", ci.build(2)));
+    let id = ci.ask(&format!("{FIRST} {} --keep ../v2", ci.build(3)), "waiting");
+    assert_eq!(ci.show(&id)["action"]["replaces"], json!([oldest]));
+
+    let files = |version: usize| ci.run(&format!("artifact ../v{version}")).stdout[..8].to_owned();
+    let plan = ci
+        .group
+        .ok("a", &format!("vote {id} approve --dry-run"))
+        .stdout;
+    let shown = ci.group.ok("a", &format!("proposal show {id}")).stdout;
+    let reader = token(&ci.group, "a", "--scope read");
+    let page = ci
+        .group
+        .get("a", &format!("/proposals/{id}"), &reader)
+        .text();
+    for text in [&plan, &shown, &page] {
+        assert!(text.says(&format!("Compared with {}", files(2))), "{text}");
+        assert!(text.says(&files(1)), "{text}");
+        assert!(
+            !text.contains("\n! ") && !text.says("running version"),
+            "{text}"
+        );
+    }
+
+    ci.vote(&id, "approve");
+    let earlier = ci.group.ok("a", &format!("proposal show {second}")).stdout;
+    assert!(
+        earlier.says(&format!("Compared with {}", files(1))),
+        "{earlier}"
+    );
+}
+
+#[test]
+fn a_mistaken_keep_is_explained() {
+    let ci = Pipeline::against("a");
+    ci.build(1);
+    let line = format!("propose {FIRST} {} --keep ../v1", ci.build(2));
+    assert!(ci.group.run("a", &line).exits(2).stderr.says("--replaces"));
+
+    let line = format!("{line} --remote --json");
+    let unknown = ci.run(&line).exits(0);
+    assert_eq!(
+        unknown.json()["unknown_keep"],
+        ci.run("artifact ../v1").stdout.trim()
+    );
+    assert!(unknown.stderr.says("retires no old version"), "{unknown:?}");
+
+    let older_server = mock(|_, client| {
+        let refusal = json!({"code": "body.malformed", "detail": "unknown field `keep`"});
+        client
+            .write_all(&response(400, &refusal.to_string()))
+            .unwrap();
+    });
+    let mut command = ci.group.command("z", &line);
+    let output = command.env("ALTHING_URL", older_server).output().unwrap();
+    assert_eq!(
+        ran(&line, output).json()["error"]["code"],
+        "server.outdated"
     );
 }

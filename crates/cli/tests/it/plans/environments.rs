@@ -99,6 +99,34 @@ fn an_overtaken_vote_needs_attention_and_has_its_name_only_while_it_can_pass() {
     }
     assert!(!is_noticed());
     assert_eq!(named()["proposal_id"], next);
+    let plan = place.json("propose renew fraud --where env=staging --dry-run --as ada");
+    let rows = plan["plan"]["afterwards"]["rows"].as_array().unwrap();
+    assert_eq!(rows.last().unwrap()["id"], upgrade);
+    let withdrawal = place.run("withdraw fraud --as ada --json").json();
+    assert_eq!(withdrawal["error"]["code"], "proposal.ambiguous");
+}
+
+#[test]
+fn the_status_warns_of_the_older_release_and_invites_approval_of_the_newer() {
+    let (place, _) = released();
+    let [older, passed, newer] = [2, 3, 4]
+        .map(|version| place.propose(&format!("renew fraud --where env=prod --version {version}")));
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote {passed} approve --as {member}"));
+    }
+    place.pass("renew fraud --where env=prod");
+
+    let status = place.json("status");
+    let notices = status["notices"].as_array().unwrap().iter();
+    let warned = notices.filter(|it| it["topic"] == "revoked_returning");
+    assert_eq!(
+        Vec::from_iter(warned.map(|it| &it["proposal_id"])),
+        [&json!(older)]
+    );
+
+    let text = place.ok("status --as bea").stdout;
+    assert!(!text.says(&format!("vote {older:.8} approve")), "{text}");
+    assert!(text.says(&format!("vote {newer:.8} approve")), "{text}");
 }
 
 #[test]

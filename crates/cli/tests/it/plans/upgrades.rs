@@ -133,3 +133,47 @@ fn a_replacement_that_drops_limits_recommends_a_command_that_works() {
         "{plan}"
     );
 }
+
+#[test]
+fn a_git_lfs_pointer_is_proposed_with_a_warning() {
+    let place = with_folders();
+    let oid = "0".repeat(64);
+    let pointer = format!("version https://git-lfs.github.com/spec/v1\noid sha256:{oid}\nsize 9\n");
+    place.file("v2/weights.bin", pointer);
+    for (path, warns) in [("v1", false), ("v2", true), ("v2/weights.bin", true)] {
+        let ran = place.ok(&format!(
+            "propose authorize-model triage --artifact {path} --title T --as ada --json"
+        ));
+        assert_eq!(ran.json()["status"], "open");
+        assert_eq!(
+            ran.stderr.says("weights.bin is a Git LFS pointer"),
+            warns,
+            "{ran:?}"
+        );
+    }
+}
+
+#[test]
+fn a_plan_warns_of_ending_the_latest_files() {
+    let place = with_folders();
+    place.pass("authorize-model triage --artifact v1");
+    for (option, warns) in [("", false), ("--replaces triage", true)] {
+        let line = format!(
+            "propose authorize-model triage --artifact v2 {option} --title T --dry-run --as ada"
+        );
+        assert_eq!(place.ok(&line).stdout.says("To avoid an outage"), warns);
+    }
+}
+
+#[test]
+fn a_plan_says_if_a_past_revocation_was_for_other_files() {
+    let place = with_folders();
+    let faulty = place.pass("authorize-model triage --artifact v1");
+    place.pass(&format!("revoke-model triage --grant {faulty}"));
+    for (files, are_other) in [("v1", false), ("v2", true)] {
+        let line = format!(
+            "propose authorize-model triage --artifact {files} --title T --dry-run --as ada"
+        );
+        assert_eq!(place.ok(&line).stdout.says("for other files"), are_other);
+    }
+}
