@@ -7,6 +7,7 @@ mod hearing;
 mod machine_list;
 mod pipeline;
 mod proving;
+mod releasing;
 mod relying;
 mod restoring;
 mod stopping;
