@@ -153,6 +153,15 @@ impl Hazard {
         }
     }
 
+    /// The approval of a stop whose other approvals may no longer be meant.
+    pub(crate) fn stale_stop() -> Self {
+        Self::contested(
+            "this vote is left over from before the group's latest decision on its subject"
+                .to_owned(),
+            "to stop it again, start a new vote, as with `althing stop SUBJECT --reason TEXT`",
+        )
+    }
+
     pub(crate) const fn contested(message: String, hint: &'static str) -> Self {
         Self {
             code: "grant.contested",

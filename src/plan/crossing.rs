@@ -13,7 +13,7 @@ use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, NodeId};
 use crate::values::scope::Scope;
-use crate::values::time::{Seconds, Timestamp};
+use crate::values::time::Seconds;
 
 /// How long before a vote a revocation that crosses it can have opened. Its own vote lasts a day, but stays open for as
 /// long as there is no host.
@@ -53,14 +53,6 @@ pub fn needless_abstentions<'a>(
         found.extend(lapsed.map(|revocation| (*member, revocation)));
     }
     found
-}
-
-/// Whether those who approve a revocation of all of a subject's grants are enough to freeze it.
-#[must_use]
-pub fn could_freeze(state: &State, revocation: &ProposalState, at: Timestamp) -> bool {
-    let revoked = revocation.content.action.revokes();
-    revoked.is_some_and(|(_, terms)| terms.grant_id.is_none())
-        && state.can_freeze(&state.tally(revocation).approving, at)
 }
 
 /// The revocations that `vote` restores and that had not ended when it opened.

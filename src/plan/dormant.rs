@@ -2,15 +2,19 @@
 //!
 //! The rules end a vote early only if it passes, so a lost or abandoned one stays open until its deadline.
 
+use super::stale::{is_redundant_freeze, is_stale};
 use super::wider::is_disowned;
 use crate::guards::is_defeated;
 use crate::rules::State;
 use crate::rules::state::ProposalState;
 
 /// Whether an open vote is not going to pass, and its proposer rejects it or the remaining members can't outvote its
-/// rejections. Members can still vote on it, and that may revive it.
+/// rejections. Members can still vote on it, and that may revive it. A [moot](is_moot_stop) stop is dormant too.
 #[must_use]
 pub fn is_dormant(state: &State, vote: &ProposalState) -> bool {
+    if is_moot_stop(state, vote) {
+        return true;
+    }
     let mut electors = vote.electorate.values();
     if vote.ended.is_some() || !electors.any(|elector| elector.rejects()) {
         return false;
@@ -25,6 +29,13 @@ pub fn is_dormant(state: &State, vote: &ProposalState) -> bool {
         return false;
     }
     is_abandoned(state, vote) || is_defeated(state, vote)
+}
+
+/// Whether an open stop has been answered by another decision since it was proposed.
+#[must_use]
+pub fn is_moot_stop(state: &State, vote: &ProposalState) -> bool {
+    vote.ended.is_none()
+        && (is_stale(state, &vote.content) || is_redundant_freeze(state, &vote.content))
 }
 
 /// Whether a vote's own proposer rejects it, and it is not going to pass.

@@ -51,6 +51,11 @@ pub enum Wish {
         draft: ProposalDraft,
         reason: Prose,
     },
+    /// The approval of a stop that the member was offered, unless that has become stale since.
+    AcceptOffer {
+        proposal: ProposalId,
+        reason: Prose,
+    },
     /// Only the approval of stops that are identical to an approved one.
     IdenticalStops,
 }
@@ -125,6 +130,7 @@ impl Intent {
             Wish::Stop { .. }
                 | Wish::FreezeEverything { .. }
                 | Wish::JoinStop { .. }
+                | Wish::AcceptOffer { .. }
                 | Wish::IdenticalStops
         )
     }

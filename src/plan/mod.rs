@@ -12,6 +12,8 @@ pub mod dormant;
 mod future;
 mod intent;
 #[doc(hidden)]
+pub mod offers;
+#[doc(hidden)]
 pub mod outcome;
 #[doc(hidden)]
 pub mod outgrown;
@@ -25,6 +27,8 @@ mod repeat;
 #[doc(hidden)]
 pub mod request;
 mod reversal;
+#[doc(hidden)]
+pub mod stale;
 mod wider;
 
 use std::sync::{Arc, Mutex};
@@ -274,6 +278,22 @@ impl Plan {
         identical
             .find(|other| other.prospect == Prospect::DecidesNow)
             .unwrap_or(step)
+    }
+
+    /// The freezes and revocations that the member asks for, whether or not it has signed them before.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wanted_stops(&self) -> Vec<Action> {
+        let approves = match &self.intent.wish {
+            Wish::Propose { approval, .. } => approval.is_some(),
+            Wish::Vote { decision, .. } => *decision == Decision::Approve,
+            _ => self.intent.is_stop(),
+        };
+        if !approves {
+            return Vec::new();
+        }
+        let actions = self.steps.iter().map(|step| &step.action);
+        actions.filter(|action| action.is_stop()).cloned().collect()
     }
 
     /// The steps, and then the extra ones.

@@ -7,6 +7,7 @@ mod extras;
 mod repeats;
 mod steps;
 
+use super::offers::is_worth_approving;
 use super::{Caution, Intent, Plan, Prospect, Wish};
 use crate::authorization::Authorizer;
 use crate::builders::StatementFailure;
@@ -189,6 +190,13 @@ impl<'a> Planner<'a> {
                 return Ok(Vec::new());
             }
             Wish::JoinStop { draft, reason } => self.join_stop(plan, draft, reason)?,
+            Wish::AcceptOffer { proposal, reason } => {
+                let (state, vote) = self.find(*proposal)?;
+                if !is_worth_approving(state, vote, self.now) {
+                    return Err(Hazard::stale_stop().into());
+                }
+                self.vote(plan, *proposal, Decision::Approve, reason)?
+            }
             Wish::Stop {
                 subject,
                 reason,

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 import releases
 from support.program import ALTHING, Runner
+from support.terminal import typed
 from support.waiting import TIMEOUT_SECONDS
 
 # Fixtures are written and read at fixed times, so their votes and grants never expire.
@@ -90,6 +91,9 @@ class Machine:
         env = self._environment() | {"PYTHONPATH": str(source / "crates/python")} | env
         command = [sys.executable, "-Bc", f"import althing_ledger as althing\n{script}"]
         subprocess.run(command, check=True, env=env, cwd=self.home)
+
+    def typed(self, line):
+        return typed(self._runner(), *shlex.split(line))
 
     def background(self, line):
         return self._runner().background("--json", *shlex.split(line), stdout=subprocess.PIPE, text=True)

@@ -442,3 +442,16 @@ def test_a_release_takes_a_pipelines_token_for_a_check_token(group, tmp_path):
         with new.serve("--access tokens --sign-as ada") as server:
             assert release(server, 3, 1)["error"]["code"] == "access.propose"
     assert old.run("proposal list") == proposals
+
+
+@pytest.mark.parametrize("programs", [(OLD, CURRENT)], ids=["old-host"])
+def test_a_revocation_by_a_member_of_the_release_is_offered(group):
+    host, replica = group
+    with host.serve("--access tokens") as server:
+        replica.run(f"join {server.url}")
+        host.run(f"propose revoke-model {tour.MODEL} --title Unsafe --approve --as ada")
+        with replica.typed(f"stop {tour.MODEL} --reason Unsafe") as terminal:
+            terminal.answer("Sign this?", "y")
+            terminal.answer("[y/N]", "y")
+            assert terminal.exit_code() == 0
+        assert host.run(tour.CHECK, 3)["reason"] == "revoked"

@@ -28,6 +28,7 @@ mod kills;
 mod ledger;
 mod merkle;
 mod notes;
+mod offers;
 mod older_logs;
 mod receipts;
 mod records;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
 use althing::authorization::{Standings, VoteBrief};
+use althing::plan::dormant::is_moot_stop;
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::State;
 use althing::rules::state::ProposalState;
@@ -139,6 +140,7 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
     preferred_proposal(state, text, |vote| {
         ProposalOutcome::of(state, vote, state.now) == ProposalOutcome::Waiting
+            && !is_moot_stop(state, vote)
     })
 }
 
@@ -183,9 +185,22 @@ fn preferred_proposal<'a>(
 
 /// As [`proposal`], but a name means its latest freeze or revocation that passed.
 pub fn stop<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
-    let stops = latest(state, text, |vote| {
+    let has_passed = |vote: &ProposalState| {
         vote.content.action.is_stop() && vote.status == ProposalStatus::Passed
-    });
+    };
+    let mut stops = latest(state, text, has_passed);
+
+    // Members who voted to stop it may have accepted the offer to freeze everything instead.
+    if let [last] = latest(state, text, |vote| vote.content.action.is_stop())[..]
+        && let [everything] = latest(state, "*", has_passed)[..]
+        && let Some(end) = &everything.ended
+        && (last.content.created_at..last.deadline).contains(&end.at)
+        && stops
+            .iter()
+            .all(|own| own.ended.as_ref().is_some_and(|it| it.entry < last.entry))
+    {
+        stops = vec![everything];
+    }
     if stops.is_empty() || state.proposals.with_id_prefix(text).next().is_some() {
         return proposal(state, text);
     }

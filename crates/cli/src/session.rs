@@ -212,6 +212,11 @@ impl CliSession {
         !self.global.no_input && !self.global.json && io::stdin().is_terminal()
     }
 
+    /// Returns whether [`confirm`](Self::confirm) asks a person.
+    pub fn confirms(&self) -> bool {
+        self.may_ask() && self.has_shown()
+    }
+
     /// Returns whether [`confirm`](Self::confirm) shows anything.
     pub const fn has_shown(&self) -> bool {
         !self.global.json && !self.global.quiet
@@ -237,6 +242,11 @@ impl CliSession {
     /// Offers an optional step. Without a terminal, the answer is no.
     pub fn offer(&self, question: &str) -> bool {
         self.may_ask() && ask_terminal(question, Answer::No)
+    }
+
+    /// As [`offer`](Self::offer), for terms that the user has to read first.
+    pub fn offer_after(&self, shown: &str, question: &str) -> bool {
+        write!(anstream::stderr(), "{shown}").is_ok() && self.offer(question)
     }
 
     /// Asks for confirmation of a step that can't be undone, if the session is interactive.

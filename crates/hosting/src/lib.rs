@@ -51,8 +51,8 @@ pub use history::RestoredEntries;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
 pub use node::{
-    AlsoSigned, Committed, Declined, Node, NodeBuilder, NodeError, NodeReport, Reach, StopOutcome,
-    StopRequest, Submission, SyncReport,
+    AlsoSigned, Committed, Declined, Node, NodeBuilder, NodeError, NodeReport, OtherStop, Reach,
+    StopOutcome, StopRequest, Submission, SyncReport,
 };
 pub use protocol::stops::{StopProgress, StopState};
 pub use published::compare_published;

@@ -140,7 +140,7 @@ use althing::storage::stalls;
 use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 
 pub use actions::{
-    AlsoSigned, Committed, Plans, StopOutcome, StopRequest, StopSummary, Submission,
+    AlsoSigned, Committed, OtherStop, Plans, StopOutcome, StopRequest, StopSummary, Submission,
 };
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, set_original};

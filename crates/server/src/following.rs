@@ -97,11 +97,20 @@ impl Service {
     ) -> Result<Vec<Result<Vec<Entry>, HttpError>>, HttpError> {
         self.on_node(move |node| {
             let failed = |error| not_recorded(node, error, &commands);
+            let one_failed = |error: NodeError| {
+                // A replica takes a 503 for an outage of the host, and would hold back its other statements.
+                let waits_for_proposal = error.is_kept() && node.is_host();
+                let mut problem = failed(error);
+                if waits_for_proposal {
+                    problem.status = StatusCode::CONFLICT;
+                }
+                problem
+            };
             let outcomes = node.submit_each(&commands).map_err(failed);
             Ok(outcomes.map(|outcomes| {
                 outcomes
                     .into_iter()
-                    .map(|outcome| outcome.map_err(failed))
+                    .map(|outcome| outcome.map_err(one_failed))
                     .collect()
             }))
         })

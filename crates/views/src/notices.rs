@@ -8,6 +8,7 @@ mod freezes;
 mod grants;
 mod reversals;
 mod revocations;
+mod split_stops;
 mod votes;
 
 use std::collections::BTreeMap;
@@ -24,7 +25,9 @@ use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::{GrantStanding, Standings};
+use althing::plan::Prospect;
 use althing::plan::dormant::is_dormant;
+use althing::plan::offers::OpenStops;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -53,6 +56,7 @@ impl Timeline<'_> {
             state: self.state,
             now: self.now,
             standings: self.standings(),
+            stops: OpenStops::new(self.state, self.now, |vote| Prospect::of(self.state, vote)),
             successors: successors(self.state),
             reversals: reversals::by_open_vote(self.state),
             outlasting: reversals::outlasting(self.state, events, self.now),
@@ -73,7 +77,6 @@ impl Timeline<'_> {
                         notices.extend(notifier.open_vote(event));
                         notices.extend(notifier.returning(event));
                         notices.extend(notifier.freeze_instead(event));
-                        notices.extend(notifier.could_freeze(event));
                         notices.extend(notifier.lapsed_revocations(event));
                     }
                 }
@@ -119,6 +122,7 @@ struct Notifier<'a> {
     state: &'a SettledState<'a>,
     now: Timestamp,
     standings: Standings<'a>,
+    stops: OpenStops<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
     reversals: BTreeMap<ProposalId, reversals::Reversal<'a>>,
     /// The keys are grants that still allow something that a replacement was meant to end. Each value is the proposal

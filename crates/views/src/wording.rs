@@ -18,6 +18,7 @@ pub mod members;
 pub mod model_files;
 pub mod names;
 pub mod objections;
+pub mod offers;
 pub mod owners;
 pub mod plan;
 pub(crate) mod policy;

@@ -1,8 +1,8 @@
 //! What a member also signs or is told, so that its votes don't work against each other.
 
 use super::Planner;
-use crate::plan::crossing::could_freeze;
-use crate::plan::dormant::is_dormant;
+use crate::plan::dormant::{is_dormant, is_moot_stop};
+use crate::plan::offers::{SHORTEST_FREEZE, could_freeze, is_worth_approving};
 use crate::plan::reversal::{contemporaries, undoes};
 use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown, wider_votes};
 use crate::rules::action::{Action, FreezeTarget};
@@ -10,7 +10,6 @@ use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{ProposalId, Subject};
 use crate::values::label::Prose;
-use crate::values::time::Seconds;
 
 impl Planner<'_> {
     /// `votes` are those that the plan's steps are about.
@@ -105,7 +104,7 @@ impl Planner<'_> {
 
         let any_freeze = Action::EmergencyFreeze {
             target: FreezeTarget::Subject(terms.subject.clone()),
-            duration_seconds: Seconds::ZERO,
+            duration_seconds: SHORTEST_FREEZE,
         };
         let open = self
             .stops
@@ -136,8 +135,12 @@ impl Planner<'_> {
             .open_about(subject.as_str())
             .filter(|vote| {
                 vote.content.action.revokes().is_some()
-                    && vote.electorate.contains_key(&self.member)
+                    && vote
+                        .electorate
+                        .get(&self.member)
+                        .is_some_and(|elector| !elector.rejects())
                     && !self.signed.has_approved(vote, self.member)
+                    && is_worth_approving(&self.signed, vote, self.now)
             });
         plan.cautions
             .extend(awaited.map(|vote| Caution::OpenRevocation(vote.id)));
@@ -190,6 +193,7 @@ impl Planner<'_> {
             .signed
             .proposals
             .open()
+            .filter(|stop| !is_moot_stop(&self.signed, stop))
             .filter(|stop| match &stop.content.action {
                 Action::EmergencyFreeze { target, .. } => target.covers(&terms.subject),
                 other => other
@@ -249,7 +253,12 @@ impl Planner<'_> {
             .any(|step| step.action.is_stop() && step.prospect == Prospect::DecidesNow);
         if is_stopped
             || !self.is_open(revocation.id)
-            || !could_freeze(&self.signed, revocation, self.now)
+            || terms.grant_id.is_some()
+            || !could_freeze(
+                &self.signed,
+                &self.signed.tally(revocation).approving,
+                self.now,
+            )
             || self.ledger.grants.live(kind, subject, self.now).is_empty()
             || self.stops.left_to_decide(kind, subject, false).is_empty()
         {

@@ -25,6 +25,7 @@ pub mod key;
 pub mod leases;
 pub mod log;
 pub mod node;
+mod offers;
 pub mod operator;
 pub mod outcome;
 pub mod planning;

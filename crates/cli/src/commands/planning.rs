@@ -3,6 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 
+use super::offers::Offers;
 use super::signing::{SigningArgs, StatementReport};
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -11,6 +12,7 @@ use crate::session::CliSession;
 use crate::statement_file;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
+use althing::values::label::Prose;
 use althing::{Command, State};
 use althing_app::invitations::Invitations;
 use althing_hosting::Committed;
@@ -58,7 +60,7 @@ impl ShownPlan {
 }
 
 /// The state in which names are looked up.
-fn present_state(session: &CliSession) -> Result<State, CliError> {
+pub fn present_state(session: &CliSession) -> Result<State, CliError> {
     let mut state = Plans::of(session.node()?).known_votes(session.now())?;
     // Previews and renewals are about today, however long ago the last entry was.
     state.now = state.now.max(session.now());
@@ -116,7 +118,7 @@ pub fn agree(
     session: &CliSession,
 ) -> Result<WordedPlan, CliError> {
     let node = session.node()?;
-    let asks = session.may_ask() && session.has_shown();
+    let asks = session.confirms();
     let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
     let shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
     let signs_something = plan.all_steps().any(|step| step.draft.is_some());
@@ -178,9 +180,33 @@ pub fn sign(
     let (agreed, committed) = until_unchanged(session, || {
         let agreed = agree(&key, &intent, session)?;
         let committed = session.commit(&mut key, &agreed.plan)?;
-        Ok((agreed, recorded(committed, session)?))
+        Ok((agreed, committed))
     })?;
 
+    // A stop counts even if it is only kept, so the offers follow either result.
+    let mut offers = Offers::after(&agreed.plan, Prose::default(), session, output);
+    let has_offers = !committed.other_stops.is_empty();
+    let mut reported = recorded(committed, session)
+        .and_then(|committed| report(agreed, committed, session, output));
+    if has_offers && !output.is_json() {
+        offers.ask(&mut key)?;
+        output.say(&offers.commands()?.to_string());
+    }
+    if offers.has_passed_one()
+        && let Err(kept) = &mut reported
+    {
+        // They describe the time before the offer.
+        kept.causes.clear();
+    }
+    reported
+}
+
+fn report(
+    agreed: WordedPlan,
+    committed: Committed,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
     let state = session.view()?.state;
     let mut statements = committed.statements.iter();
     let ballot = statements.find(|command| matches!(command, Command::Vote(_)));
@@ -188,7 +214,7 @@ pub fn sign(
         Some(statement) => StatementReport::of(&state, statement, &committed.entries)?,
         None => StatementReport::repeated(&state.settled(agreed.plan.at), &agreed.plan),
     };
-    output.report(&report.with_plan(agreed, committed.also_signed));
+    output.report(&report.with_plan(agreed, committed));
     Ok(ExitReason::Ok)
 }
 
@@ -214,5 +240,7 @@ fn recorded(mut committed: Committed, session: &CliSession) -> Result<Committed,
     failure
         .causes
         .extend(committed.also_signed.iter().map(ToString::to_string));
-    Err(failure.detail("also_signed", serde_json::json!(committed.also_signed)))
+    Err(failure
+        .detail("also_signed", serde_json::json!(committed.also_signed))
+        .detail("other_stops", serde_json::json!(committed.other_stops)))
 }

@@ -347,7 +347,7 @@ impl Desk<'_> {
             true => Intent::propose_and_approve(draft, Prose::default()),
             false => Intent::propose(draft),
         };
-        intent.is_confirmed = self.session.may_ask() && self.session.has_shown();
+        intent.is_confirmed = self.session.confirms();
         // A stop is proposed even if it repeats an older one, which may not cover the latest grant. Approving the new
         // stop also approves its duplicates.
         if is_stop {

@@ -21,7 +21,7 @@ use althing::rules::statements::hash_of;
 use althing::rules::{Command, State, decide};
 use althing::values::time::Timestamp;
 use althing::{Decision, Digest};
-use althing_hosting::{AlsoSigned, Node};
+use althing_hosting::{AlsoSigned, Committed, Node, OtherStop};
 use althing_views::SettledState;
 use althing_views::layout::{Text, escaped, numbers};
 use althing_views::proposals::ProposalView;
@@ -85,6 +85,7 @@ pub struct StatementReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     plan: Option<WordedPlan>,
     also_signed: Vec<AlsoSigned>,
+    other_stops: Vec<OtherStop>,
     /// What the vote still needs, if it is open.
     next_step: Option<String>,
     #[serde(skip)]
@@ -165,6 +166,7 @@ impl StatementReport {
             result,
             plan: None,
             also_signed: Vec::new(),
+            other_stops: Vec::new(),
             next_step,
         })
     }
@@ -189,13 +191,15 @@ impl StatementReport {
                 .unwrap_or_default(),
             plan: None,
             also_signed: Vec::new(),
+            other_stops: Vec::new(),
             next_step: vote.and_then(|vote| progress::next_step(&state, &Names::of(&state), vote)),
         }
     }
 
     /// Adds the plan that the statement came from, and the outcome of the extra statements in that plan.
-    pub fn with_plan(mut self, plan: WordedPlan, also_signed: Vec<AlsoSigned>) -> Self {
-        let repeat = also_signed
+    pub fn with_plan(mut self, plan: WordedPlan, committed: Committed) -> Self {
+        let repeat = committed
+            .also_signed
             .iter()
             .find(|extra| extra.purpose == Purpose::RepeatAdmission);
         if let Some(id) = repeat.and_then(|extra| extra.proposal) {
@@ -203,7 +207,8 @@ impl StatementReport {
         }
         Self {
             plan: Some(plan),
-            also_signed,
+            also_signed: committed.also_signed,
+            other_stops: committed.other_stops,
             ..self
         }
     }

@@ -1,32 +1,28 @@
 //! `althing stop`: stop a model or agent for the whole group.
 
+mod follow_up;
+mod report;
+
 use std::str::FromStr;
 
 use clap::Args;
-use serde::Serialize;
 
+use super::offers::Offers;
 use super::planning;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::output::{CliOutput, CommandReport};
+use crate::output::CliOutput;
 use crate::session::CliSession;
-use althing::authorization::{Permission, Role, Standings};
+use althing::SubjectName;
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
 use althing::names::NameError;
 use althing::plan::{Intent, Wish};
-use althing::rules::action::FreezeTarget;
 use althing::values::label::Prose;
-use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
-use althing_app::blocks::has_known_users;
-use althing_app::situation::Situation;
-use althing_app::status::Alert;
 use althing_hosting::StopRequest;
-use althing_hosting::internal::{Plans, Replication, StopSummary, SyncOptions};
-use althing_views::layout::{self, Text, bold, escaped};
-use althing_views::wording::owners;
+use althing_hosting::internal::{Plans, SyncOptions};
+use althing_views::layout::escaped;
 use althing_views::wording::plan::WordedPlan;
-use althing_views::wording::words::joined;
 
 /// Arguments of `stop`.
 #[derive(Debug, Args)]
@@ -35,6 +31,7 @@ use althing_views::wording::words::joined;
   althing stop triage --revoke --reason 'Withdrawn by its maker'
 
 This approves the open freeze, or proposes one and approves it. It works while the host is down.
+If that is not enough, it offers other members' open votes to stop the same model.
 Exit code 0 means stopped, and 3 that more members have to run the same command.
 It covers every environment. To stop only one, use `propose revoke-model` with --grant."
 ))]
@@ -88,120 +85,6 @@ impl StopArgs {
     }
 }
 
-#[derive(Serialize)]
-struct StopReport {
-    #[serde(flatten)]
-    outcome: StopSummary,
-    plan: WordedPlan,
-    #[serde(skip)]
-    text: Text,
-}
-
-impl CommandReport for StopReport {
-    const SCHEMA: &'static str = "althing.stop/1";
-
-    fn text(&self) -> String {
-        self.text.to_string()
-    }
-}
-
-/// Whether the subject is stopped, and what to do next.
-fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>, has_users: bool) -> Text {
-    let (name, argument) = match (&outcome.subject, state) {
-        (FreezeTarget::Everything, _) => ("Everything".to_owned(), layout::shell_word("*")),
-        (FreezeTarget::Subject(subject), Some(state)) => (
-            layout::name(state, subject),
-            layout::argument(state, subject),
-        ),
-        (FreezeTarget::Subject(subject), None) => (
-            layout::bare_name(subject),
-            layout::shell_word(subject.as_str()),
-        ),
-    };
-    let revoke = format!("althing stop {argument} --revoke --reason TEXT");
-    let sentence = bold(&escaped(&outcome.sentence));
-    let frozen_until = outcome.frozen_until.map(layout::time);
-    let votes = || outcome.stops.iter().map(|stop| stop.proposal);
-
-    let mut text = Text::new();
-    if outcome.stopped {
-        let ids = Vec::from_iter(votes().map(|id| format!(" ({})", id.short())));
-        text.line(match frozen_until {
-            Some(end) => format!("{sentence} {name} is frozen until {end}{}.", ids.concat()),
-            None if revokes => format!("{sentence} {name} is revoked."),
-            None => sentence,
-        });
-        if let (Some(state), Some(end)) = (state, outcome.frozen_until)
-            && let FreezeTarget::Subject(subject) = &outcome.subject
-            && is_allowed_at(state, subject, end)
-        {
-            text.line(format!(
-                "It may then run again. To end its grants: {revoke}"
-            ));
-        }
-        text.line("To see where it has stopped: althing status");
-    } else {
-        text.line(sentence);
-        if let Some(end) = frozen_until {
-            text.line(format!(
-                "Meanwhile an earlier freeze denies it here, until {end}."
-            ));
-        }
-        let votes = votes().filter_map(|id| state?.proposals.get(id));
-        let open = votes.filter(|vote| vote.ended.is_none());
-        if let Some(deadline) = open.map(|vote| vote.deadline).min() {
-            let command = match revokes {
-                true => revoke,
-                false => format!("althing stop {argument} --reason TEXT"),
-            };
-            text.line(format!(
-                "They have until {} to run: {command}",
-                layout::time(deadline)
-            ));
-        }
-        let (what, argument) = match outcome.subject {
-            FreezeTarget::Everything => ("a model", "NAME"),
-            FreezeTarget::Subject(_) => ("it", argument.as_str()),
-        };
-        text.line(if has_users {
-            format!("To stop {what} on this installation now: althing block {argument}")
-        } else {
-            format!("To stop {what} now, run this where it is served: althing block {argument}")
-        });
-    }
-
-    if let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {
-        text.warning(format!(
-            "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.",
-            escaped(&members)
-        ));
-    }
-    text
-}
-
-/// The warning for a stop that is not in the database yet. Machines that use the database hear of such a stop from
-/// their peers only if they have a machine key.
-fn not_in_database(target: &FreezeTarget) -> String {
-    let (what, argument) = match target {
-        FreezeTarget::Everything => ("their models".to_owned(), "NAME".to_owned()),
-        FreezeTarget::Subject(subject) => (
-            layout::bare_name(subject),
-            layout::shell_word(subject.as_str()),
-        ),
-    };
-    format!(
-        "the database does not have this stop yet, so its machines without a machine key keep running {what}. Run \
-         `althing block {argument}` on each of them, and repeat this command until the stop is in the ledger."
-    )
-}
-
-fn is_allowed_at(state: &State, subject: &Subject, at: Timestamp) -> bool {
-    let standings = Standings::of(state);
-    [GrantKind::Model, GrantKind::Agent]
-        .into_iter()
-        .any(|kind| standings.permission(kind, subject, at) == Permission::Allowed)
-}
-
 /// Runs `althing stop`.
 pub fn run(
     stop: &StopArgs,
@@ -228,66 +111,35 @@ pub fn run(
         return planning::dry_run(&key_name, &intent, session, output);
     };
 
+    if session.may_ask() {
+        // This asks about the clock after a long silence. A stop that can't be recorded is still signed and kept.
+        let _ = session.writable_node();
+    }
+
     let plan = planning::agree(&key, &intent, session).map_err(|mut error| {
         error.message = format!("nothing was stopped: {}", error.message);
         error
     })?;
 
-    let mut is_stopped = false;
-    let committed = session.commit(&mut key, &plan.plan)?;
-    if let Some(outcome) = committed.stop_summary {
-        if committed.kept.is_some() && session.upstream().is_some() {
-            session.warn(&not_in_database(&outcome.subject));
-        }
-        for warning in &outcome.warnings {
-            session.warn(&escaped(warning));
-        }
-        is_stopped = outcome.stopped;
-        let target = outcome.subject.clone();
-        // The stop has already been sent, so don't fail if the ledger can't be read. The report then has less detail.
-        let node = session.unsynced_node().ok();
-        let state = node.and_then(|node| Plans::of(node).known_votes(session.now()).ok());
-        let text = result(
-            &outcome,
-            stop.revoke,
-            state.as_ref(),
-            has_known_users(session.ledger_dir()),
-        );
-        output.report(&StopReport {
-            outcome,
-            plan,
-            text,
-        });
-
-        // The stop has been sent, so nothing may fail it now. `althing status` reports a ledger that can't be read.
-        for warning in loose_ends(&target, session).unwrap_or_default() {
-            session.warn(&escaped(&warning));
-        }
-    }
+    let committed = session.commit(&mut key, &plan.plan);
+    let signed = SignedStop {
+        session,
+        output,
+        offers: Offers::after(&plan.plan, stop.reason.clone(), session, output),
+        plan,
+        revokes: stop.revoke,
+    };
+    let is_stopped = signed.follow_up(committed, &mut key)?;
     Ok(super::check::exit(is_stopped))
 }
 
-/// Returns a warning for each stopped use of the target that may still be running, and another if the replicas can't
-/// fetch the stop.
-fn loose_ends(target: &FreezeTarget, session: &CliSession) -> Result<Vec<String>, CliError> {
-    let node = session.unsynced_node()?;
-    let authorizer = node.authorizer()?;
-    let situation = Situation::now(node, &authorizer).for_terminal();
-
-    let mut stopped = situation.not_switched_off();
-    stopped.retain(|stop| target.covers(&stop.stopped.subject));
-    let mut warnings = Vec::from_iter(
-        stopped
-            .iter()
-            .map(|stop| owners::unenforced(&situation.names, stop)),
-    );
-
-    if node.role() == Role::Host
-        && let Some(url) = Replication::of(node).unserved_address(&situation.state)
-    {
-        warnings.push(Alert::ServerDown(&url).sentence(&situation.state, &situation.names, None));
-    }
-    Ok(warnings)
+/// A stop that the member has signed, and has yet to be told about.
+struct SignedStop<'a> {
+    session: &'a CliSession,
+    output: &'a CliOutput,
+    plan: WordedPlan,
+    revokes: bool,
+    offers: Offers<'a>,
 }
 
 /// Extends the approval of a stop to identical ones, for every member whose voting key is here and needs no passphrase.

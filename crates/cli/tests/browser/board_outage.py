@@ -32,12 +32,14 @@ def stop_without_the_host(site):
     for name in MEMBERS[1:]:
         site.run("founding", "sign", founding, *at(name))
     site.run("init", "--from", founding, *at("aurora"))
-    vote = site.run("propose", "authorize-model", "triage", "--title", "Triage", "--approve", *at("aurora"))
+    approval = "--title", "Clinical use", "--approve", *at("aurora")
+    votes = [site.run("propose", "authorize-model", model, *approval) for model in ("triage", "sepsis")]
     host = serve("aurora")
     for name in MEMBERS[1:]:
         site.run("join", urls["aurora"], *at(name))
     for name in "birch", "coast":
-        site.run("vote", vote["proposal_id"], "approve", *at(name))
+        for vote in votes:
+            site.run("vote", vote["proposal_id"], "approve", *at(name))
     token = site.run("token", "create", "on-call", "--scope", "read", "--scope", "sign", *at("birch"))["secret"]
     serve("birch", "--access", "tokens", "--sign-as", "birch")
     serve("coast", "--access", "tokens")
@@ -46,6 +48,7 @@ def stop_without_the_host(site):
             lambda name=name: len(site.run("status", *at(name))["reach"]["reached"]) == 2,
             f"{name} knows its peer",
         )
+    site.run("status", *at("delta"))
     host.kill()
 
     birch = site.person(urls["birch"] + "/authorizations")
@@ -83,6 +86,19 @@ def stop_without_the_host(site):
         check("Not frozen" not in page.inner_text("main"), "no page says the opposite")
     says(coast, "triage is denied here", "#answer")
 
+    for name in "coast", "delta":
+        site.run("stop", "sepsis", "--revoke", "--reason", "Late alarms", *at(name), code=3)
+    birch.goto(urls["birch"] + "/stop?subject=urn:model:sepsis")
+    sign(birch)
+    wait_until(lambda: birch.reload() and birch.is_visible("[data-offer]"), "the revocation is offered")
+    birch.click("[data-offer]")
+    site.inspect(birch, "pending-vote")
+    birch.check("[value=approve]")
+    sign(birch)
+    says(birch, "Stopped; not in the ledger yet.")
+    check(site.ask("sepsis", "--offline", *at("birch"))["reason"] == "revoked", "an offer needs no host")
+
+    birch.goto(urls["birch"])
     serve("aurora")
     wait_until(lambda: birch.reload() and not birch.is_visible(".pending"), "the host records the stop")
     says(birch, "triage is frozen", "[data-topic=frozen]")

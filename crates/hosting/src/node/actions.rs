@@ -10,6 +10,7 @@ mod admissions;
 mod commit;
 mod committed;
 mod dating;
+mod follow_up;
 mod prepare;
 mod stop_outcome;
 mod stop_wording;
@@ -28,6 +29,7 @@ use althing::values::label::Prose;
 use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalId, Refusal};
 
 pub use committed::{AlsoSigned, Committed, Submission};
+pub use follow_up::OtherStop;
 pub use stop::StopRequest;
 pub use stop_outcome::{StopOutcome, StopSummary};
 

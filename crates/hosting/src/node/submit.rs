@@ -75,7 +75,7 @@ impl Node {
                 Admission::Refuse(reason) => Err(self.refuse(commands, reason)?),
             }
         };
-        let outcomes = if has_pooled {
+        let mut outcomes = if has_pooled {
             self.settings
                 .executor
                 .join(deliver, || self.spread(commands))
@@ -100,11 +100,34 @@ impl Node {
             if is_news {
                 self.spread(commands);
             }
+            if let Ok(each) = &mut outcomes {
+                self.report_pooled_as_kept(commands, each);
+            }
         }
 
         self.refresh_stops();
         self.pin_if_new();
         outcomes
+    }
+
+    /// A ballot that is stored with its pending stop counts already, although the ledger lacks the proposal.
+    fn report_pooled_as_kept(&self, commands: &[Command], outcomes: &mut [SubmitResult]) {
+        for (command, outcome) in commands.iter().zip(outcomes) {
+            if lacks_proposal(outcome)
+                && let Ok(view) = self.latest_view()
+                && queue::load(self.dir())
+                    .recordable_stops(Facts::new(&view.state, self.ledger.now()))
+                    .contains(command)
+            {
+                let reason = Reason::Guarded {
+                    code: Refusal::UnknownProposal.code(),
+                    hint: "the ballot counts already, and enters the ledger with its proposal",
+                };
+                *outcome = Err(reason
+                    .because("its proposal can't enter the ledger yet")
+                    .kept());
+            }
+        }
     }
 
     /// Checks that a statement would be accepted here, so that a member does not sign in vain.
@@ -359,6 +382,6 @@ impl Node {
     }
 }
 
-pub(super) fn lacks_proposal(outcome: &SubmitResult) -> bool {
+fn lacks_proposal(outcome: &SubmitResult) -> bool {
     matches!(outcome, Err(NodeError::Ledger(error)) if matches!(**error, LedgerError::Refused(Refusal::UnknownProposal)))
 }

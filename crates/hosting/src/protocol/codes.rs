@@ -12,6 +12,7 @@ pub const HOST_STANDING: &str = "host.standing";
 pub const HOST_STARTING: &str = "host.starting";
 pub const HOST_TROUBLE: &str = "host.trouble";
 pub const PLAN_CHANGED: &str = "plan.changed";
+pub const STOP_UNDELIVERED: &str = "stop.undelivered";
 pub const REQUEST_QUERY: &str = "request.query";
 pub const REQUEST_UNKNOWN_PATH: &str = "request.unknown-path";
 pub const SESSION_CLOCK: &str = "session.clock";

@@ -22,6 +22,7 @@ mod events;
 mod incidents;
 mod invariants;
 mod life;
+mod majority;
 mod network;
 mod peers;
 mod random;

@@ -7,21 +7,25 @@ use althing_hosting::{NodeError, StopOutcome, StopRequest, Submission};
 
 use crate::world::{DAY, World};
 
-fn propose(world: &World, member: usize, action: Action) -> Result<Submission, NodeError> {
+pub fn propose(world: &World, member: usize, action: Action) -> Result<Submission, NodeError> {
     world.wait(1);
     let key = world.key(member, &world.view(member).state);
     let proposal = Proposal::builder(action).title("A proposal");
     world.node(member).unwrap().propose(&key, proposal)
 }
 
-fn approve(world: &World, member: usize, proposal: ProposalId) -> Result<Submission, NodeError> {
+pub fn approve(
+    world: &World,
+    member: usize,
+    proposal: ProposalId,
+) -> Result<Submission, NodeError> {
     world.wait(1);
     let mut key = world.key(member, &world.view(member).state);
     let node = world.node(member).unwrap();
     node.vote(&mut key, proposal, Decision::Approve, Prose::default())
 }
 
-fn stop(world: &World, member: usize, revokes: bool) -> StopOutcome {
+pub fn stop(world: &World, member: usize, revokes: bool) -> StopOutcome {
     world.wait(1);
     world.gossip(member);
     let name = model("x").as_str().parse().unwrap();

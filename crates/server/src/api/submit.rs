@@ -20,8 +20,8 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, NodeId, ProposalId, State, Timestamp};
 use althing_app::invitations::Invitations;
-use althing_hosting::AlsoSigned;
 use althing_hosting::internal::ClusterRole;
+use althing_hosting::{AlsoSigned, OtherStop};
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -43,6 +43,9 @@ pub(crate) struct SubmitView {
     /// Further statements that the plan called for. For example, approving a revocation also takes back the member's
     /// approval of any open vote that would undo it.
     also_signed: Vec<AlsoSigned>,
+    /// If the server has approved a stop whose subject may still run: the other open votes that would stop it.
+    #[schemars(default)]
+    other_stops: Vec<OtherStop>,
 }
 
 impl View for SubmitView {
@@ -94,6 +97,7 @@ impl SubmitView {
             proposals: about.map(|it| ProposalView::of(state, it)).collect(),
             plan: None,
             also_signed: Vec::new(),
+            other_stops: Vec::new(),
         }
     }
 }
@@ -259,6 +263,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
     Ok(SubmitView {
         plan: Some(plan),
         also_signed: committed.also_signed,
+        other_stops: committed.other_stops,
         ..view
     })
 }

@@ -8,22 +8,26 @@ use tokio::task::block_in_place;
 
 use super::{Content, PageContent, PageSource, login, wants_html};
 use crate::api::blocks;
+use crate::api::group::find_proposal;
 use crate::api::submit::{self, VoteRequest};
 use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::stale::{is_stale, stop_target};
 use althing::plan::{Intent, Wish};
+use althing::rules::action::FreezeTarget;
 use althing::values::label::Prose;
 use althing::{Decision, ProposalKind, State, Subject};
 use althing_hosting::StopState;
-use althing_hosting::internal::open_stop;
+use althing_hosting::internal::{Plans, open_stop};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
 use althing_views::model::standing::has_block;
 use althing_views::pages::Markup;
+use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::plan::{changes, if_approved};
 use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
@@ -55,6 +59,52 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
         progress: stop.sentence(&source.names),
     });
     markup::pending_notices(&source.names, &Vec::from_iter(stops))
+}
+
+/// Links to other members' votes, for a reader who has approved an open stop of this target or, without one, any.
+pub(super) fn offers(
+    source: &PageSource<'_>,
+    target: Option<&FreezeTarget>,
+) -> Result<Markup, HttpError> {
+    let Some(member) = source.member else {
+        return Ok(Markup::default());
+    };
+    let node = &source.asker.service.node;
+    let state = node.signing_state(source.state.at)?;
+    let own = state.proposals.open().filter(|vote| {
+        stop_target(&vote.content.action)
+            .is_some_and(|own| target.is_none_or(|target| *target == own))
+            && state.has_approved(vote, member)
+            && !is_stale(&state, &vote.content)
+    });
+    let wanted = Vec::from_iter(own.map(|vote| vote.content.action.clone()));
+
+    let others = Plans::of(node).other_stops(member, &wanted)?;
+    let rows = others.iter().filter_map(|other| {
+        let vote = state.proposals.get(other.proposal)?;
+        Some(markup::offer(&state, &source.names, vote, other.decides))
+    });
+    Ok(parts::alerts(&parts::join(rows)))
+}
+
+/// The ballot on a stop that only the peers know. An offer links to it while the host is down.
+pub(super) fn pending_vote(source: &PageSource<'_>, id: &str) -> Content {
+    let with_pending = source.asker.service.node.signing_state(source.state.at)?;
+    let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
+    let vote = find_proposal(state, id)?;
+    let card = Card::of(state, &source.names, vote).with_status(source.unrecorded(vote.id));
+
+    let form = BallotForm::until_deadline(state, &card.view, source.signer);
+    let form = match form {
+        Some(form) if !source.is_secretary() => ballot::form(&form.with_voter(source.member)),
+        _ => Markup::default(),
+    };
+    let body = markup::pending_vote(&card, &form);
+    Ok(PageContent::titled(
+        "A vote that is not in the ledger yet",
+        NavItem::Proposals,
+        body,
+    ))
 }
 
 /// Notices about the progress of a subject's stops, whether or not the ledger has recorded them.
@@ -141,6 +191,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     };
     let news = has_news.then(|| pending_notices(source, Some(&subject)));
     let body = parts::join([
+        offers(source, Some(&FreezeTarget::Subject(subject.clone())))?,
         news.unwrap_or_default(),
         markup::page(state, &source.names, &form),
     ]);

@@ -75,6 +75,8 @@ fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
     });
 
     parts::join([
+        // The page must still show the other alerts.
+        stop::offers(source, None).unwrap_or_default(),
         stop::pending_notices(source, None),
         system::still_running(source, &status.confirmations),
         agenda::local_alerts(others),

@@ -12,10 +12,12 @@ use super::{Content, PageContent, PageSource, login, running, stop};
 use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::chain::line::Line;
+use althing::plan::stale::stop_target;
 use althing::plan::wider_votes;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
@@ -43,7 +45,10 @@ const REVIEWED_BYTES: usize = 88_000;
 
 pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
-    let proposal = find_proposal(state, &parameters.require::<String>("id")?)?;
+    let id: String = parameters.require("id")?;
+    let Ok(proposal) = find_proposal(state, &id) else {
+        return stop::pending_vote(source, &id);
+    };
     let if_approved = source.if_approved(proposal);
     let card = Card::of(state, &source.names, proposal)
         .with_status(source.unrecorded(proposal.id))
@@ -64,9 +69,19 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
             .unwrap_or_default()
     };
 
+    let offers = match stop_target(&proposal.content.action) {
+        Some(target)
+            if source
+                .member
+                .is_some_and(|member| state.has_approved(proposal, member)) =>
+        {
+            stop::offers(source, Some(&target))?
+        }
+        _ => Markup::default(),
+    };
     let stop = running::of(source, proposal)?;
     let extras = Extras {
-        running: stop.running,
+        running: parts::join([offers, stop.running]),
         notices: markup::after_failure(state, &source.names, proposal, &card),
         ballot,
         proof: stop.proof,
@@ -276,7 +291,15 @@ pub(super) async fn sign_one(
     Form(ballot): Form<PostedBallot>,
 ) -> Result<Response, HttpError> {
     let id = named_proposal(&asker, &id).await?;
-    sign(&asker, ballot.on(id)?).await?;
+    if let Err(error) = sign(&asker, ballot.on(id)?).await {
+        // A kept ballot on a stop counts already, and the vote's page says how far that has come.
+        let report = asker.service.on_node(|node| node.report()).await;
+        let is_pending =
+            report.is_ok_and(|report| report.pending_stops.iter().any(|stop| stop.proposal == id));
+        if error.code != codes::HOST_KEPT || !is_pending {
+            return Err(error);
+        }
+    }
     Ok(login::see(&format!("/proposals/{id}")))
 }
 

@@ -9,9 +9,8 @@ use crate::model::outcome::Outcome;
 use crate::model::timeline::Event;
 use crate::model::voters::Count;
 use crate::wording::reversals::{freeze_command, revoke_command};
-use crate::wording::words::listed;
-use althing::plan::crossing;
-use althing::{Action, Decision, Subject};
+use althing::plan::stale::is_stale;
+use althing::{Decision, Subject};
 
 impl Notifier<'_> {
     /// Reports a revocation that lapsed without objection. Its vote is open for one day, so it can lapse over a weekend
@@ -42,7 +41,12 @@ impl Notifier<'_> {
             .proposals
             .about(subject.as_str())
             .any(|other| other.entry > vote.entry && other.content.action == vote.content.action);
-        if approvals == 0 || !is_left || is_repeated || !self.may_run(subject) {
+        if approvals == 0
+            || !is_left
+            || is_repeated
+            || is_stale(state, &vote.content)
+            || !self.may_run(subject)
+        {
             return None;
         }
 
@@ -72,42 +76,6 @@ impl Notifier<'_> {
             };
         }
         notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id));
-        Some(notice)
-    }
-
-    /// Tells the approvers of an open revocation that their votes would pass a freeze, unless a freeze is already open.
-    pub(super) fn could_freeze(&self, event: &Event<'_>) -> Option<Notice> {
-        let (state, vote) = (self.state, event.proposal);
-        let (_, terms) = vote.content.action.revokes()?;
-        let subject = &terms.subject;
-        if !crossing::could_freeze(state, vote, self.now) || !self.may_run(subject) {
-            return None;
-        }
-        let has_open_freeze = state.proposals.about(subject.as_str()).any(|other| {
-            other.ended.is_none() && matches!(other.content.action, Action::EmergencyFreeze { .. })
-        });
-        if has_open_freeze {
-            return None;
-        }
-
-        let approving = state.tally(vote).approving;
-        let people = listed(approving.iter().map(|member| self.names.person(*member)))?;
-        let headline = format!(
-            "{} is not revoked yet, but the votes of {people} would be enough to freeze it",
-            self.name(subject)
-        );
-        let mut notice = Notice::new(Topic::FreezeInstead, "open until", event, headline);
-        notice.detail = if self.names.is_for_terminal() {
-            format!(
-                "To freeze it, each of them runs: {}",
-                freeze_command(state, subject)
-            )
-        } else {
-            "Approvals of a revocation do not count for a freeze, so each of them has to sign Stop."
-                .to_owned()
-        };
-        notice.audience = Some(approving);
-        notice.offer("Go to the vote", notice.link());
         Some(notice)
     }
 

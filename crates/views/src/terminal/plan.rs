@@ -59,6 +59,7 @@ fn vote_of<'a>(step: &PlanStep, state: &'a State) -> Option<&'a ProposalState> {
 
 fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
     let heading = match (&step.draft, step.decision()) {
+        _ if matches!(plan.intent.wish, Wish::AcceptOffer { .. }) => "You can approve that too:",
         (None, _) if matches!(plan.intent.wish, Wish::Propose { .. }) => {
             "This has already been proposed:"
         }

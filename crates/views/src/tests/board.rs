@@ -63,7 +63,7 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
 }
 
 #[test]
-fn a_freeze_tells_of_a_new_members_twin_and_of_one_that_is_in_force() {
+fn a_freeze_tells_of_a_new_members_twin_that_is_in_force() {
     let mut group = TestGroup::of(&[1; 6]);
     let first = group.propose(0, actions::freeze("triage", 1));
     approve(&mut group, &[0], first);
@@ -80,8 +80,7 @@ fn a_freeze_tells_of_a_new_members_twin_and_of_one_that_is_in_force() {
         )
         .unwrap()
     };
-    assert!(status(&group, first).ends_with("another freeze of it: sign Stop again."));
-    assert!(status(&group, second).contains("Ask member-0, who approved an earlier"));
+    assert!(status(&group, first).starts_with("Not frozen yet"));
     approve(&mut group, &[0], second);
     assert!(status(&group, first).starts_with("Frozen already"));
 }

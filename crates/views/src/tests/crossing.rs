@@ -1,7 +1,8 @@
 //! The notices of votes that cross a revocation.
 
-use althing::Decision;
+use althing::rules::action::FreezeTarget;
 use althing::testing::{TestGroup, actions};
+use althing::{Action, Decision};
 
 use super::cards::{card, today, vote};
 use super::{approve, settled};
@@ -89,4 +90,50 @@ fn a_member_who_abstained_for_a_revocation_is_told_when_it_lapses() {
 
     approve(&mut group, &[1], renewal);
     assert!(notice(&group, Topic::RevocationLapsed).is_none());
+}
+
+#[test]
+fn a_member_is_asked_to_sign_again_if_a_newcomer_had_to_open_another_freeze() {
+    let mut group = with_approved_model();
+    let first = group.propose(0, actions::freeze("fraud", 3));
+    approve(&mut group, &[0], first);
+    let admission = group.add(1);
+    group.pass(&[0, 1, 2, 3, 4], admission);
+
+    let second = group.propose(5, actions::freeze("fraud", 3));
+    approve(&mut group, &[5], second);
+    assert!(notice(&group, Topic::FreezeInstead).is_none());
+    approve(&mut group, &[1], second);
+    assert_eq!(told(&group, Topic::FreezeInstead), [0]);
+}
+
+#[test]
+fn split_votes_get_one_notice_and_none_after_a_lift() {
+    let mut group = with_approved_model();
+    let stops = [
+        actions::revoke("fraud"),
+        actions::freeze("fraud", 1),
+        actions::freeze("fraud", 2),
+    ];
+    for (member, stop) in stops.into_iter().enumerate() {
+        let vote = group.propose(member, stop);
+        approve(&mut group, &[member], vote);
+    }
+    let notices = Timeline::for_notices(&settled(&group)).notices(&Names::of(&group.state));
+    assert_eq!(
+        notices
+            .iter()
+            .filter(|notice| notice.topic == Topic::FreezeInstead)
+            .count(),
+        1
+    );
+    assert_eq!(told(&group, Topic::FreezeInstead), [0, 1, 2]);
+
+    let target = FreezeTarget::Subject(actions::model("fraud"));
+    group.pass(&[0, 1], actions::freeze("fraud", 3));
+    group.pass(&[0, 1, 2], Action::LiftFreeze { target });
+    assert!(notice(&group, Topic::FreezeInstead).is_none());
+    assert!(notice(&group, Topic::Vote).is_none());
+    group.wait_days(2);
+    assert!(notice(&group, Topic::RevocationUnopposed).is_none());
 }

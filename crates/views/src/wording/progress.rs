@@ -1,7 +1,5 @@
 //! What a vote still needs, and what voters should know before they sign.
 
-use std::collections::BTreeSet;
-
 use super::margin::{Margin, decisive_weight};
 use super::names::Names;
 use super::words;
@@ -13,6 +11,7 @@ use crate::text;
 use althing::guards::{Hazard, is_defeated};
 use althing::plan::Prospect;
 use althing::plan::dormant::{is_abandoned, is_dormant};
+use althing::plan::stale::is_stale;
 use althing::rules::action::FreezeTarget;
 use althing::rules::policy::Rule;
 use althing::rules::state::ProposalState;
@@ -210,7 +209,7 @@ pub fn freeze_status(
     }
 
     let counted = Prospect::of(state, proposal);
-    let needed = match counted {
+    Some(match counted {
         Prospect::CannotPass { is_opposed: false } => {
             "Not frozen: too few of this vote's members are left. Propose it again.".to_owned()
         }
@@ -218,16 +217,7 @@ pub fn freeze_status(
             "Not frozen yet. {}",
             worded(state, names, proposal, &counted)
         ),
-    };
-
-    let twins = state.proposals.open();
-    let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
-    let notes = BTreeSet::from_iter(twins.filter_map(|twin| split_note(proposal, twin, names)));
-    Some(
-        notes
-            .into_iter()
-            .fold(needed, |status, note| format!("{status} {note}")),
-    )
+    })
 }
 
 fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
@@ -235,22 +225,6 @@ fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
         Action::EmergencyFreeze { target, .. } => Some(target),
         _ => None,
     }
-}
-
-/// A note for when approvals are split between two freezes of one target. A member who joined after a freeze was
-/// proposed has to open another one, and the approvals of the two don't add up.
-fn split_note(proposal: &ProposalState, twin: &ProposalState, names: &Names<'_>) -> Option<String> {
-    let mut elsewhere = twin.electorate.keys().filter(|node| approves(twin, node));
-    if twin.entry > proposal.entry {
-        return elsewhere
-            .any(|node| !proposal.electorate.contains_key(node))
-            .then(|| "A new member has opened another freeze of it: sign Stop again.".to_owned());
-    }
-    let missing = elsewhere
-        .filter(|node| proposal.electorate.contains_key(*node) && !approves(proposal, node));
-    let names = Vec::from_iter(missing.map(|node| names.person(*node))).join(", ");
-    (!names.is_empty())
-        .then(|| format!("Ask {names}, who approved an earlier freeze of it, to sign Stop again."))
 }
 
 fn approves(vote: &ProposalState, node: &NodeId) -> bool {
@@ -303,6 +277,9 @@ pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) 
 }
 
 fn worded(state: &State, names: &Names<'_>, vote: &ProposalState, expected: &Prospect) -> String {
+    if vote.ended.is_none() && is_stale(state, &vote.content) {
+        return "The group has decided on this since, so this vote waits for nobody and ends at its deadline.".to_owned();
+    }
     let is_promised = matches!(expected, Prospect::PassesAtDeadline { .. });
     if !is_promised && is_dormant(state, vote) && is_abandoned(state, vote) {
         return "Its proposer rejects it, so it waits for nobody and ends at its deadline."

@@ -272,6 +272,22 @@ fn an_approval_of_a_twin_that_is_dated_ahead_is_not_reported_as_failed() {
 }
 
 #[test]
+fn a_vote_on_a_stop_that_is_dated_ahead_is_kept_and_counts() {
+    let group = group();
+    group.set_clock("b", 600);
+    let proposed = group.run("b", &format!("{REVOKE} --json")).exits(3).json();
+    let id = proposed["stops"][0]["proposal"].as_str().unwrap();
+
+    for name in ["a", "c"] {
+        group.ok(name, "status");
+        let voted = group.run(name, &format!("vote {id} approve --json")).json();
+        assert_eq!(voted["error"]["code"], "host.kept", "{voted}");
+        group.run(name, CHECK).exits(3);
+    }
+    assert!(group.json("c", "status")["trouble"].is_null());
+}
+
+#[test]
 fn a_key_rotation_lifts_no_pending_stop_and_signing_again_records_it() {
     for rotating in ["b", "c"] {
         let group = four_members();

@@ -3,7 +3,6 @@
 use std::io;
 
 use super::{AlsoSigned, Committed, Plans};
-use crate::node::submit::lacks_proposal;
 use crate::node::{Node, NodeError};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft, Wish};
@@ -72,7 +71,7 @@ impl Node {
             Wish::FreezeEverything { .. } => {
                 let (mut committed, votes) = self.submit_plan(key, plan, log)?;
                 let stop = votes.first().and_then(|hash| self.stop_progress(hash));
-                let summary = self.freeze_of_everything(stop, &committed.also_signed)?;
+                let summary = self.freeze_of_everything(stop, &committed)?;
                 committed.stop_summary = Some(summary);
                 Ok(committed)
             }
@@ -110,14 +109,10 @@ impl Node {
         }
         committed.also_signed.extend(self.submit_twins(key, log));
 
-        let is_stop = matches!(
-            plan.intent.wish,
-            Wish::Stop { .. } | Wish::FreezeEverything { .. }
-        );
-        if is_stop {
-            let delivered = self.deliver_stop(&votes, &mut committed);
-            self.check_stop_survives(&votes).and(delivered)?;
+        if is_emergency(plan) {
+            self.deliver_stop(&votes, &mut committed)?;
         }
+        committed.other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops())?;
         Ok((committed, votes))
     }
 
@@ -152,13 +147,12 @@ impl Node {
         match self.submit(&signed.commands) {
             Ok(entries) => committed.entries.extend(entries),
             Err(error) => {
-                let is_on_its_way = match plan.intent.wish {
+                let is_on_its_way = if is_emergency(plan) {
                     // A stop travels to the peers, whatever the host says.
-                    Wish::Stop { .. } | Wish::FreezeEverything { .. } => {
-                        self.stop_progress(&signed.vote).is_some()
-                            && (error.is_kept() || self.is_pending(id))
-                    }
-                    _ => error.is_kept(),
+                    self.stop_progress(&signed.vote).is_some()
+                        && (error.is_kept() || self.is_pending(id))
+                } else {
+                    error.is_kept()
                 };
                 if !is_on_its_way {
                     return Err(error);
@@ -193,8 +187,6 @@ impl Node {
             signed.commands.iter().try_for_each(log)?;
             let id = id_of(&signed.vote);
             match self.submit(&signed.commands) {
-                // A ballot counts even while its stop is too far ahead of the host's clock to be recorded.
-                outcome if lacks_proposal(&outcome) && self.is_pending(id) => Ok(id),
                 Err(error) if !error.is_kept() => Err(error),
                 _ => Ok(id),
             }
@@ -272,6 +264,14 @@ impl Node {
             commands,
         })
     }
+}
+
+/// Returns whether a plan succeeds once its statements have left this machine, recorded or not.
+const fn is_emergency(plan: &Plan) -> bool {
+    matches!(
+        plan.intent.wish,
+        Wish::Stop { .. } | Wish::FreezeEverything { .. } | Wish::AcceptOffer { .. }
+    )
 }
 
 /// Signs a proposal, and opens it in `state` so that a ballot on it can follow.

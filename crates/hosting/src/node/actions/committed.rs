@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::{StopOutcome, StopSummary};
+use super::{OtherStop, StopOutcome, StopSummary};
 use crate::node::NodeError;
 use althing::plan::Purpose;
 use althing::{Command, Entry, ProposalId};
@@ -23,6 +23,8 @@ pub struct Committed {
     pub kept: Option<NodeError>,
     /// What became of the plan's extra steps.
     pub also_signed: Vec<AlsoSigned>,
+    /// If the member has approved a stop and its subject may still run, the other open votes that would stop it.
+    pub other_stops: Vec<OtherStop>,
     /// For a [`StopRequest`](crate::StopRequest), how far the stop has come.
     pub stop: Option<StopOutcome>,
     /// The same, also for the freeze of everything. It is not stable API.

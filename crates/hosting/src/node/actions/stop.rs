@@ -5,6 +5,7 @@ use super::{Committed, StopOutcome};
 use crate::error::CopyError;
 use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError, Replication};
+use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::proposal_of;
 use crate::protocol::stops::{StopProgress, stops_to_sign};
@@ -14,8 +15,6 @@ use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
 use althing::{Action, Command, Digest, ProposalId, SubjectName};
-
-const UNDELIVERED: &str = "stop.undelivered";
 
 /// What a member asks [`Node::stop`] for.
 #[derive(Debug, Clone)]
@@ -73,7 +72,7 @@ impl Node {
     /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
     /// With the code `stop.undelivered`, the approval counts here at most: neither a peer nor the ledger has it.
     /// Repeat the call until it succeeds, because members who can't see each other's votes each open their own.
-    /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`].
+    /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`] and [`StopOutcome::other_stops`].
     pub fn stop(
         &self,
         key: &mut JournaledKey,
@@ -120,7 +119,7 @@ impl Node {
             .iter()
             .filter_map(|hash| self.stop_progress(hash))
             .collect();
-        let outcome = self.stop_outcome(kind, subject, revokes, stops, &committed.also_signed)?;
+        let outcome = self.stop_outcome(kind, subject, revokes, stops, &committed)?;
         Ok((committed, outcome))
     }
 
@@ -134,6 +133,11 @@ impl Node {
         votes: &[Digest],
         committed: &mut Committed,
     ) -> Result<(), NodeError> {
+        let delivered = self.record_missing(votes, committed);
+        self.check_stop_survives(votes).and(delivered)
+    }
+
+    fn record_missing(&self, votes: &[Digest], committed: &mut Committed) -> Result<(), NodeError> {
         if !self.situation().writes_directly() {
             return Ok(());
         }
@@ -162,7 +166,7 @@ impl Node {
             return Ok(());
         }
         let hint = if Replication::of(self).doubts_clock() {
-            "if this machine's clock is right, run `althing host confirm-time` or call `Node::confirm_time`; otherwise correct it, and repeat the stop"
+            "if this machine's clock is right, run `althing host confirm-time` or call `Node::confirm_time`; otherwise correct it. Then repeat the stop"
         } else {
             "repeat the stop until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it"
         };
@@ -170,7 +174,7 @@ impl Node {
     }
 
     /// Fails if a statement on `votes` is only in this process's memory, and no peer can be given it.
-    pub(super) fn check_stop_survives(&self, votes: &[Digest]) -> Result<(), NodeError> {
+    fn check_stop_survives(&self, votes: &[Digest]) -> Result<(), NodeError> {
         let view = self.latest_view()?;
         let facts = Facts::new(&view.state, self.ledger.now());
         let unsaved = queue::unsaved_statements(self.dir(), facts);
@@ -188,7 +192,7 @@ impl Node {
             return Ok(());
         }
         Err(CopyError::coded(
-            UNDELIVERED,
+            codes::STOP_UNDELIVERED,
             "your approval could be neither stored nor passed on, so it stops nothing on other machines",
             "free space on the ledger's disk and repeat the stop, or sign it on another machine",
         )
@@ -219,7 +223,7 @@ fn undelivered(failure: &NodeError, hint: &str) -> NodeError {
         other => other.to_string(),
     };
     CopyError::coded(
-        UNDELIVERED,
+        codes::STOP_UNDELIVERED,
         format!("your approval is signed and kept, but it has not left this machine: {cause}"),
         hint,
     )

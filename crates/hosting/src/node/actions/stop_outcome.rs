@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::AlsoSigned;
 use super::stop_wording::{Headline, Warning};
+use super::{AlsoSigned, Committed, OtherStop};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
@@ -35,6 +35,7 @@ pub struct StopSummary {
     /// When a revoked subject is allowed again unless members act.
     returns: Option<NextChange>,
     also_signed: Vec<AlsoSigned>,
+    pub other_stops: Vec<OtherStop>,
     pub not_reached: Vec<String>,
     pub warnings: Vec<String>,
 }
@@ -66,6 +67,13 @@ impl StopOutcome {
             .map(|stop| (stop.proposal, stop.kind))
     }
 
+    /// While the subject may still run, the other open votes that would stop it. Those that the member's approval
+    /// would pass come first. [`Node::vote`] approves one.
+    #[must_use]
+    pub fn other_stops(&self) -> &[OtherStop] {
+        &self.summary.other_stops
+    }
+
     /// The names of the members whom the stop may not have reached yet.
     #[must_use]
     pub fn not_reached(&self) -> &[String] {
@@ -93,7 +101,7 @@ impl Node {
         subject: Subject,
         revokes: bool,
         mut stops: Vec<StopProgress>,
-        also_signed: &[AlsoSigned],
+        committed: &Committed,
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
@@ -130,6 +138,8 @@ impl Node {
                 .open_votes
                 .iter()
                 .any(|vote| vote.kind.matter() == Matter::Grant);
+        let state = &authorizer.view().state;
+        let is_revoked = stops_to_sign(kind, &subject, true, state, authorizer.now()).is_empty();
         let least = stops.iter().min_by_key(|stop| stop.state);
         let headline = match least {
             None if stopped && authorizer.health().problem().is_some() => Headline::AsOfLastSync,
@@ -139,6 +149,8 @@ impl Node {
                     Headline::OnlyFrozen(least)
                 } else if revokes && has_only_votes {
                     Headline::OnlyProposed(least)
+                } else if !revokes && is_revoked {
+                    Headline::OnlyRevoked(least)
                 } else {
                     Headline::Progress(least)
                 }
@@ -148,7 +160,7 @@ impl Node {
         };
 
         let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
-        let mut warnings = self.stop_warnings(also_signed, is_unrecorded);
+        let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
         let mut returns = None;
         if revokes && stopped {
             returns = standing.next_change.filter(|change| change.allows);
@@ -172,7 +184,8 @@ impl Node {
                 frozen_until(&standing)
             },
             returns,
-            also_signed: also_signed.to_vec(),
+            also_signed: committed.also_signed.clone(),
+            other_stops: committed.other_stops.clone(),
             not_reached: self.not_reached(&report, &stops, is_unrecorded),
             subject: FreezeTarget::Subject(subject.clone()),
             stopped,
@@ -187,7 +200,7 @@ impl Node {
     pub(super) fn freeze_of_everything(
         &self,
         stop: Option<StopProgress>,
-        also_signed: &[AlsoSigned],
+        committed: &Committed,
     ) -> Result<StopSummary, NodeError> {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
@@ -216,7 +229,7 @@ impl Node {
 
         let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
         let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
-        let warnings = self.stop_warnings(also_signed, is_unrecorded);
+        let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
             stopped: is_recorded || is_complete,
@@ -224,7 +237,8 @@ impl Node {
             frozen_until: recorded_until.max(pending_until),
             stops: Vec::from_iter(stop),
             returns: None,
-            also_signed: also_signed.to_vec(),
+            also_signed: committed.also_signed.clone(),
+            other_stops: committed.other_stops.clone(),
             not_reached,
             warnings: warnings.iter().map(ToString::to_string).collect(),
         })

@@ -14,6 +14,8 @@ pub(super) enum Headline<'a> {
     OnlyFrozen(&'a StopProgress),
     /// A revocation needs more approvals, and its subject has no grant yet.
     OnlyProposed(&'a StopProgress),
+    /// A freeze needs more approvals, and its subject has no grant left.
+    OnlyRevoked(&'a StopProgress),
     Progress(&'a StopProgress),
     Ended,
 }
@@ -38,6 +40,7 @@ impl fmt::Display for Headline<'_> {
                 "Denied now, but a vote to allow it is open, which this revocation would end. {}.",
                 stop.needed()
             ),
+            Self::OnlyRevoked(stop) => write!(f, "Revoked already, so it can't run. A freeze would only hold back a new grant. {}.", stop.needed()),
             Self::Progress(stop) => write!(f, "{stop}"),
             Self::Ended => f.write_str("Not stopped: the vote has ended. Run this command again."),
         }

@@ -3,17 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::judged::grants_since;
 use crate::protocol::statements::open_stops;
-use althing::guards::is_leftover;
+use althing::plan::stale::{grants_since, has_grant_since, is_dated_ahead, is_stale};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::{
     Action, Decision, Digest, GrantKind, NodeId, ProposalStatus, Seconds, State, Subject, Timestamp,
 };
-
-/// How far ahead of this clock a vote may be dated and still be joined. The host records nothing before its date.
-const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;
 
 /// The actions that the group still has to decide for `subject` to be frozen or revoked. `kind` is the kind of grant
 /// that the subject's name suggests.
@@ -114,6 +110,7 @@ pub(crate) fn stop_to_join<'a>(
             && voter.is_none_or(|voter| vote.electorate.contains_key(&voter))
             && !is_dated_ahead(vote, state, now)
             && !has_grant_since(vote, state)
+            && !is_stale(state, &vote.content)
     });
 
     joinable.max_by_key(|vote| {
@@ -141,23 +138,6 @@ fn does_as_much(open: &Action, wanted: &Action) -> bool {
     }
 }
 
-fn is_dated_ahead(vote: &ProposalState, state: &State, now: Timestamp) -> bool {
-    vote.content.created_at > now.max(state.now).saturating_add(CLOCK_TOLERANCE)
-}
-
-/// Returns whether a grant that was proposed after the revocation is now in force. The revocation's earlier approvers
-/// did not mean that grant. A grant that is only proposed does not count, or any member could split the approvals by
-/// proposing grants.
-fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
-    let revocation = &revocation.content;
-    if revocation.action.revokes().is_none() {
-        return false;
-    }
-    is_leftover(state, revocation)
-        || grants_since(&revocation.action, revocation.created_at, state)
-            .any(|grant| state.grants.stands(grant.id))
-}
-
 /// The open stops that `member` has not voted on, although it approved a twin: an identical stop that was proposed
 /// within a day. Returns none of them once one of the twins has enough approvals.
 pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> Vec<&ProposalState> {
@@ -167,6 +147,7 @@ pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> V
             && now < vote.deadline
             && !is_dated_ahead(vote, state, now)
             && elector.is_some_and(|elector| elector.vote.is_none())
+            && !is_stale(state, &vote.content)
     };
     let open = state.proposals.open();
     open.filter(|vote| is_awaited(vote) && is_covered(vote, member, state))
@@ -188,7 +169,7 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
     let is_twin = |other: &&ProposalState| {
         let earlier = vote.content.created_at.min(other.content.created_at);
         let later = vote.content.created_at.max(other.content.created_at);
-        later <= earlier.saturating_add(Seconds::DAY)
+        later <= earlier.saturating_add(Seconds::DAY) && !is_stale(state, &other.content)
     };
     let twins: Vec<_> = state.proposals.identical(action).filter(is_twin).collect();
 

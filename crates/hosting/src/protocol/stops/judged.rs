@@ -8,11 +8,12 @@ use super::stored::{
     Keys, StopVerdict, StoredStop, deadline, fingerprint, is_closed, minority_freezes,
 };
 use crate::protocol::facts::Facts;
-use althing::authorization::{PendingDenial, overtakes};
+use althing::authorization::PendingDenial;
 use althing::guards::{Hazard, is_leftover};
+use althing::plan::stale::grants_since;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
-use althing::{Action, Command, Digest, Proposal, ProposalStatus, State, Timestamp};
+use althing::{Command, Digest, Proposal, ProposalStatus, State, Timestamp};
 
 /// Why a stop is not sent to the host. No further ballot changes that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -211,17 +212,6 @@ fn has_later_grant(revocation: &Proposal, decided_at: Timestamp, state: &State) 
         return false;
     }
     grants_since(&revocation.action, decided_at, state).any(|grant| state.grants.stands(grant.id))
-}
-
-/// The votes on grants that were proposed after `at`, and that `revocation` would end.
-pub(super) fn grants_since<'a>(
-    revocation: &'a Action,
-    at: Timestamp,
-    state: &'a State,
-) -> impl Iterator<Item = &'a ProposalState> {
-    state.proposals.opened_after(at).filter(move |grant| {
-        grant.content.created_at > at && overtakes(revocation, &grant.content.action)
-    })
 }
 
 fn obstacle(stop: &JudgedStop<'_>, ends_later_grant: bool, facts: Facts<'_>) -> Option<Obstacle> {

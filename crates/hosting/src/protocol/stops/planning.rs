@@ -5,15 +5,39 @@ use super::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins
 use super::pool::Pool;
 use super::stored::minority_freezes;
 use crate::protocol::facts::Facts;
+use althing::plan::offers::OpenStops;
 use althing::plan::{Prospect, StopCounter};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantKind, NodeId, ProposalId, State, Subject};
+use althing::{Action, Command, Digest, GrantKind, NodeId, ProposalId, State, Subject};
 
 /// The pending stops, and the recorded ledger that they are judged against.
 pub(crate) struct KnownStops<'a> {
     pub(crate) pool: &'a Pool,
     pub(crate) facts: Facts<'a>,
+}
+
+impl KnownStops<'_> {
+    /// The open stops in `state`, which includes the pending ones.
+    pub(crate) fn open_in<'s>(&self, state: &'s State) -> OpenStops<'s> {
+        let useless = self.pool.not_worth_joining(self.facts);
+        OpenStops::new(state, self.facts.now, |vote| {
+            if useless.contains(&vote.hash) {
+                return Prospect::CannotPass { is_opposed: false };
+            }
+            self.prospect(state, vote)
+        })
+    }
+
+    /// The stops on which the ledger lacks a ballot of `member`, and would still take it.
+    pub(crate) fn unrecorded_by(&self, member: NodeId) -> Vec<Digest> {
+        let is_own = |statement: &Command| matches!(statement, Command::Vote(ballot) if ballot.content().voter == member);
+        let mut stops = self.pool.judge(self.facts);
+        stops.retain(|stop| {
+            stop.takes_ballots(self.facts.now) && stop.statements.iter().any(is_own)
+        });
+        stops.iter().map(|stop| stop.hash).collect()
+    }
 }
 
 impl StopCounter for KnownStops<'_> {

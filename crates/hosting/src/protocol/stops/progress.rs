@@ -10,6 +10,8 @@ use super::pool::{Pool, latest_date};
 use super::stored::{Keys, StoredStop, minority_freezes};
 use crate::protocol::facts::Facts;
 use althing::authorization::DroppedDecision;
+use althing::plan::offers::lasts_as_long;
+use althing::plan::stale::{is_for_one_grant, is_stale, stop_target};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::statements::id_of;
@@ -162,7 +164,8 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
         let is_worth_showing = stop.is_complete()
             || !stop.statements.is_empty()
                 && stop.proposal.created_at <= latest_date(facts)
-                && !has_recorded_twin(stop, facts.state);
+                && !has_recorded_twin(stop, facts.state)
+                && !is_stale(facts.state, stop.proposal);
         if is_worth_showing {
             all.push((stop, progress));
         }
@@ -177,10 +180,17 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
     all.into_iter().map(|(_, progress)| progress).collect()
 }
 
-/// Returns whether the stop `complete` makes `stop` redundant: both have the same action, and `stop` was proposed
-/// before the end of the other's voting day. A later proposal extends a freeze, or is about newer grants.
+/// Returns whether the stop `complete` makes `stop` redundant: it has the same action, or stops all that `stop` would
+/// freeze, and `stop` was proposed before the end of its voting day. A later proposal extends a freeze, or is about
+/// newer grants.
 fn makes_redundant(complete: &JudgedStop<'_>, stop: &JudgedStop<'_>) -> bool {
-    complete.proposal.action == stop.proposal.action && stop.proposal.created_at < complete.deadline
+    let done = &complete.proposal.action;
+    let wanted = &stop.proposal.action;
+    let covers_freeze = wanted.revokes().is_none()
+        && !is_for_one_grant(done)
+        && [stop_target(wanted), Some(FreezeTarget::Everything)].contains(&stop_target(done))
+        && lasts_as_long(done, wanted);
+    (done == wanted || covers_freeze) && stop.proposal.created_at < complete.deadline
 }
 
 fn has_recorded_twin(stop: &JudgedStop<'_>, state: &State) -> bool {

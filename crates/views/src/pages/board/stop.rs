@@ -10,12 +10,13 @@ use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, links, parts};
 use crate::text::escaped;
 use crate::wording::names::Names;
+use crate::wording::offers;
 use crate::wording::progress;
 use crate::wording::warnings;
 use crate::wording::words;
 use althing::authorization::Block;
 use althing::rules::state::ProposalState;
-use althing::{Action, Subject};
+use althing::{Action, State, Subject};
 
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;
@@ -53,6 +54,24 @@ pub fn pending_notices(names: &Names<'_>, stops: &[PendingStop]) -> Markup {
         parts::alert(&text, &button)
     });
     parts::alerts(&parts::join(rows))
+}
+
+/// An alert that links to another member's vote, for a reader whose own stop is incomplete.
+pub fn offer(state: &State, names: &Names<'_>, vote: &ProposalState, decides: bool) -> Markup {
+    let verb = if vote.content.action.revokes().is_some() {
+        "revoke"
+    } else {
+        "freeze"
+    };
+    let text = html! {
+        p { strong { "Not stopped yet." } " " (escaped(&offers::introduction(state, names, vote, decides))) }
+        p { strong { a data-offer=(vote.id) href=(LinkStyle::Paths.proposal(vote.id)) { "Review the vote to " (verb) " it" } } }
+    };
+    parts::alert(&text, &Markup::default())
+}
+
+pub fn pending_vote(card: &Card, ballot: &Markup) -> Markup {
+    html! { div.card.slim.stopping { (card.to_sign()) (ballot) } }
 }
 
 pub fn open_freeze(

@@ -1,0 +1,196 @@
+//! What `althing stop` prints.
+
+use serde::Serialize;
+
+use super::SignedStop;
+use crate::error::CliError;
+use crate::output::CommandReport;
+use crate::session::CliSession;
+use althing::authorization::{Permission, Role, Standings};
+use althing::rules::action::FreezeTarget;
+use althing::{GrantKind, State, Subject, Timestamp};
+use althing_app::blocks::has_known_users;
+use althing_app::situation::Situation;
+use althing_app::status::Alert;
+use althing_hosting::internal::{Plans, Replication, StopSummary};
+use althing_views::layout::{self, Text, bold, escaped};
+use althing_views::wording::owners;
+use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::words::joined;
+
+#[derive(Serialize)]
+struct StopReport<'a> {
+    #[serde(flatten)]
+    outcome: &'a StopSummary,
+    plan: &'a WordedPlan,
+    #[serde(skip)]
+    text: Text,
+}
+
+impl CommandReport for StopReport<'_> {
+    const SCHEMA: &'static str = "althing.stop/1";
+
+    fn text(&self) -> String {
+        self.text.to_string()
+    }
+}
+
+impl SignedStop<'_> {
+    /// Prints the outcome. The stop has been sent, so nothing may fail now: if the ledger can't be read, the report
+    /// only has less detail.
+    pub(super) fn report(&self, outcome: &StopSummary, will_wait: bool) {
+        let session = self.session;
+        let plans = session.unsynced_node().ok().map(|node| Plans::of(node));
+        let state = plans.and_then(|plans| plans.known_votes(session.now()).ok());
+        let may_run =
+            plans.and_then(|plans| plans.may_still_run(&self.plan.plan.wanted_stops()).ok());
+
+        if !will_wait && session.upstream().is_some() && self.is_unrecorded() {
+            session.warn(&not_in_database(&outcome.subject));
+        }
+        for warning in &outcome.warnings {
+            session.warn(&escaped(warning));
+        }
+
+        let mut text = self.result(outcome, state.as_ref(), may_run.unwrap_or(true));
+        // An incomplete vote has gone far enough once the ledger has it.
+        let should_repeat = !will_wait && (outcome.stopped || self.is_unrecorded());
+        if should_repeat && let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {
+            text.warning(format!(
+                "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.",
+                escaped(&members)
+            ));
+        }
+        self.output.report(&StopReport {
+            outcome,
+            plan: &self.plan,
+            text,
+        });
+
+        for warning in loose_ends(&outcome.subject, session).unwrap_or_default() {
+            session.warn(&escaped(&warning));
+        }
+    }
+
+    /// Whether the subject is stopped, and what to do next.
+    fn result(&self, outcome: &StopSummary, state: Option<&State>, may_run: bool) -> Text {
+        let (name, argument) = match (&outcome.subject, state) {
+            (FreezeTarget::Everything, _) => ("Everything".to_owned(), layout::shell_word("*")),
+            (FreezeTarget::Subject(subject), Some(state)) => (
+                layout::name(state, subject),
+                layout::argument(state, subject),
+            ),
+            (FreezeTarget::Subject(subject), None) => (
+                layout::bare_name(subject),
+                layout::shell_word(subject.as_str()),
+            ),
+        };
+        let revoke = format!("althing stop {argument} --revoke --reason TEXT");
+        let sentence = bold(&escaped(&outcome.sentence));
+        let frozen_until = outcome.frozen_until.map(layout::time);
+        let votes = || outcome.stops.iter().map(|stop| stop.proposal);
+
+        let mut text = Text::new();
+        if outcome.stopped {
+            let ids = Vec::from_iter(votes().map(|id| format!(" ({})", id.short())));
+            text.line(match frozen_until {
+                Some(end) => format!("{sentence} {name} is frozen until {end}{}.", ids.concat()),
+                None if self.revokes => format!("{sentence} {name} is revoked."),
+                None => sentence,
+            });
+            if let (Some(state), Some(end)) = (state, outcome.frozen_until)
+                && let FreezeTarget::Subject(subject) = &outcome.subject
+                && is_allowed_at(state, subject, end)
+            {
+                text.line(format!(
+                    "It may then run again. To end its grants: {revoke}"
+                ));
+            }
+            text.line("To see where it has stopped: althing status");
+        } else {
+            text.line(match outcome.subject {
+                FreezeTarget::Everything => format!("All models and agents: {sentence}"),
+                FreezeTarget::Subject(_) => sentence,
+            });
+            if let Some(end) = frozen_until {
+                text.line(format!(
+                    "Meanwhile another freeze denies it here, until {end}."
+                ));
+            }
+            let votes = votes().filter_map(|id| state?.proposals.get(id));
+            let open = votes.filter(|vote| vote.ended.is_none());
+            if let Some(deadline) = open.map(|vote| vote.deadline).min() {
+                let command = match self.revokes {
+                    true => revoke,
+                    false => format!("althing stop {argument} --reason TEXT"),
+                };
+                text.line(format!(
+                    "They have until {} to run: {command}",
+                    layout::time(deadline)
+                ));
+            }
+            text.append(self.offers.commands().unwrap_or_default());
+
+            let (what, argument) = match outcome.subject {
+                FreezeTarget::Everything => ("a model", "NAME"),
+                FreezeTarget::Subject(_) => ("it", argument.as_str()),
+            };
+            if may_run && has_known_users(self.session.ledger_dir()) {
+                text.line(format!(
+                    "To stop {what} on this installation now: althing block {argument}"
+                ));
+            } else if may_run {
+                text.line(format!(
+                    "To stop {what} now, run this where it is served: althing block {argument}"
+                ));
+            }
+        }
+        text
+    }
+}
+
+/// The warning for a stop that is not in the database yet. Machines that use the database hear of such a stop from
+/// their peers only if they have a machine key.
+fn not_in_database(target: &FreezeTarget) -> String {
+    let (what, argument) = match target {
+        FreezeTarget::Everything => ("their models".to_owned(), "NAME".to_owned()),
+        FreezeTarget::Subject(subject) => (
+            layout::bare_name(subject),
+            layout::shell_word(subject.as_str()),
+        ),
+    };
+    format!(
+        "the database does not have this stop yet, so its machines without a machine key keep running {what}. Run \
+         `althing block {argument}` on each of them, and repeat this command until the stop is in the ledger."
+    )
+}
+
+fn is_allowed_at(state: &State, subject: &Subject, at: Timestamp) -> bool {
+    let standings = Standings::of(state);
+    [GrantKind::Model, GrantKind::Agent]
+        .into_iter()
+        .any(|kind| standings.permission(kind, subject, at) == Permission::Allowed)
+}
+
+/// Returns a warning for each stopped use of the target that may still be running, and another if the replicas can't
+/// fetch the stop.
+fn loose_ends(target: &FreezeTarget, session: &CliSession) -> Result<Vec<String>, CliError> {
+    let node = session.unsynced_node()?;
+    let authorizer = node.authorizer()?;
+    let situation = Situation::now(node, &authorizer).for_terminal();
+
+    let mut stopped = situation.not_switched_off();
+    stopped.retain(|stop| target.covers(&stop.stopped.subject));
+    let mut warnings = Vec::from_iter(
+        stopped
+            .iter()
+            .map(|stop| owners::unenforced(&situation.names, stop)),
+    );
+
+    if node.role() == Role::Host
+        && let Some(url) = Replication::of(node).unserved_address(&situation.state)
+    {
+        warnings.push(Alert::ServerDown(&url).sentence(&situation.state, &situation.names, None));
+    }
+    Ok(warnings)
+}

@@ -1,0 +1,146 @@
+//! Open votes on stops whose approvals should not be added to, because of when they were proposed.
+//!
+//! Members who stop a model in different words leave some votes open for a day. The group may decide the matter
+//! meanwhile, and one more approval of such a vote would then overturn that decision.
+
+use crate::authorization::overtakes;
+use crate::guards::is_leftover;
+use crate::rules::State;
+use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::kind::{GrantKind, ProposalKind};
+use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::rules::statements::Proposal;
+use crate::values::id::Subject;
+use crate::values::time::{Seconds, Timestamp};
+
+/// How far ahead of this clock a vote may be dated and still be joined. The host records nothing before its date.
+const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;
+
+/// What an action freezes or revokes; `None` if it is not a stop.
+#[must_use]
+pub fn stop_target(action: &Action) -> Option<FreezeTarget> {
+    if let Action::EmergencyFreeze { target, .. } = action {
+        return Some(target.clone());
+    }
+    let (_, terms) = action.revokes()?;
+    Some(FreezeTarget::Subject(terms.subject.clone()))
+}
+
+/// Returns whether a [lift](is_lifted), or a revocation of a stop's whole target, has passed since it was proposed.
+#[must_use]
+pub fn is_stale(state: &State, stop: &Proposal) -> bool {
+    stop_target(&stop.action).is_some_and(|target| is_stale_for(state, stop, &target))
+}
+
+/// As [`is_stale`], for a part of the stop's target.
+pub(super) fn is_stale_for(state: &State, stop: &Proposal, target: &FreezeTarget) -> bool {
+    is_lifted(state, stop, target)
+        || matches!(target, FreezeTarget::Subject(subject) if is_revoked_since(state, subject, stop.created_at))
+}
+
+/// Returns whether passing a stop would undo a later lift for `target`.
+///
+/// A lift answers every overlapping vote that was open when its freeze passed. A vote from during the freeze outlasts
+/// the lift if it has another extent, as when members single out the faulty model or grant in order to free the rest.
+#[must_use]
+pub fn is_lifted(state: &State, stop: &Proposal, target: &FreezeTarget) -> bool {
+    let mut lifts = state.proposals.of_kinds(&[ProposalKind::LiftFreeze]);
+    lifts.retain(|lift| has_passed_since(lift, stop.created_at));
+    lifts.iter().any(|lift| {
+        let Action::LiftFreeze { target: frozen } = &lift.content.action else {
+            return false;
+        };
+        let has_same_extent = frozen == target && !is_for_one_grant(&stop.action);
+        let overlaps = frozen == target || [frozen, target].contains(&&FreezeTarget::Everything);
+        let mut later_freezes = freezes_since(state, frozen, stop.created_at);
+        has_same_extent || overlaps && later_freezes.next().is_some()
+    })
+}
+
+/// Returns whether another freeze has passed since this one was proposed, and does as much.
+pub(super) fn is_redundant_freeze(state: &State, stop: &Proposal) -> bool {
+    let Action::EmergencyFreeze {
+        target,
+        duration_seconds,
+    } = &stop.action
+    else {
+        return false;
+    };
+    let own = freezes_since(state, target, stop.created_at);
+    let general = freezes_since(state, &FreezeTarget::Everything, stop.created_at);
+    own.chain(general).any(|passed| passed >= *duration_seconds)
+}
+
+/// Returns whether an action revokes a single grant.
+#[must_use]
+pub fn is_for_one_grant(action: &Action) -> bool {
+    action
+        .revokes()
+        .is_some_and(|(_, terms)| terms.grant_id.is_some())
+}
+
+/// The durations of the freezes of exactly this target that have passed since `at`.
+fn freezes_since(
+    state: &State,
+    target: &FreezeTarget,
+    at: Timestamp,
+) -> impl Iterator<Item = Seconds> {
+    let votes = state.proposals.about_target(target);
+    votes.filter_map(move |vote| match vote.content.action {
+        Action::EmergencyFreeze {
+            duration_seconds, ..
+        } if has_passed_since(vote, at) => Some(duration_seconds),
+        _ => None,
+    })
+}
+
+fn is_revoked_since(state: &State, subject: &Subject, at: Timestamp) -> bool {
+    let mut revocations = state.proposals.revocations_of(subject.as_str());
+    let passed = revocations
+        .find(|vote| !is_for_one_grant(&vote.content.action) && has_passed_since(vote, at));
+    let Some(revocation) = passed else {
+        return false;
+    };
+
+    // A revocation ends one kind of grant, and a subject can have several kinds.
+    let standing = GrantKind::ALL
+        .iter()
+        .flat_map(|kind| state.grants.standing(*kind, subject));
+    let mut grants = standing.filter_map(|id| state.proposals.get(id));
+    grants.all(|grant| grant.entry > revocation.entry)
+}
+
+fn has_passed_since(vote: &ProposalState, at: Timestamp) -> bool {
+    vote.status == ProposalStatus::Passed && vote.ended.as_ref().is_some_and(|end| end.at > at)
+}
+
+/// Returns whether a vote is dated too far ahead to be joined.
+#[must_use]
+pub fn is_dated_ahead(vote: &ProposalState, state: &State, now: Timestamp) -> bool {
+    vote.content.created_at > now.max(state.now).saturating_add(CLOCK_TOLERANCE)
+}
+
+/// Returns whether a grant that was proposed after the revocation is now in force. The revocation's earlier approvers
+/// did not mean that grant. A grant that is only proposed does not count, or any member could split the approvals by
+/// proposing grants.
+#[must_use]
+pub fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
+    let revocation = &revocation.content;
+    if revocation.action.revokes().is_none() {
+        return false;
+    }
+    is_leftover(state, revocation)
+        || grants_since(&revocation.action, revocation.created_at, state)
+            .any(|grant| state.grants.stands(grant.id))
+}
+
+/// The votes on grants that were proposed after `at`, and that `revocation` would end.
+pub fn grants_since<'a>(
+    revocation: &'a Action,
+    at: Timestamp,
+    state: &'a State,
+) -> impl Iterator<Item = &'a ProposalState> {
+    state.proposals.opened_after(at).filter(move |grant| {
+        grant.content.created_at > at && overtakes(revocation, &grant.content.action)
+    })
+}
