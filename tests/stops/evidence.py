@@ -32,7 +32,7 @@ class Auditor:
 
     def read_status(self, installation: Installation) -> Evidence | None:
         status = installation.run("status").json
-        stops = [stop for stop in status.get("confirmations", []) if stop["subject"].endswith(f":{SUBJECT}")]
+        stops = [stop for stop in status.get("confirmations", []) if stop["subject"].endswith((f":{SUBJECT}", "*"))]
         if not stops:
             return None
 
@@ -52,7 +52,8 @@ class Auditor:
             return None
         file.with_name("checkpoint.txt").write_text(_body(json.loads(file.read_text()))["checkpoint"])
         file.unlink()
-        if installation.run(*create, "--stop", SUBJECT, "--offline", "--checkpoint", "checkpoint.txt").code != 0:
+        name = "*" if set(self._deployment.plan.words) == {"freeze-everything"} else SUBJECT
+        if installation.run(*create, "--stop", name, "--offline", "--checkpoint", "checkpoint.txt").code != 0:
             return None
         evidence = self._show(installation, "receipt")
 

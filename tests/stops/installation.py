@@ -19,6 +19,7 @@ from layout import Machine
 from oracle import HANG
 from processes import SetupError
 from stall import Stall
+from terminal import Terminal
 from volume import Volume
 
 
@@ -132,6 +133,12 @@ class Installation:
             shown = b"" if words[0] == "token" else stdout
             log.write(f"$ althing {' '.join(words)}  # exit {code}\n".encode() + stderr + shown)
         return Result(code, parse(stdout), stderr.decode(errors="replace"))
+
+    def type(self, *words: str) -> Terminal:
+        def start(device: int) -> subprocess.Popen[bytes]:
+            return self._spawn([self.althing, *words], {"NO_COLOR": "1"}, stdin=device, stdout=device, stderr=device)
+
+        return Terminal(start, self.log("terminal"))
 
     def must(self, *words: str) -> dict[str, Any]:
         result = self.run(*words)

@@ -229,6 +229,8 @@ def _others_run(plan: Plan, history: History) -> Iterator[Violation]:
 
 def _bystander_may_end(plan: Plan) -> bool:
     """Whether its own wrapper, server, database or disk has failed, or its operator wants it to end when cut off."""
+    if "freeze-everything" in plan.words:
+        return True
     reach = Reach(plan)
     machine = plan.machine(plan.watched)
     pauses = ("pause-holding-claim", "pause-holding-replica-lock", "pause-holding-cache-lock")

@@ -23,6 +23,7 @@ STALLS = ("stall-disk", "stall-syncs")
 FILLS = ("fill-disk", "fill-disk-with-records")
 
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python", "embedded"]
+Wording = Literal["freeze", "revoke", "freeze-everything", "freeze-for-a-day", "revoke-the-grant"]
 Moment = Literal["start", "before", "midway", "after"]
 """When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""
 
@@ -84,6 +85,8 @@ class Plan:
     """Whether the signers' embedded nodes vote on something else first. A node that has written is stricter."""
     is_impatient: bool = False
     """Whether embedded nodes wait only two seconds for their database, instead of the default."""
+    words: tuple[Wording, ...] = ()
+    """If given, each signer types its own command once, in a terminal, instead of repeating a common one."""
 
     def embeds(self, machine: str) -> bool:
         return Entrance("embedded", machine) in self.entrances
@@ -145,10 +148,11 @@ class Plan:
 
     def __str__(self) -> str:
         laptops = [f"{machine.member} has a laptop" for machine in self.machines if machine.name == "laptop"]
+        stop = ", ".join(self.words) or ("revoke" if self.revokes else "freeze")
         details = [
             self.deployment,
             *laptops,
-            f"{'revoke' if self.revokes else 'freeze'} the {self.subject_kind} at {', '.join(self.signers)}",
+            f"{stop} the {self.subject_kind} at {', '.join(self.signers)}",
             f"watch {' '.join(map(str, self.entrances))}",
             *([f"{self.limit}'s limit"] if self.limit else []),
             *(["resumes"] if self.resumes else []),

@@ -6,7 +6,7 @@ from random import Random
 
 from layout import DATABASE, HOST
 
-from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, draw_in
+from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Wording, draw_in
 
 SERIES_LENGTH = 1_000_000
 
@@ -108,6 +108,35 @@ def _many_records(random: Random, plan: Plan) -> Plan:
     return _with_disk_fault(random, plan, "fill-disk-with-records", target, members)
 
 
+def _typed_once(random: Random, plan: Plan, words: list[Wording]) -> Plan:
+    """A bare majority signs, and each member chooses its words by itself."""
+    members = random.sample(plan.members, len(plan.members) // 2 + 1)
+    chosen = tuple(random.choice(words) for _ in members)
+    return replace(plan, signers=tuple(map(plan.voter, members)), words=chosen, faults=(), limit=None)
+
+
+_STOP_COMMANDS: list[Wording] = ["freeze", "freeze", "revoke", "revoke", "freeze-everything"]
+
+
+def _own_words(random: Random, plan: Plan) -> Plan:
+    return _typed_once(random, plan, [*_STOP_COMMANDS, "freeze-for-a-day", "revoke-the-grant"])
+
+
+def _own_words_apart(random: Random, plan: Plan) -> Plan:
+    """The signers may not see each other's votes. Only `stop` waits for the ledger, so they all use that."""
+    plan = _typed_once(random, plan, _STOP_COMMANDS)
+    faults = [Fault("kill-server", HOST), Fault("cut-with-reset", random.choice(plan.signers))]
+    if plan.machine(HOST).store == "database":
+        faults.append(Fault("kill-database", DATABASE))
+    return replace(plan, faults=(random.choice(faults),))
+
+
+def _own_words_with_fast_clock(random: Random, plan: Plan) -> Plan:
+    """The first vote is dated too far ahead to be joined, but enters the ledger before the seed's time is up."""
+    plan = replace(_typed_once(random, plan, _STOP_COMMANDS), signers=(plan.voter("b"), plan.voter("c")))
+    return replace(plan, faults=(Fault("shift-clock", plan.signers[0], amount=80),))
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -126,6 +155,12 @@ SERIES: list[list[tuple[str, Theme]]] = [
         *((deployment, theme) for deployment in _HOSTED for theme in (_stalled_disk, _full_disk, _many_records)),
         *((deployment, _stalled_disk) for deployment in _HOSTED),
         ("alone", _many_records),
+    ],
+    [
+        *((deployment, theme) for deployment in _HOSTED for theme in (_own_words, _own_words_apart)),
+        ("cluster", _own_words),
+        ("servers", _own_words_with_fast_clock),
+        ("serverless", _own_words_with_fast_clock),
     ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""

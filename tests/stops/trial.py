@@ -17,6 +17,7 @@ from history import Evidence, Note, Nudged, Signed
 from installation import Installation
 from layout import DATABASE
 from reach import Reach
+from typists import Typists
 
 UNAIDED = 4
 """Seconds for which a stop may settle by itself, before the checker runs commands on the machines without a server."""
@@ -25,7 +26,7 @@ OUTAGE = 4
 """Seconds for which a node has lacked its database when it signs. One that has written stops answering after two."""
 
 ROUNDS = 3
-"""How often the members try. A signer may have to repeat the command once the others' votes have arrived."""
+"""How often scripts and nodes try. They may have to repeat the command once the others' votes have arrived."""
 
 
 def _pauses() -> Iterator[float]:
@@ -47,6 +48,7 @@ class Trial:
         self._plan = deployment.plan
         self._history = deployment.history
         self._reach = Reach(self._plan)
+        self._typists = Typists(deployment)
 
     def run(self, database_template: Path) -> None:
         self._deployment.build(database_template)
@@ -88,6 +90,7 @@ class Trial:
                 probe.start()
         if self._reach.node_keeps_deciding_vote():
             self._wait_for_delivery()
+        self._typists.finish()
         self._sign_until_acknowledged(ROUNDS * 3)
         if oracle.acknowledgement(self._history):
             self._settle()
@@ -99,6 +102,9 @@ class Trial:
     def _sign(self, signer: str) -> bool:
         """Returns false if the command hangs."""
         key = self._key(signer)
+        if self._plan.words:
+            self._typists.type(signer, key)
+            return True
         if node := self._workload.nodes.get(signer):
             # A stop has to work after a failed sync. A node that follows needs none, so spare it a long wait.
             if not (node.is_patient and self._reach.lacks_database(signer)):
@@ -126,6 +132,9 @@ class Trial:
             time.sleep(pause)
 
     def _sign_until_acknowledged(self, rounds: int) -> None:
+        if self._plan.words:
+            self._typists.wait_for_acknowledgement()
+            return
         for _ in range(rounds):
             for signer in self._plan.signers:
                 if oracle.acknowledgement(self._history) or not self._sign(signer):
