@@ -21,11 +21,14 @@ use crate::chain::line::{EncodedBatch, Head, Line};
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
 use crate::chain::verify::{DatedHead, VerifyError};
 use crate::codes;
+use crate::values::digest::Digest;
 
 /// A shared store that several machines append to.
 ///
 /// Safety depends only on [`append`](Self::append), which is an atomic compare-and-append. The write lock merely avoids
 /// wasted work. A panic in a read or a write counts as a failure of that call.
+///
+/// Give every call a timeout, because a call that hangs blocks `Node::follow` and the node's shutdown.
 pub trait Upstream: Debug + Send + Sync {
     /// Creates or upgrades the schema that a ledger needs in the store. It is idempotent. By default it does nothing.
     ///
@@ -77,6 +80,9 @@ pub trait Upstream: Debug + Send + Sync {
     /// Calls `take` for each row in order, starting with the row that ends with `head`. That first row's lines may be
     /// omitted. If `head` is the genesis, there is no such row, and all rows are passed in full.
     ///
+    /// It may stop early, as with `LIMIT 100`, once it has passed a row after `head`: it is called again until no new
+    /// row comes.
+    ///
     /// # Errors
     /// [`UpstreamError`], including any that `take` returns.
     fn rows_from(
@@ -100,12 +106,36 @@ fn failure_of(upstream: &dyn Upstream, source: io::Error) -> UpstreamError {
     UpstreamError::Failed { name, source }
 }
 
+/// Reads to the last row, however few the store returns at a time. A row that is left unread could be a revocation.
 fn read_rows(
     upstream: &dyn Upstream,
     head: &Head,
     take: &mut dyn FnMut(&UpstreamBatch<'_>) -> Result<(), UpstreamError>,
 ) -> Result<(), UpstreamError> {
-    catch_panic(|| upstream.rows_from(head, take)).map_err(|panic| failure_of(upstream, panic))?
+    let mut reached = *head;
+    loop {
+        let from = reached;
+        let mut take_once = |row: &UpstreamBatch<'_>| {
+            // Each further call starts with the row that the one before it ended with.
+            if from != *head && row.last == from.seq && row.hash == from.hash.as_bytes() {
+                return Ok(());
+            }
+            take(row)?;
+            if let Ok(hash) = row.hash.try_into() {
+                reached = Head {
+                    seq: row.last,
+                    hash: Digest::from_bytes(hash),
+                };
+            }
+            Ok(())
+        };
+        catch_panic(|| upstream.rows_from(&from, &mut take_once))
+            .map_err(|panic| failure_of(upstream, panic))??;
+
+        if reached.seq <= from.seq {
+            return Ok(());
+        }
+    }
 }
 
 pub(super) fn unlock(upstream: &dyn Upstream) {

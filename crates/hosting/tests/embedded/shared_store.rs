@@ -136,3 +136,16 @@ fn a_node_without_the_hosts_key_says_that_its_keys_keep_it_from_writing() {
     assert!(refusal.to_string().contains("`.keys(…)`"), "{refusal}");
     assert_eq!(store.rows.lock().unwrap().len(), rows);
 }
+
+#[test]
+fn one_sync_reads_to_the_end_of_a_store_that_returns_few_rows_at_a_time() {
+    let (mut site, store) = found();
+    let bo = site.open("bo");
+    site.revoke_with_both(&site.open("ada"));
+
+    store.fail(Some(Failure::ShortReads));
+    for node in [bo, site.open("newcomer")] {
+        node.sync().unwrap();
+        assert_eq!(recorded_stops(&node), 1);
+    }
+}

@@ -20,6 +20,8 @@ pub enum Failure {
     Outage,
     ReadsPanic,
     AppendsPanic,
+    /// A query with `LIMIT 2`.
+    ShortReads,
 }
 
 #[derive(Debug, Default)]
@@ -71,8 +73,13 @@ impl Upstream for Store {
             });
         }
         let rows = self.rows.lock().unwrap();
-        let mut wanted = rows.iter().filter(|row| row.head().seq >= head.seq);
-        wanted.try_for_each(|row| {
+        let limit = if self.has(Failure::ShortReads) {
+            2
+        } else {
+            rows.len()
+        };
+        let wanted = rows.iter().filter(|row| row.head().seq >= head.seq);
+        wanted.take(limit).try_for_each(|row| {
             take(&UpstreamBatch {
                 first: row.previous().seq + 1,
                 last: row.head().seq,
