@@ -110,6 +110,8 @@ impl Default for LedgerOptions {
 }
 
 /// Callbacks for a ledger's activity. They run synchronously, so a slow one delays readers and writers.
+///
+/// A callback must not call its ledger or node, because that deadlocks.
 pub trait LedgerObserver: Send + Sync {
     /// Called after entries were acknowledged, by this process or another.
     fn view_changed(&self, _view: &Arc<LedgerView>) {}

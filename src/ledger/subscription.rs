@@ -144,14 +144,19 @@ impl<S: Storage> Subscription<S> {
     ///
     /// # Errors
     /// [`LedgerError`] if the ledger can't be read, or no longer contains the last entry seen.
-    /// [`LedgerError::Closed`] after the last entry of a closed ledger.
+    /// [`LedgerError::Closed`] after the last entry of a closed ledger, or if it was closed while it was behind.
+    /// After [`LedgerError::Behind`], pause and call this again: no entry is lost.
     pub fn next_within(&mut self, patience: Duration) -> Result<Option<Entry>, Arc<LedgerError>> {
         let start = Instant::now();
         while self.read.is_empty() {
             // Read first, so that no entry from before the closing is missed.
             let is_closed = self.live.is_closed();
-            if self.read_on()? {
-                break;
+            match self.read_on() {
+                Ok(true) => break,
+                Ok(false) => {}
+                // A closed ledger never catches up, so a caller that waits for that would wait for ever.
+                Err(error) if is_closed && matches!(*error, LedgerError::Behind) => {}
+                Err(error) => return Err(error),
             }
             if is_closed {
                 return Err(LedgerError::Closed.into());

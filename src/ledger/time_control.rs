@@ -43,6 +43,13 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().time.is_trusted.store(true, SeqCst);
     }
 
+    /// Returns whether [`trust_clock`](Self::trust_clock) has been called.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn trusts_clock(&self) -> bool {
+        self.live().time.is_trusted.load(SeqCst)
+    }
+
     /// Confirms that the clock is right, after a jump or a long silence. Later jumps are detected again.
     pub fn confirm_time(&self) {
         let confirmed = ClockBaseline::default();

@@ -37,7 +37,7 @@ pub struct DatedEvent {
 /// An event. It either carries a signed statement, or is derived from the state and the time (EVENT-1).
 ///
 /// Its JSON can be stored anywhere and reformatted, and the signatures still verify. A ledger line is stricter: see
-/// [`read`](Self::read).
+/// [`read`](Self::read). Events round-trip only through JSON, and not through serde's other formats.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "operation", content = "data", rename_all = "snake_case")]

@@ -49,6 +49,10 @@ class Manual(unittest.TestCase):
         for page in ("README.md", "src/tour.md"):
             self.assertIn(program, (ROOT / page).read_text(), page)
 
+    def test_the_rust_guide_shows_the_service_as_it_is(self):
+        _, service = (ROOT / "crates/hosting/examples/nodes/service.rs").read_text().split("\n\n", 1)
+        self.assertIn(service, (ROOT / "docs/guides/rust.md").read_text())
+
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()
         self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/reference/error-codes.md")

@@ -1,10 +1,14 @@
-//! Follows a remote host and prints the answer for a model after each new entry.
+//! Follows a remote host and prints the answer for a model after each new entry, or each minute.
 //!
 //! `ALTHING_TOKEN=... cargo run --example follow -- DIR URL urn:model:triage`
 
-#![allow(clippy::disallowed_methods, reason = "a program reads its arguments")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a program reads its arguments, and waits"
+)]
 
 use std::path::Path;
+use std::time::Duration;
 
 use althing::Context;
 use althing::authorization::PinnedHeads;
@@ -29,6 +33,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             Ok(answer) => println!("{model}: {}", answer.reason()),
             Err(error) => println!("{model}: denied, because {error}"),
         }
-        entries.next().transpose()?;
+        match entries.next_within(Duration::from_secs(60)) {
+            Ok(_) => {}
+            // The next answer reports it.
+            Err(error) if error.code() == "ledger.behind" => {
+                std::thread::sleep(Duration::from_secs(1))
+            }
+            Err(error) => return Err(error.into()),
+        }
     }
 }

@@ -9,6 +9,10 @@
 
 #[path = "embedded/clocks.rs"]
 mod clocks;
+#[path = "embedded/example.rs"]
+mod example;
+#[path = "../examples/nodes/service.rs"]
+mod service;
 #[path = "embedded/shared_store.rs"]
 mod shared_store;
 #[path = "embedded/site.rs"]
@@ -75,19 +79,21 @@ fn an_installed_group_accepts_statements_signed_with_its_keys() {
 
 #[test]
 fn an_embedded_host_streams_a_decision_at_its_deadline() {
-    let group = undecided();
-    let host = TestNode::of(&group);
-    let mut events = host
-        .node()
-        .events(host.node().ledger().view().unwrap().head);
-    assert_eq!(operations(&mut events), [""; 0]);
+    for days in [8, 91] {
+        let group = undecided();
+        let host = TestNode::of(&group);
+        let mut events = host
+            .node()
+            .events(host.node().ledger().view().unwrap().head);
+        assert_eq!(operations(&mut events), [""; 0]);
 
-    host.set_time(group.now.saturating_add(Seconds::days(8)));
-    assert_eq!(is_allowed(host.node()), Some(true));
-    assert_eq!(
-        operations(&mut events),
-        ["consensus_reached", "authorization_granted"]
-    );
+        host.set_time(group.now.saturating_add(Seconds::days(days)));
+        assert_eq!(is_allowed(host.node()), Some(true));
+        assert_eq!(
+            operations(&mut events),
+            ["consensus_reached", "authorization_granted"]
+        );
+    }
 }
 
 #[test]

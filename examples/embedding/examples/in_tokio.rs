@@ -3,11 +3,13 @@
 //! A node's methods can wait for the disk or the network, so they run on blocking threads.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use althing::authorization::PinnedHeads;
 use althing::testing::{TestGroup, actions};
-use althing::{Context, Event, Head};
+use althing::{Context, Entry, Event, Head, LedgerError, Subscription};
 use althing_hosting::Node;
+use tokio::sync::mpsc::Sender;
 use tokio::task::spawn_blocking;
 
 #[tokio::main(flavor = "current_thread")]
@@ -24,14 +26,12 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let follower = spawn_blocking(|| builder.open()?.follow()).await??;
     let node = follower.node();
 
-    // This stream ends after an error or `close`, but not when the follower is dropped.
+    // This stream ends after `close` or a lasting error, but not when the follower is dropped.
     let (sender, mut entries) = tokio::sync::mpsc::channel(64);
-    let mut events = node.events(Head::GENESIS);
-    spawn_blocking(move || events.all(|entry| sender.blocking_send(entry).is_ok()));
+    let events = node.events(Head::GENESIS);
+    let stream = spawn_blocking(move || forward(events, &sender));
 
     while let Some(entry) = entries.recv().await {
-        // A service would pause here, and subscribe again after the last entry that it handled.
-        let entry = entry?;
         println!("{}", entry.event.operation());
         if matches!(entry.event, Event::AuthorizationGranted { .. }) {
             println!("triage may run: {}", may_run(node, "triage").await);
@@ -41,8 +41,29 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     // The runtime waits for its blocking threads, so it could not end while the stream is open.
     node.close();
+    drop(entries);
+    stream.await??;
     spawn_blocking(|| drop(follower)).await?;
     Ok(())
+}
+
+fn forward(mut events: Subscription, sender: &Sender<Entry>) -> Result<(), Arc<LedgerError>> {
+    loop {
+        match events.next_within(Duration::from_secs(60)) {
+            Ok(Some(entry)) => {
+                if sender.blocking_send(entry).is_err() {
+                    return Ok(());
+                }
+            }
+            Ok(None) => {}
+            Err(error) if error.code() == "ledger.behind" => {
+                eprintln!("waiting: {error}");
+                std::thread::sleep(Duration::from_secs(1));
+            }
+            Err(error) if error.code() == "ledger.closed" => return Ok(()),
+            Err(error) => return Err(error),
+        }
+    }
 }
 
 /// Any error is a denial.

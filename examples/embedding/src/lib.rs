@@ -28,16 +28,18 @@ impl Service {
         Ok(input * 2.0)
     }
 
-    /// Tells of every model that was recalled since the last time.
+    /// Tells of every model that was recalled since the last time. After an error, the next call misses nothing.
     pub fn recalls(&mut self) -> Result<Vec<Subject>, Box<dyn std::error::Error>> {
         let mut recalled = Vec::new();
-        let mut entries = self.ledger.subscribe(self.seen);
+        let mut seen = self.seen;
+        let mut entries = self.ledger.subscribe(seen);
         while let Some(entry) = entries.next_within(std::time::Duration::ZERO)? {
-            self.seen = entry.head();
+            seen = entry.head();
             if let Event::AuthorizationRevoked { subject, .. } = entry.event {
                 recalled.push(subject);
             }
         }
+        self.seen = seen;
         Ok(recalled)
     }
 }

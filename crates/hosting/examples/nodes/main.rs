@@ -1,19 +1,24 @@
-//! Three nodes share a store. One misses a revocation, and then all three restart, replay their ledgers and agree.
+//! Three nodes share a store. One misses a revocation and a new member, and rebuilds both when it restarts.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a service has threads, and waits"
+)]
+
+mod service;
 mod table;
 
-use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
+use std::thread;
 
-use althing::authorization::PinnedHeads;
-use althing::storage::Upstream;
-use althing::{Context, Decision::Approve, Founding, GrantKind, KeyStore, Proposal};
-use althing_hosting::Node;
+use althing::ledger::signing::claim;
+use althing::{Context, Decision::Approve, Founding, KeyStore, Proposal};
+use althing_hosting::{Node, StopRequest};
 use table::Table;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-const MEMBERS: [&str; 3] = ["ada", "bo", "cy"];
+const FOUNDERS: [&str; 3] = ["ada", "bo", "cy"];
 
 fn main() -> Result<()> {
     let dir = tempfile::tempdir()?;
@@ -23,64 +28,81 @@ fn main() -> Result<()> {
     let cy_key = keys("cy").create_signer("cy")?;
 
     let mut founding = Founding::builder("Clinics");
-    for name in MEMBERS {
+    for name in FOUNDERS {
         founding = founding.founder(keys(name).public(name)?);
     }
     let store = Table::found(founding.sign([&ada_key, &bo_key, &cy_key])?)?;
-    let start = |name: &str| open(&dir.path().join(name), &store);
+    let open = |name: &str| service::builder(&dir.path().join(name), Arc::clone(&store)).open();
 
-    println!("Three nodes start. ada and bo approve the model triage.");
-    let ada = start("ada")?;
-    let bo = start("bo")?;
-    let cy = start("cy")?;
-    let mut pass = |proposal| -> Result<()> {
-        let vote = ada.propose(&ada_key, proposal)?.proposal();
-        ada.vote(&mut ada_key, vote, Approve, "Proposed it".parse()?)?;
-        bo.sync()?;
-        bo.vote(&mut bo_key, vote, Approve, "Agreed".parse()?)?;
-        ada.sync()?;
-        Ok(())
-    };
-    pass(Proposal::authorize_model("triage"))?;
-    cy.sync()?;
-    println!("  cy's node answers: {}\n", answer(&cy)?);
+    let ada = open("ada")?;
+    let bo = open("bo")?;
+    let followers = [ada.follow()?, bo.follow()?];
+    // The group trusts ada's clock.
+    let (running, end) = mpsc::channel();
+    let trusted = Arc::clone(&ada);
+    let timekeeper = thread::spawn(move || service::keep_time(&trusted, end));
 
-    println!("cy's node goes down. ada and bo revoke triage.");
+    println!("ada and bo approve the model triage.");
+    let grant = ada
+        .propose(&ada_key, Proposal::authorize_model("triage"))?
+        .proposal();
+    ada.vote(&mut ada_key, grant, Approve, "Tested".parse()?)?;
+    bo.vote(&mut bo_key, grant, Approve, "Agreed".parse()?)?;
+    let cy = open("cy")?.follow()?;
+    let cursor = cy.node().ledger().view()?.head;
+    println!("  cy's node answers: {}\n", answer(cy.node())?);
+
+    println!("cy's node goes down. ada and bo revoke triage, and admit dee.\n");
     drop(cy);
-    pass(Proposal::revoke(GrantKind::Model, "triage"))?;
-    println!("  bo's node answers: {}\n", answer(&bo)?);
-
-    println!(
-        "All three restart. Each replays its own ledger, and fetches the entries that it missed."
-    );
-    let before = bo.ledger().view()?.state.hash();
-    drop((ada, bo));
-    println!("  NODE  REPLAYED  FETCHED  STATE     ANSWER");
-    for name in MEMBERS {
-        let node = start(name)?;
-        let replayed = node.ledger().view()?.head.seq;
-        // A service calls `follow` instead, to keep up.
-        node.sync()?;
-
-        let view = node.ledger().view()?;
-        let fetched = view.head.seq - replayed;
-        let state = view.state.hash().to_string();
-        println!(
-            "  {name:4}  {replayed:8}  {fetched:7}  {state:.8}  {}",
-            answer(&node)?
-        );
-        assert_eq!(view.state.hash(), before);
+    let request = StopRequest::revoke("triage".parse()?, "Unsafe".parse()?);
+    for (node, key) in [(&ada, &mut ada_key), (&bo, &mut bo_key)] {
+        // A service would ask a person about the clock.
+        service::stop(node, key, &request, || false)?;
     }
-    println!("\nAll three have the state that bo had before the restart.");
-    Ok(())
-}
 
-/// Opening verifies and replays the ledger in the node's own directory.
-fn open(dir: &Path, store: &Arc<dyn Upstream>) -> Result<Arc<Node>> {
-    let builder = Node::builder(dir.join("ledger"))
-        .pinned_heads(PinnedHeads::new(dir.join("state")))
-        .database(Arc::clone(store));
-    Ok(builder.open()?)
+    // dee proves that it holds its key. The claim has no secret, so dee can send it to ada as JSON.
+    let dee_key = keys("dee").create_signer("dee")?.key;
+    let machine_key = keys("dee").machine_keys().public("dee")?.key;
+    let ledger = ada.ledger().state()?.ledger;
+    let dee = claim(&dee_key, Some(machine_key), dee_key.node_id(), ledger)?;
+    let admission = ada
+        .propose(&ada_key, Proposal::add_node("dee", dee, 1))?
+        .proposal();
+    ada.vote(&mut ada_key, admission, Approve, "Welcome".parse()?)?;
+    bo.vote(&mut bo_key, admission, Approve, "Welcome".parse()?)?;
+    ada.sync()?;
+
+    let before = bo.ledger().state()?.hash();
+    drop(running);
+    timekeeper.join().map_err(|_| "the timekeeper panicked")?;
+    drop((followers, ada, bo));
+
+    println!("All three restart. Each replays its own ledger, and fetches what it has missed.");
+    println!("  NODE  REPLAYED  FETCHED  MEMBERS        ANSWER   STATE");
+    for name in FOUNDERS {
+        let node = open(name)?;
+        let replayed = node.ledger().view()?.head.seq;
+        let _follower = node.follow()?;
+        let fetched = node.ledger().view()?.head.seq - replayed;
+
+        // Unlike `view()?.state`, this includes the results of deadlines that nobody has recorded yet.
+        let state = node.ledger().state()?;
+        assert_eq!(state.hash(), before);
+        let members = state.members.iter().map(|(_, member)| member.name.as_str());
+        let members = Vec::from_iter(members).join(" ");
+        let answer = answer(&node)?;
+        let hash = state.hash().short();
+        println!("  {name:4}  {replayed:8}  {fetched:7}  {members}  {answer}  {hash}");
+    }
+
+    println!("\ncy's projection resumes after entry {}.", cursor.seq);
+    let cy = open("cy")?;
+    // A service closes its node when it shuts down. The stream then ends after the last fetched entry.
+    cy.close();
+    service::project(&cy, cursor, |entry| {
+        println!("  {:2} {}", entry.seq, entry.event.operation())
+    })?;
+    Ok(())
 }
 
 fn answer(node: &Node) -> Result<String> {

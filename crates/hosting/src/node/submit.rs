@@ -146,7 +146,9 @@ impl Node {
                     && TrustedClock::load(self.dir(), &view.state)
                         .is_none_or(|clock| !clock.counts(self.now())) =>
             {
-                time_after(view.state.now, self.now(), None)
+                let now = self.now();
+                let expected = self.ledger.trusts_clock().then_some(now);
+                time_after(view.state.now, now, expected)
                     .map(drop)
                     .map_err(|error| LedgerError::from(error).into())
             }

@@ -1,0 +1,75 @@
+//! The part that a service copies.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::Duration;
+
+use althing::authorization::PinnedHeads;
+use althing::ledger::signing::JournaledKey;
+use althing::storage::Upstream;
+use althing::{Entry, Head, LedgerError};
+use althing_hosting::{Node, NodeBuilder, NodeError, StopOutcome, StopRequest};
+
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Call `open` to verify and replay the ledger in `dir`, and then `follow` to keep up with the store.
+pub fn builder(dir: &Path, store: Arc<dyn Upstream>) -> NodeBuilder {
+    // No `.keys(…)`: a node that has them writes to the store only if the host's machine key is among them.
+    Node::builder(dir.join("ledger"))
+        .pinned_heads(PinnedHeads::new(dir.join("state")))
+        .database(store)
+}
+
+/// Passes each entry after `cursor` to `apply`, until the node is closed.
+pub fn project(
+    node: &Node,
+    cursor: Head,
+    mut apply: impl FnMut(Entry),
+) -> Result<(), Arc<LedgerError>> {
+    let mut events = node.events(cursor).read_only();
+    loop {
+        match events.next_within(PAUSE) {
+            Ok(Some(entry)) => apply(entry),
+            Ok(None) => {}
+            // The store is down, or the disk has stalled. The stream goes on where it was.
+            Err(error) if error.code() == "ledger.behind" => {
+                eprintln!("waiting: {error}");
+                std::thread::sleep(PAUSE);
+            }
+            Err(error) if error.code() == "ledger.closed" => return Ok(()),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Closes the votes whose deadline has passed, until the sender of `end` is dropped. Run it on one node only.
+pub fn keep_time(node: &Node, end: Receiver<()>) {
+    while end.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
+        if let Err(error) = node.record_deadlines() {
+            eprintln!("deadlines are not recorded: {error}");
+        }
+    }
+}
+
+/// Signs a stop. After 90 days without an entry, the first signer has to vouch for the clock.
+pub fn stop(
+    node: &Node,
+    key: &mut JournaledKey,
+    request: &StopRequest,
+    is_clock_right: impl FnOnce() -> bool,
+) -> Result<StopOutcome, NodeError> {
+    // A follower may not have another member's vote yet. A store that is down must not hold up the stop.
+    let answers = node.authorizer();
+    if answers.is_ok_and(|it| it.health().warning().is_none())
+        && let Err(error) = node.sync()
+    {
+        eprintln!("signing without the latest votes: {error}");
+    }
+
+    let writable = node.check_writable();
+    if writable.is_err_and(|error| error.code() == "clock.unconfirmed") && is_clock_right() {
+        node.confirm_time()?;
+    }
+    node.stop(key, request)
+}
