@@ -8,9 +8,11 @@ mod effect;
 mod files;
 mod plan;
 pub mod quotes;
+mod tally;
 mod votes;
 
 pub use effect::{Detail, changes, effect, effect_of};
 pub use files::all_files;
 pub use plan::{Needs, afterwards, plan};
+pub use tally::{ballots, requirements};
 pub use votes::{open_vote, passes_now};

@@ -151,7 +151,7 @@ pub fn decided(words: &str, view: &ProposalView) -> Text {
         text.quote(&format!("{} proposes", summary.proposer.name), title);
     }
     text.append(details::ending(view));
-    text.gap().append(details::ballots(view));
+    text.gap().append(terminal::ballots(view));
     text
 }
 

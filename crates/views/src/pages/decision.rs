@@ -185,6 +185,22 @@ pub(super) fn detail(view: &ProposalView, ballot: &Markup, links: LinkStyle) -> 
     }
 }
 
+/// A vote's count, its ballots and the reasons for its result, for the report of a simulation.
+pub fn count(view: &ProposalView) -> Markup {
+    let tally = Tally::of(&view.summary);
+    let votes = Votes {
+        view,
+        ballots: &[],
+        reader: None,
+        links: LinkStyle::Anchors,
+    };
+    html! {
+        p { strong { (tally.count()) } ", of " (tally.total) (tally.bar(None)) }
+        (votes.list())
+        @if let Some(end) = &view.ended { ul.plain { @for reason in &end.reasons { li { (reason) } } } }
+    }
+}
+
 /// The proposer's facts, arguments and cited files.
 pub fn case(description: &str, parameters: &Map<String, Value>, links: LinkStyle) -> Markup {
     let cited = citations(parameters, links);
