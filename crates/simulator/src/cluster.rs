@@ -4,6 +4,7 @@
 mod byzantine;
 mod context;
 mod gossip;
+mod guard;
 mod rounds;
 mod victims;
 
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use althing::ledger::cluster::{Batch, ConsensusMessage, MessageWatch, is_new, judge};
+use althing::ledger::cluster::{Batch, ConsensusMessage, MessageWatch, judge};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::rules::evidence::Evidence;
 use althing::storage::MemoryStore;
@@ -37,6 +38,7 @@ struct Value {
     height: u64,
     previous: Head,
     time: Timestamp,
+    accepted_by: Cell<MemberSet>,
     /// The events that the value leads to, or `None` if it is invalid. All nodes at `previous` would compute the same,
     /// so they share the result.
     verdict: OnceCell<Option<Decisions>>,
@@ -172,9 +174,8 @@ impl World<'_> {
                 }
             }
             ClusterEvent::Command(command) => {
-                if !node.has(&command) && is_new(&node.writer, &command, self.now).unwrap_or(false)
-                {
-                    node.mempool.push((command, false));
+                if !node.has(&command) && self.admits(member, &command).unwrap_or(false) {
+                    self.cluster.nodes[member].mempool.push((command, false));
                 }
             }
             ClusterEvent::Relayed(signed) => self.watch(member, &signed),
@@ -207,13 +208,14 @@ impl World<'_> {
 
     /// Adds a member's command to its own node's mempool, and broadcasts it.
     pub(crate) fn order(&mut self, member: usize, command: Command) {
-        let (node, command) = (&mut self.cluster.nodes[member], Rc::new(command));
-        match is_new(&node.writer, &command, self.now) {
+        let command = Rc::new(command);
+        match self.admits(member, &command) {
             Ok(false) => return,
             Err(objection) => return self.count_refusal(objection.code(), &objection),
             Ok(true) => {}
         }
 
+        let node = &mut self.cluster.nodes[member];
         match node.mempool.iter_mut().find(|(known, _)| *known == command) {
             Some((_, is_own)) => *is_own = true,
             None => {
@@ -306,14 +308,17 @@ impl World<'_> {
 
     /// Reports a halt, and equivocation that left no evidence.
     pub(crate) fn check_cluster(&mut self) {
-        let nodes = self
-            .honest_nodes
-            .iter()
-            .map(|member| &self.cluster.nodes[member]);
-        let waiting = nodes.filter(|node| !node.mempool.is_empty());
-        let stuck = waiting.filter_map(|node| Some((node.height(), node.driver.as_ref()?.round())));
+        let stuck = self.honest_nodes.iter().filter_map(|member| {
+            let node = &self.cluster.nodes[member];
+            node.writer
+                .state()
+                .members
+                .present(self.cluster.ids[member])?;
+            // A member that is no validator waits without a round of its own.
+            let round = node.driver.as_ref().map_or(0, |it| it.round().as_i64());
+            (!node.mempool.is_empty()).then_some((node.height(), round))
+        });
         if let Some((height, round)) = stuck.max() {
-            let round = round.as_i64();
             self.fail_cluster(Promise::Progress, ClusterFailure::Halt { height, round });
         }
 
@@ -327,9 +332,9 @@ impl World<'_> {
             .equivocations
             .iter()
             .find(|(member, height, round)| {
-                let report = self.cluster.rounds.get(&(*height, *round));
+                let mut decided = self.cluster.nodes.iter().flat_map(|node| &node.decided);
                 let node = self.members[*member].node;
-                report.is_some_and(|report| report.decided)
+                decided.any(|it| (it.value.height, it.round) == (*height, *round))
                     && !evidence.iter().any(|found| found.node == node)
             });
         if let Some((member, height, _)) = unnoticed.filter(|_| !is_lossy) {

@@ -13,7 +13,7 @@ use althing::{
     Statement, Timestamp,
 };
 
-use crate::member::{Opinions, opinion, opposite};
+use crate::member::{Opinions, opposite};
 use crate::random::Random;
 use crate::scenario::Behaviour;
 use crate::witness::Heard;
@@ -86,7 +86,8 @@ impl Turn<'_> {
     /// The decision that honest members don't want. They are against every unplanned proposal.
     #[must_use]
     pub fn unwanted(&self, on: &ProposalState) -> Decision {
-        opposite(opinion(self.opinions, on.id, 0))
+        let planned = self.opinions.get(&on.id);
+        opposite(planned.map_or(Decision::Reject, |it| it.honest.of(0)))
     }
 
     /// Sends a command to the host, after some hours.

@@ -1,5 +1,6 @@
 //! Generates random scenarios from a seed, with a mix of behaviours, votes and faults.
 
+use althing::authorization::quorum::{MIN_VALIDATORS, VALIDATOR_ROLE, is_quorum};
 use althing::rules::policy::Requirement;
 use althing::values::scope::Scope;
 use althing::values::slug::Slug;
@@ -187,6 +188,26 @@ fn round_faults(
         setup
             .rounds
             .extend(fault.map(|fault| RoundRule { fault, members }));
+    }
+    if random.percent(30) {
+        name_validators(random, &mut scenario.members, faulty)?;
+    }
+    Some(())
+}
+
+/// Makes the first few members the validators, unless a third of their weight would be faulty.
+fn name_validators(
+    random: &mut Random,
+    members: &mut [MemberPlan],
+    faulty: &[usize],
+) -> Option<()> {
+    let count = random.pick(MIN_VALIDATORS..members.len())?;
+    let weight = |member: usize| members[member].weight.get();
+    let honest = (0..count).filter(|member| !faulty.contains(member));
+    if is_quorum(honest.map(weight).sum(), (0..count).map(weight).sum()) {
+        for member in &mut members[..count] {
+            member.roles.insert(VALIDATOR_ROLE.parse().ok()?);
+        }
     }
     Some(())
 }

@@ -24,6 +24,7 @@
 //! A [`Simulation`] accepts your own adversary, invariant or rules. A [`Sweep`] computes which coalitions can decide,
 //! block or lock up a group, and compares Althing's rules with [others](RuleSet).
 
+mod ballots;
 mod cluster;
 mod dishonest;
 mod ending;
@@ -66,8 +67,6 @@ pub use host_attack::{HostAction, HostAdversary, HostTurn};
 pub use plan::{Opinion, PlannedAction};
 pub use promise::{Breach, CustomPromise, Promise};
 pub use replica::Engine;
-#[doc(hidden)]
-pub use report::ReportLine;
 pub use report::{Report, ReportRow, VoteReport};
 pub use rule_set::RuleSet;
 pub use scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, ScenarioError, VotePlan};
@@ -78,6 +77,8 @@ pub use sweep::{Sweep, SweepRow};
 pub use timing::{DecisionTime, Exposure, StopReach, StopReport};
 pub use trace::{RoundReport, RoundVote};
 pub use witness::Heard;
+
+use althing::authorization::quorum::{has_validator_role, is_quorum, select_validators};
 
 use crate::scenario::expect;
 use crate::setup::Setup;
@@ -300,7 +301,8 @@ impl<'f> Simulation<'f> {
             let report = self.run_file(file, seed).ok()?;
             // A cluster may fail anyway once a third of the weight is faulty, so shrinking must not cross that line.
             let (mut faulty, mut total) = (0, 0);
-            for member in file.scenario.each_member() {
+            let members = file.scenario.each_member();
+            for member in select_validators(members, |it| has_validator_role(&it.roles)) {
                 let is_faulty =
                     file.setup.is_byzantine(&member) || member.behaviour == Behaviour::Custom;
                 faulty += if is_faulty { member.weight.get() } else { 0 };
@@ -308,7 +310,7 @@ impl<'f> Simulation<'f> {
             }
             Some((
                 report.breach?.promise,
-                report.mode == Mode::Cluster && 3 * faulty >= total,
+                report.mode == Mode::Cluster && !is_quorum(total - faulty, total),
             ))
         })
     }

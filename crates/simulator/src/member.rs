@@ -12,8 +12,8 @@ use althing::{
     Ballot, Command, Decision, Entry, Event, NodeId, ProposalId, Refusal, State, Subject, Timestamp,
 };
 
+use crate::ballots::Intentions;
 use crate::founding::SimulatedVerifier;
-use crate::plan::Opinion;
 use crate::random::Random;
 use crate::replica::Replica;
 use crate::scenario::{Behaviour, MemberPlan};
@@ -27,7 +27,7 @@ pub(crate) struct Participant {
     /// The member's index in the scenario.
     pub(crate) number: usize,
     pub(crate) node: NodeId,
-    first_key: SeededKey,
+    pub(crate) first_key: SeededKey,
     /// The replacement keys that have been proposed for the member, with their numbers.
     pub(crate) later_keys: Vec<(usize, SeededKey)>,
     pub(crate) replica: Replica,
@@ -58,14 +58,7 @@ pub(crate) struct Participant {
 }
 
 /// The opinions of honest members, by proposal. They reject every unplanned proposal.
-pub(crate) type Opinions = BTreeMap<ProposalId, Opinion>;
-
-/// How the honest member with this index wants to vote.
-pub(crate) fn opinion(opinions: &Opinions, proposal: ProposalId, member: usize) -> Decision {
-    opinions
-        .get(&proposal)
-        .map_or(Decision::Reject, |it| it.of(member))
-}
+pub(crate) type Opinions = BTreeMap<ProposalId, Intentions>;
 
 pub(crate) const fn opposite(decision: Decision) -> Decision {
     match decision {
@@ -143,7 +136,11 @@ impl Participant {
             let Some(elector) = proposal.electorate.get(&self.node) else {
                 continue;
             };
-            let wanted = opinion(opinions, proposal.id, self.number);
+            let wanted = match opinions.get(&proposal.id) {
+                Some(planned) => planned.of(self.number, &self.name),
+                None => Some(Decision::Reject),
+            };
+            let Some(wanted) = wanted else { continue };
             let last = self.said.get(&proposal.id);
             // Replacing a member's key voids its ballots, so it has to vote again.
             let vote = elector.vote.as_ref();

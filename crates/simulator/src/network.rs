@@ -1,6 +1,9 @@
 //! The simulated network: crashes, partitions, message loss and delays.
 
+use std::collections::BTreeMap;
+
 use althing::State;
+use althing::authorization::quorum::validators;
 
 use crate::setup::Mode;
 use crate::trace::Fault;
@@ -180,9 +183,22 @@ impl World<'_> {
         present.map(|member| member.weight.get()).sum()
     }
 
-    /// The weight of the nodes that don't follow the protocol, and the total.
+    /// The weight of each member that takes part in consensus.
+    pub(crate) fn validators(&self, state: &State) -> BTreeMap<usize, u64> {
+        let seats = validators(state).into_iter().filter_map(|(node, seat)| {
+            let member = self.members.iter().position(|it| it.node == node)?;
+            Some((member, seat.weight.get()))
+        });
+        seats.collect()
+    }
+
+    /// The weight of the validators that don't follow the protocol, and of all validators.
     pub(crate) fn faulty_share(&self, state: &State) -> (u64, u64) {
-        let total = state.members.total_weight();
-        (total - self.weight(state, self.honest_nodes), total)
+        let all = MemberSet::from_iter(self.validators(state).into_keys());
+        let total = self.weight(state, all);
+        (
+            total - self.weight(state, all.and(self.honest_nodes)),
+            total,
+        )
     }
 }

@@ -84,7 +84,7 @@ fn group(rows: &[&SweepRow]) -> Markup {
         ]))
         (head(AGAINST, "If this many turn against the rest …", &[
             (Fate::Works, "the rest decides"), (Fate::Blocked, "nobody decides"),
-            (Fate::Lost, "TAKE-OVER"), (Fate::Majority, "the majority decides"),
+            (Fate::Lost, "TAKE-OVER"), (Fate::Majority, "decides if unopposed"),
         ]))
         @for (place, row) in rows.iter().enumerate() {
             @let y = HEAD + ROW * place as u64;

@@ -220,7 +220,7 @@ impl World<'_> {
             Ok(_) => {
                 proposer.outbox.push(command);
                 self.planned[place].attempts.push((id, now));
-                self.opinions.insert(id, plan.honest);
+                self.opinions.insert(id, self.intentions(place));
             }
             Err(refusal) => {
                 let planned = &mut self.planned[place];

@@ -3,6 +3,7 @@
 //! This file holds the data. `verdict`, `votes`, `heights`, `faults` and `story` put it into words, once, and `terminal`
 //! and `page` lay those out.
 
+mod ballots;
 mod chart;
 mod faults;
 mod heights;
@@ -12,13 +13,14 @@ mod quorum;
 mod story;
 mod terminal;
 mod verdict;
-mod votes;
+pub(crate) mod votes;
 pub(crate) mod warnings;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use althing::authorization::quorum::is_quorum;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
 use althing::{Digest, Entry, ProposalStatus, State, Timestamp};
@@ -92,6 +94,8 @@ struct PlayedScenario {
     setup: Setup,
     planned: Vec<Planned>,
     honest_nodes: MemberSet,
+    /// The weight of each validator at the end.
+    validators: BTreeMap<usize, u64>,
     /// The member whose ledger is reported, if another member's ledger conflicts with it.
     side_of_fork: Option<usize>,
     ended_at: Timestamp,
@@ -100,6 +104,7 @@ struct PlayedScenario {
 /// The ledger that a run has written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PlayedLedger {
+    pub(crate) start: Arc<State>,
     pub(crate) state: State,
     pub(crate) entries: Vec<Arc<Entry>>,
     /// The numbers of the members' keys.
@@ -138,6 +143,7 @@ impl Report {
         let reader = reader.unwrap_or_else(|| world.reference());
         let later_keys = world.members.iter().flat_map(|member| &member.later_keys);
         let ledger = PlayedLedger {
+            start: Arc::clone(&world.members[reader].replica.start),
             entries: world.members[reader].replica.entries.clone(),
             state: world.members[reader].replica.state.clone(),
             keys: later_keys
@@ -162,6 +168,7 @@ impl Report {
             setup: world.setup.clone(),
             planned: world.planned.clone(),
             honest_nodes: world.honest_nodes,
+            validators: world.validators(&ledger.state),
             side_of_fork: has_forked.then_some(reader),
             ended_at: world.now,
         };
@@ -215,23 +222,28 @@ impl Report {
 /// Returns a warning if a third of the weight or more was faulty in any state of the run.
 fn warning(world: &World<'_>, last: &State) -> Option<String> {
     let earlier = world.members.iter().flat_map(|member| &member.states);
-    let states = earlier.map(|(_, state)| state).chain([last]);
-    let share_outside = |honest: MemberSet| {
-        states.clone().find_map(|state| {
-            let total = state.members.total_weight();
-            let faulty = total - world.weight(state, honest);
-            (3 * faulty >= total).then(|| format!("{faulty} of {total}"))
-        })
+    let mut states = earlier.map(|(_, state)| state).chain([last]);
+    let third = |(faulty, total): (u64, u64)| {
+        (!is_quorum(total - faulty, total)).then(|| format!("{faulty} of {total}"))
     };
 
     if world.mode == Mode::Cluster
-        && let Some(share) = share_outside(world.honest_nodes)
+        && let Some(share) = states
+            .clone()
+            .find_map(|state| third(world.faulty_share(state)))
     {
         return Some(format!(
             "A third or more of the weight is faulty ({share}), so this cluster can fork or halt, whatever one run shows."
         ));
     }
-    let share = share_outside(world.honest_members().and(world.honest_nodes))?;
+
+    let honest = world.honest_members().and(world.honest_nodes).iter();
+    let honest = honest.filter(|it| !world.setup.votes_both_ways(&world.members[*it].name));
+    let honest = MemberSet::from_iter(honest);
+    let share = states.find_map(|state| {
+        let total = state.members.total_weight();
+        third((total - world.weight(state, honest), total))
+    })?;
     Some(format!(
         "A third or more of the weight is faulty ({share}), so votes may not end as the honest members want."
     ))
@@ -358,25 +370,6 @@ fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
 fn clause(names: &[impl fmt::Display], singular: &str, plural: &str) -> String {
     let verb = if names.len() == 1 { singular } else { plural };
     format!("{} {verb}", listed(names))
-}
-
-/// A line of a report's text. A terminal wraps the prose beside the label.
-#[derive(Debug, Default)]
-pub struct ReportLine {
-    /// The first column with its padding, or nothing.
-    pub label: String,
-    /// The rest of the line. It may contain untrusted names.
-    pub prose: String,
-}
-
-impl ReportLine {
-    pub(crate) fn split(text: &str) -> Vec<Self> {
-        let line = |prose: &str| Self {
-            label: String::new(),
-            prose: prose.to_owned(),
-        };
-        text.lines().map(line).collect()
-    }
 }
 
 impl fmt::Display for Breach {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use althing_views::layout::{Column, Table, Text, plural};
+use althing_views::layout::{Column, Table, plural};
 use serde::Serialize;
 
 use crate::report::warnings::{self, Concern};
-use crate::report::{Report, ReportLine};
+use crate::report::{Report, votes};
 use crate::timing::in_words;
 
 /// Collects the times and the warnings of runs.
@@ -15,6 +15,8 @@ pub struct SearchTimes {
     /// Keyed by the vote's index and title. The votes of different scenarios are pooled under `None`.
     votes: BTreeMap<Option<(usize, String)>, Samples>,
     warnings: BTreeMap<Concern, RepeatedWarning>,
+    /// What the times leave out.
+    pub caveat: Option<&'static str>,
 }
 
 /// The first run's warning about a concern, and the number of runs that had one.
@@ -61,6 +63,7 @@ impl SearchTimes {
     /// Adds a run. Only the runs of one scenario can be compared vote by vote.
     pub fn add(&mut self, report: &Report, is_one_scenario: bool) {
         let seed = report.seed;
+        self.caveat = self.caveat.or(votes::caveat(report));
         if is_one_scenario {
             for (concern, text) in warnings::of(report) {
                 let first = RepeatedWarning {
@@ -196,12 +199,5 @@ impl VoteTimes {
             .flat_map(|vote| &vote.to_decide)
             .max_by_key(length);
         Some(stop.or(decision)?.worst_seed)
-    }
-
-    /// The lines of this vote's [table](Self::table).
-    #[must_use]
-    pub fn lines(&self) -> Vec<ReportLine> {
-        let table = Self::table(std::slice::from_ref(self));
-        ReportLine::split(&Text::new().table(table).plain())
     }
 }

@@ -79,11 +79,20 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
                 named.retain(|name| *name != member.name);
             }
             setup.rounds.retain(|rule| !rule.members.is_empty());
+            for ballots in setup.ballots.values_mut() {
+                ballots.remove(&member.name);
+            }
         });
     }
 
     for place in (0..scenario.votes.len()).rev() {
-        offer(&|scenario, _| drop(scenario.votes.remove(place)));
+        offer(&|scenario, setup| {
+            scenario.votes.remove(place);
+            setup.ballots.remove(&place);
+            for (later, ballots) in setup.ballots.split_off(&place) {
+                setup.ballots.insert(later - 1, ballots);
+            }
+        });
     }
     for place in 0..scenario.outages.len() {
         offer(&|scenario, _| drop(scenario.outages.remove(place)));

@@ -28,7 +28,7 @@ impl World<'_> {
         if self.scenario.rules != RuleSet::Althing || !self.is_validly_proposed(place) {
             return None;
         }
-        if plan.honest != Opinion::Approve || !self.is_majority(self.honest_members()) {
+        if !self.has_honest_majority(place) {
             return None;
         }
 
@@ -39,6 +39,18 @@ impl World<'_> {
             .filter(|vote| vote.day >= plan.day);
         let is_reversed = later.any(|vote| vote.propose.allowed().as_ref() == Some(&model));
         (!is_reversed).then_some(model)
+    }
+
+    /// Returns whether the scenario lets honest members with a majority approve a planned vote.
+    pub(crate) fn has_honest_majority(&self, place: usize) -> bool {
+        let planned = self.intentions(place);
+        if planned.ballots.is_empty() && planned.honest != Opinion::Approve {
+            return false;
+        }
+        let approvers = self.honest_members().iter().filter(|member| {
+            planned.of(*member, &self.members[*member].name) == Some(Decision::Approve)
+        });
+        self.is_majority(approvers.collect())
     }
 
     /// Returns whether a planned proposal was signed, and is in the ledger or can still enter it.

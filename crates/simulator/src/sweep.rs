@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use althing::authorization::quorum::{has_validator_role, is_quorum, select_validators};
 use althing::keys::seeded::SeededKey;
 use althing::rules::action::{Action, FreezeTarget, GrantTerms, Matter, RevocationTerms};
 use althing::values::time::Seconds;
@@ -33,7 +34,8 @@ pub struct SweepRow {
     pub matters: Vec<Matter>,
     /// The weight of the whole group.
     pub total: u64,
-    /// The smallest weight that passes a proposal alone; `None` if not even the whole group can.
+    /// The smallest weight that passes a proposal unopposed, or with the help of objections;
+    /// `None` if not even the whole group can.
     pub decides: Option<u64>,
     /// The smallest weight that blocks a proposal by not voting, while all others approve.
     pub silence: Option<u64>,
@@ -70,8 +72,13 @@ impl Sweep {
     /// # Errors
     /// Never: all of them can be founded.
     pub fn over_typical_groups() -> Result<Self, ScenarioError> {
-        let groups: Result<Vec<Scenario>, _> = TYPICAL.iter().map(|text| text.parse()).collect();
-        Self::over(&groups?, &RuleSet::ALL)
+        Self::over_files(&Self::typical_groups()?, &RuleSet::ALL)
+    }
+
+    /// The built-in groups.
+    #[doc(hidden)]
+    pub fn typical_groups() -> Result<Vec<ScenarioFile>, ScenarioError> {
+        TYPICAL.iter().map(|text| text.parse()).collect()
     }
 
     /// Sweeps the members and policy of each scenario, under each rule set. For a cluster, use
@@ -145,6 +152,8 @@ struct Coalitions {
     mode: Mode,
     keys: Vec<SeededKey>,
     weights: Vec<u64>,
+    /// The founders that take part in consensus.
+    validators: Vec<usize>,
     /// For each coalition, whether each founder belongs to it.
     coalitions: Vec<Vec<bool>>,
 }
@@ -176,14 +185,19 @@ impl Coalitions {
             if coalitions.len() > MAX_COALITIONS {
                 return Err(ScenarioError::Value {
                     place: "members".to_owned(),
-                    expected: "at most ten that differ in weight or roles".to_owned(),
-                    found: "more".to_owned(),
+                    expected: format!(
+                        "at most {MAX_COALITIONS} coalitions (add one to the size of each tier of equal weight and roles, and multiply)"
+                    ),
+                    found: "more; use fewer tiers or members".to_owned(),
                 });
             }
         }
 
         Ok(Self {
             mode,
+            validators: select_validators(Vec::from_iter(0..members.len()), |place| {
+                has_validator_role(&members[*place].1.roles)
+            }),
             keys: members.iter().map(|(number, _)| key(*number)).collect(),
             weights: members
                 .iter()
@@ -203,10 +217,12 @@ impl Coalitions {
     }
 
     /// Returns whether nothing is recorded while all other members are silent. A cluster needs more than two thirds of
-    /// the weight for each entry.
+    /// the validators' weight for each entry.
     fn halts_alone(&self, coalition: &[bool]) -> bool {
-        self.mode == Mode::Cluster
-            && self.weight(coalition, true) <= 2 * self.weight(coalition, false)
+        let weight = |member: &usize| self.weights[*member];
+        let running = self.validators.iter().filter(|member| coalition[**member]);
+        let total = self.validators.iter().map(weight).sum();
+        self.mode == Mode::Cluster && !is_quorum(running.map(weight).sum(), total)
     }
 
     fn row(&self, group: &str, rules: RuleSet, matter: Matter, trial: &Trial) -> SweepRow {
@@ -337,7 +353,7 @@ impl fmt::Display for Sweep {
                 writeln!(f, "{group}, weight {}", row.total)?;
                 writeln!(
                     f,
-                    "  {:<24}{:<35}decides  silent  against  lying",
+                    "  {:<24}{:<35}unopposed  silent  against  lying",
                     "rules", "vote on"
                 )?;
             }
@@ -347,7 +363,7 @@ impl fmt::Display for Sweep {
             let [rejection, lies] = [row.rejection, row.lies].map(number);
             let (rules, matter, remarks) = (row.rules.label(), row.votes_on(), row.remarks());
             let line = format!(
-                "  {rules:<24}{matter:<35}{decides:>7}{silence:>8}{rejection:>9}{lies:>7}  {remarks}"
+                "  {rules:<24}{matter:<35}{decides:>9}{silence:>8}{rejection:>9}{lies:>7}  {remarks}"
             );
             writeln!(f, "{}", line.trim_end())?;
         }

@@ -190,10 +190,16 @@ impl World<'_> {
     pub(crate) fn stop_reports(&self, state: &State) -> Vec<StopReport> {
         let plans = self.scenario.votes.iter().zip(&self.planned).enumerate();
         let stops = plans.filter_map(|(vote, (plan, planned))| {
-            let model = plan
-                .propose
-                .stopped()
-                .filter(|_| plan.honest == Opinion::Approve)?;
+            let model = plan.propose.stopped()?;
+            let is_expected = if self.setup.ballots.contains_key(&vote) {
+                let status = planned.vote(state).map(|it| it.status);
+                status == Some(ProposalStatus::Passed) || self.has_honest_majority(vote)
+            } else {
+                plan.honest == Opinion::Approve
+            };
+            if !is_expected {
+                return None;
+            }
             let (proposed_at, (_, signed_last)) =
                 (planned.proposed_at()?, planned.attempts.last()?);
 

@@ -33,7 +33,7 @@ pub struct RoundReport {
     pub prevotes: BTreeMap<Slug, RoundVote>,
     /// The precommits that were sent.
     pub precommits: BTreeMap<Slug, RoundVote>,
-    /// Whether a node decided in this round.
+    /// Whether a node decided on this round's precommits.
     pub decided: bool,
 }
 
@@ -160,13 +160,17 @@ pub(crate) struct ByzantineMessage {
 /// What a height's [`RoundReport`]s leave out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct HeightTrace {
-    /// The weight of each member that has a seat.
+    /// The weight of each validator.
     pub(crate) weights: BTreeMap<usize, u64>,
     pub(crate) decisions: BTreeMap<usize, NodeDecision>,
     pub(crate) byzantine_messages: Vec<ByzantineMessage>,
 }
 
 impl HeightTrace {
+    pub(crate) fn decided_at(&self) -> Option<Timestamp> {
+        self.decisions.values().map(|it| it.at).min()
+    }
+
     pub(crate) fn total_weight(&self) -> u64 {
         self.weights.values().sum()
     }

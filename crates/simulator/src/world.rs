@@ -144,7 +144,8 @@ impl<'s> World<'s> {
             .collect();
         let innocent = members
             .iter()
-            .filter(|member| member.is_honest() && honest_nodes.contains(member.number));
+            .filter(|member| member.is_honest() && honest_nodes.contains(member.number))
+            .filter(|member| !setup.votes_both_ways(&member.name));
         let innocent = innocent.map(|member| member.node).collect();
 
         let mut world = Self {
@@ -426,6 +427,7 @@ impl<'s> World<'s> {
         if self.observed_until.is_none() {
             self.propose_planned(member);
             if self.members[member].is_honest() {
+                self.hear_double_votes(member);
                 let state = self.signing_state(member);
                 self.members[member].vote(&state, self.now, &self.opinions, &mut self.random);
                 self.members[member].read_news();

@@ -7,6 +7,8 @@
     reason = "tests read files and the environment, and fail loudly"
 )]
 
+#[path = "scenarios/ballots.rs"]
+mod ballots;
 #[path = "scenarios/host.rs"]
 mod host;
 #[path = "scenarios/modes.rs"]
@@ -15,6 +17,10 @@ mod modes;
 mod pace;
 #[path = "scenarios/reports.rs"]
 mod reports;
+#[path = "../../cluster/tests/it/situations/table.rs"]
+mod situations;
+#[path = "scenarios/validators.rs"]
+mod validators;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -104,7 +110,8 @@ fn check_gallery(play: impl Fn(&str) -> Report) {
         &'static [&'static str],
         Option<Promise>,
     );
-    let cases: [(&str, Expected); 11] = [
+    let cases: [(&str, Expected); 12] = [
+        ("close-vote", (&[Passed], &["vendor"], None)),
         ("held-objections", (&[Passed], &[], Some(Promise::LastWord))),
         ("hidden-revocation", (&[Passed, Passed], &[], None)),
         (

@@ -1,6 +1,8 @@
 //! `althing simulate`: simulate groups with dishonest members, and compare voting rules.
 
+use std::io::{IsTerminal as _, Write as _, stderr};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use althing::ProposalStatus;
 use althing_hosting::internal::codes;
@@ -33,7 +35,7 @@ Example group.toml:
   name = \"One of five lies\"
   members = [{ name = \"clinic\", count = 4 }, { name = \"bank\", behaviour = \"liar\" }]
   votes = [
-      { day = 0, propose = { authorize = \"triage\" } },
+      { day = 0, propose = { authorize = \"triage\" }, ballots = { clinic-4 = \"none\" } },
       { day = 3, propose = { remove = \"bank\" } },
   ]
   host = [{ attack = \"delay\", statements = \"ballots\", hours = 12 }]
@@ -135,23 +137,32 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
             Ok(exit)
         }
         SimulateCommand::Search(it) => {
-            let report = search(it)?;
+            let report = search(it, output);
+            show_progress(output, "");
+            let report = report?;
             output.report(&report);
             Ok(exit(report.counterexample.is_some()))
         }
         SimulateCommand::Sweep(it) => {
-            let sweep = if it.groups.is_empty() {
-                Sweep::over_typical_groups()?
+            let groups = if it.groups.is_empty() {
+                Sweep::typical_groups()?
             } else {
-                let groups: Result<Vec<_>, _> =
-                    it.groups.iter().map(|path| read_scenario(path)).collect();
-                Sweep::over_files(&groups?, &RuleSet::ALL)?
+                let groups = it.groups.iter().map(|path| read_scenario(path));
+                groups.collect::<Result<_, _>>()?
             };
+            let mut sweep = Sweep { rows: Vec::new() };
+            let mut tables = Text::new();
+            for group in groups {
+                let lint = group.lint()?;
+                let rows = Sweep::over_files(&[group], &RuleSet::ALL)?.rows;
+                tables.append(swept_group(&lint, &rows)).gap();
+                sweep.rows.extend(rows);
+            }
 
             if let Some(path) = &it.svg {
                 write_text(path, &sweep.to_svg(), output)?;
             }
-            output.report(&sweep);
+            output.report(&SweepReport { sweep, tables });
             Ok(ExitReason::Ok)
         }
     }
@@ -208,6 +219,8 @@ struct SearchReport {
     #[serde(skip)]
     warnings: Vec<String>,
     #[serde(skip)]
+    caveat: Option<&'static str>,
+    #[serde(skip)]
     runs_with_accused: usize,
     #[serde(skip)]
     title: String,
@@ -227,7 +240,24 @@ struct Counterexample {
     smallest: ScenarioFile,
 }
 
-fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
+/// Replaces the progress line, if a person is watching.
+fn show_progress(output: &CliOutput, line: &str) {
+    if stderr().is_terminal() && !output.is_quiet() {
+        // The search goes on even if the terminal has gone.
+        let _ = write!(stderr(), "\r\x1b[K{line}");
+    }
+}
+
+fn progress(done: u64, runs: u64, elapsed: Duration) -> String {
+    let line = format!("Run {} of {runs}", done + 1);
+    let seconds_left = elapsed.as_secs().saturating_mul(runs - done) / done.max(1);
+    match seconds_left / 60 {
+        0 => line,
+        minutes => format!("{line}, about {minutes} min left (--runs sets the number)"),
+    }
+}
+
+fn search(search: &SearchArgs, output: &CliOutput) -> Result<SearchReport, CliError> {
     let (mut found, simulation) = (SearchReport::default(), Simulation::default());
     if search.rules != RuleSet::Althing && search.mode != Mode::Rules {
         let problem = "real nodes run only Althing's rules; leave out --rules or --mode";
@@ -242,7 +272,10 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
     };
 
     let mut times = SearchTimes::default();
+    let started = Instant::now();
     for seed in search.from..search.from.saturating_add(search.runs) {
+        let line = progress(seed - search.from, search.runs, started.elapsed());
+        show_progress(output, &line);
         let file = match (&given, search.rules) {
             (Some(given), _) => given.clone(),
             (None, RuleSet::Althing) => ScenarioFile::generate(search.mode, seed),
@@ -268,6 +301,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         }
 
         if report.breach.is_some() {
+            show_progress(output, &format!("Shrinking the violation of seed {seed}"));
             let smallest = simulation.smallest_file(&file, seed);
             found.counterexample = Some(Counterexample {
                 report: simulation.run_file(&smallest, seed)?,
@@ -280,6 +314,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
     }
 
     found.warnings = times.warnings();
+    found.caveat = times.caveat;
     found.times = times.finish();
     Ok(found)
 }
@@ -321,6 +356,9 @@ impl SearchReport {
             text.warning(escaped(warning));
         }
         text.gap().table(VoteTimes::table(&self.times)).gap();
+        if let Some(caveat) = self.caveat {
+            text.line(caveat);
+        }
         if let (Some(file), Some(seed)) = (&self.file, VoteTimes::worst_seed(&self.times)) {
             text.line(format!(
                 "To see a run with the worst time: althing simulate run {file} --seed {seed}"
@@ -378,29 +416,47 @@ impl CommandReport for RunReport {
     }
 }
 
-impl CommandReport for Sweep {
+/// A sweep, with each group's lint and table.
+#[derive(Serialize)]
+#[serde(transparent)]
+struct SweepReport {
+    sweep: Sweep,
+    #[serde(skip)]
+    tables: Text,
+}
+
+impl CommandReport for SweepReport {
     const SCHEMA: &'static str = "althing.simulate-sweep/1";
 
     fn text(&self) -> String {
-        let mut text = Text::new();
-        for rows in self.rows.chunk_by(|one, next| one.group == next.group) {
-            let heading = format!("{}, weight {}", escaped(&rows[0].group), rows[0].total);
-            text.heading(&heading).table(sweep_table(rows)).gap();
-        }
-        text.line(
-            "Each number is the least weight that decides a vote alone, or that blocks it by staying silent, by voting \
-             against it, or by lying.",
-        )
+        let mut text = self.tables.clone();
+        text.line("Unopposed: the least weight that passes a vote if nobody rejects it, or if an objection helps.")
+        .line("Silent, against, lying: the least weight that blocks a vote in that way, even if all others approve.")
         .line("Take-over: a single member, or at most half of the weight, can decide.")
         .line("Lock-up: members with a majority of the weight can't decide while the others are silent.")
         .to_string()
     }
 }
 
+fn swept_group(lint: &[String], rows: &[SweepRow]) -> Text {
+    let mut text = Text::new();
+    if let Some(row) = rows.first() {
+        text.heading(&format!("{}, weight {}", escaped(&row.group), row.total));
+    }
+    if lint.is_empty() {
+        text.line("Under Althing's rules, no member can veto what all the others approve.");
+    }
+    for remark in lint {
+        text.warning(escaped(remark));
+    }
+    text.gap().table(sweep_table(rows));
+    text
+}
+
 fn sweep_table(rows: &[SweepRow]) -> Table {
     let mut table = Table::new([
         Column::fixed("rules"),
-        Column::number("decides"),
+        Column::number("unopposed"),
         Column::number("silent"),
         Column::number("against"),
         Column::number("lying"),

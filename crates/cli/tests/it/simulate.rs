@@ -75,3 +75,23 @@ fn a_search_warns_of_a_late_proposal_and_a_missed_stop() {
         assert!(words.contains(passage), "{passage} in {shown}");
     }
 }
+
+#[test]
+fn a_sweep_names_a_veto_before_its_table() {
+    let place = Place::empty();
+    place.file(
+        "group.toml",
+        "name = 'Ours'
+        members = [{ name = 'large', weight = 60 }, { name = 'small', count = 2, weight = 20 }]",
+    );
+    let shown = place.ok("simulate sweep group.toml").stdout;
+    let (lint, _) = shown.split_once("RULES").unwrap();
+    assert!(lint.contains("large alone can veto"), "{shown}");
+}
+
+#[test]
+fn a_search_of_a_cluster_has_the_caveat_and_no_progress_in_a_pipe() {
+    let shown = Place::empty().ok("simulate search --mode cluster --runs 1");
+    assert!(shown.stdout.contains("Only stops in the ledger count"));
+    assert_eq!(shown.stderr, "");
+}

@@ -21,6 +21,7 @@ mod members;
 mod network;
 mod restores;
 mod schedules;
+mod situations;
 mod starts;
 #[path = "../../../../tests/support/mod.rs"]
 mod support;

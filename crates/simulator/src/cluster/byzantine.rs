@@ -239,6 +239,9 @@ impl World<'_> {
         let state = self.cluster.nodes[liar].writer.state();
         let weight = |node| self.weight(state, MemberSet::default().with(node));
         let honest = self.honest_nodes.iter().map(|node| (node, weight(node)));
+        // A lie to a member that only votes on proposals would be wasted.
+        let validators = self.validators(state);
+        let honest = honest.filter(|(node, weight)| *weight == 0 || validators.contains_key(node));
         let mut known = self.cluster.victims.borrow_mut();
         *known
             .entry(honest.collect())

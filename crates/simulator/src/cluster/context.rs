@@ -1,10 +1,11 @@
 //! The types that Malachite's state machine asks for. It sees values only by their ids, and no signatures.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
 
 use althing::ledger::cluster::proposer_index;
-use althing::{Digest, NodeId, State};
+use althing::{Digest, NodeId};
 use arc_malachitebft_core_types::{
     self as core, LinearTimeouts, NilOrVal, Round, SignedExtension, VoteType,
 };
@@ -70,17 +71,16 @@ impl core::Validator<EngineContext> for Validator {
     }
 }
 
-/// The members in the order of their ids, as in a real cluster. The rules never leave a group without members.
+/// The validators in the order of their ids, as in a real cluster. The rules never leave a group without members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Validators(Vec<Validator>);
 
 impl Validators {
     /// `ids` has each member's id at its index.
-    pub(crate) fn of(state: &State, ids: &[NodeId]) -> Self {
-        let present = ids.iter().enumerate().filter_map(|(member, id)| {
-            let weight = state.members.present(*id)?.weight.get();
-            let member = Id(member);
-            Some(Validator { member, weight })
+    pub(crate) fn of(weights: &BTreeMap<usize, u64>, ids: &[NodeId]) -> Self {
+        let present = weights.iter().map(|(&member, &weight)| Validator {
+            member: Id(member),
+            weight,
         });
         let mut validators: Vec<Validator> = present.collect();
         validators.sort_by_key(|validator| ids[validator.member.0]);

@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use althing::ledger::cluster::{ConsensusMessage, is_new};
+use althing::ledger::cluster::ConsensusMessage;
 
 use super::{ClusterEvent, Message};
 use crate::scenario::Behaviour;
@@ -85,9 +85,7 @@ impl World<'_> {
         }
 
         let commands = node.mempool.iter().filter(|(command, is_own)| {
-            *is_own
-                && !peer.has(command)
-                && is_new(&node.writer, command, self.now).unwrap_or(false)
+            *is_own && !peer.has(command) && self.admits(from, command).unwrap_or(false)
         });
         let commands = commands.map(|(command, _)| ClusterEvent::Command(Rc::clone(command)));
         let mut events: Vec<ClusterEvent> = commands.collect();

@@ -1,9 +1,9 @@
 //! One node's rounds: what goes into Malachite's state machine, and what the node does with its outputs.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
-use althing::ledger::cluster::{MAX_COMMANDS, check_time, is_new, select, timeouts};
+use althing::ledger::cluster::{MAX_COMMANDS, check_time, select, timeouts};
 use althing::rules::consensus::ConsensusStep;
 use althing::{Command, Digest, Timestamp};
 use arc_malachitebft_core_driver::{Driver, Input, Output, ThresholdParams};
@@ -42,10 +42,7 @@ impl World<'_> {
     pub(super) fn start_height(&mut self, member: usize) -> bool {
         let (node, now) = (&self.cluster.nodes[member], self.now);
         let (height, state) = (node.height(), node.writer.state());
-        if node.driver.is_some()
-            || self.links.is_down(member)
-            || state.members.present(self.cluster.ids[member]).is_none()
-        {
+        if node.driver.is_some() || self.links.is_down(member) {
             return false;
         }
 
@@ -65,19 +62,17 @@ impl World<'_> {
             return false;
         }
 
-        let weights = &mut self.trace.height(height).weights;
-        if weights.is_empty() {
-            for (number, id) in self.cluster.ids.iter().enumerate() {
-                weights.extend(
-                    state
-                        .members
-                        .present(*id)
-                        .map(|seat| (number, seat.weight.get())),
-                );
-            }
+        // Other members only follow the validators' decisions.
+        let weights = self.validators(state);
+        if !weights.contains_key(&member) {
+            return false;
+        }
+        let validators = Validators::of(&weights, &self.cluster.ids);
+        let traced = self.trace.height(height);
+        if traced.weights.is_empty() {
+            traced.weights = weights;
         }
 
-        let validators = Validators::of(state, &self.cluster.ids);
         let early = Vec::from_iter(node.log.iter().map(|(message, _)| Rc::clone(message)));
         let thresholds = ThresholdParams::default();
         let driver = Driver::new(
@@ -155,7 +150,7 @@ impl World<'_> {
                     return;
                 };
                 let is_valid = check_time(value.time, self.now, number(driver.round())).is_ok()
-                    && node.judge(value).is_some();
+                    && self.accepts(member, value);
                 let proposal = ValueProposal {
                     height,
                     round,
@@ -195,7 +190,12 @@ impl World<'_> {
                 let node = &self.cluster.nodes[member];
                 let waiting = node.mempool.iter().take(MAX_COMMANDS);
                 let offered = waiting.map(|(command, _)| Command::clone(command));
-                if let Ok((commands, time)) = select(&node.writer, offered.collect(), self.now) {
+                let mut offered = Vec::from_iter(offered);
+                // Changes that are harmless one by one may halt the cluster together.
+                while self.check_running(member, &offered).is_err() {
+                    offered.truncate(offered.len() / 2);
+                }
+                if let Ok((commands, time)) = select(&node.writer, offered, self.now) {
                     let id = self.new_value(member, commands, time);
                     self.drive(member, Input::ProposeValue(round, Id(id)));
                 }
@@ -248,6 +248,7 @@ impl World<'_> {
             height: node.height(),
             previous: *node.writer.head(),
             time,
+            accepted_by: Cell::default(),
             verdict: OnceCell::new(),
             entries: OnceCell::new(),
         };
@@ -300,16 +301,18 @@ impl World<'_> {
         (node.driver, node.timers) = (None, Vec::new());
         node.log
             .retain(|(message, _)| message.signed.0.height > value.height);
-        let writer = &node.writer;
-        (node.mempool).retain(|(command, _)| is_new(writer, command, now).unwrap_or(false));
         let against = node.watch.decide(value.height, round, value.id);
 
-        let lines = &writer.store().bytes()[stored..];
+        let lines = &node.writer.store().bytes()[stored..];
         let checker = &mut self.checker;
         for entry in value.entries.get_or_init(|| read_entries(lines)) {
             let mut watch = |before: &_, entry: &_| checker.see(before, entry);
             self.members[member].replica.take(entry.clone(), &mut watch);
         }
+
+        let mut mempool = std::mem::take(&mut node.mempool);
+        mempool.retain(|(command, _)| self.admits(member, command).unwrap_or(false));
+        self.cluster.nodes[member].mempool = mempool;
 
         self.observe(member);
         let decision = NodeDecision {
@@ -322,7 +325,7 @@ impl World<'_> {
             .height(value.height)
             .decisions
             .insert(member, decision);
-        if let Some(report) = self.cluster.rounds.get_mut(&(value.height, round)) {
+        if let Some(report) = self.cluster.rounds.get_mut(&(value.height, quorum_round)) {
             report.decided = true;
         }
         self.check_agreement(member, &value);

@@ -15,7 +15,7 @@ use crate::timing::in_words;
 use crate::trace::{
     ByzantineMessage, DecisionSource, HeightTrace, NodeDecision, RoundReport, RoundVote,
 };
-use crate::world::{SECOND, day_of};
+use crate::world::SECOND;
 
 /// The most rounds to show of one height.
 const ROUNDS_SHOWN: usize = 3;
@@ -143,27 +143,6 @@ pub(super) fn others(heights: &[Height<'_>], shown: &[&Height<'_>]) -> Option<St
     (!numbers.is_empty()).then(|| format!("{count}: {}.", listed(numbers)))
 }
 
-/// Tells the longest time for which a height waited for a quorum.
-pub(super) fn quorum_warning(heights: &[Height<'_>]) -> Option<String> {
-    let waits = Vec::from_iter(
-        heights
-            .iter()
-            .filter_map(|height| Some((height.quorum_loss()?, height))),
-    );
-    let (loss, height) = waits.iter().max_by_key(|(loss, _)| loss.micros)?;
-    let wait = short_time(loss.micros);
-    let number = height.number;
-    let day = day_of(loss.began_at);
-    Some(match waits.len() {
-        1 => format!(
-            "The cluster lost its quorum: from day {day}, height {number} waited {wait} for it."
-        ),
-        count => format!(
-            "The cluster had no quorum at {count} heights. Height {number} waited longest: {wait}, from day {day}."
-        ),
-    })
-}
-
 pub(super) fn double_voters(round: &RoundReport) -> BTreeSet<&Slug> {
     let votes = round.prevotes.iter().chain(&round.precommits);
     let conflicting = votes.filter(|(_, vote)| **vote == RoundVote::Conflicting);
@@ -252,7 +231,7 @@ impl<'r> Height<'r> {
     /// The wait for a quorum, if one came back and decided.
     fn quorum_loss(&self) -> Option<QuorumLoss> {
         let period = self.started_at()..self.first_decision()?.at;
-        QuorumLoss::during(self.report, self.trace, period)
+        QuorumLoss::during(self.report, period)
     }
 
     pub(super) fn trouble(&self) -> Trouble {
@@ -347,7 +326,7 @@ impl<'r> Height<'r> {
         let mut sentences = self.absences();
         if let Some(loss) = self.quorum_loss() {
             sentences.push(format!(
-                "For {}, the connected members weighed only {} of {}, and a quorum is {}.",
+                "For {}, the connected validators weighed only {} of {}, and a quorum is {}.",
                 short_time(loss.micros),
                 loss.weight,
                 self.trace.total_weight(),
@@ -361,7 +340,9 @@ impl<'r> Height<'r> {
 
     fn catching_up(&self) -> Option<String> {
         let mut late = Vec::from_iter(self.honest_decisions());
-        late.retain(|(_, decision)| decision.source == DecisionSource::CatchUp);
+        late.retain(|(member, decision)| {
+            self.trace.weights.contains_key(member) && decision.source == DecisionSource::CatchUp
+        });
         let last = late.iter().map(|(_, decision)| decision.at).max()?;
         let after = last
             .as_micros()

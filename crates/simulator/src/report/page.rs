@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use super::heights::{self, Cell, Height, MemberCells, RoundTable, Trouble};
 use super::story::Story;
 use super::verdict::{self, Verdict};
-use super::{PlayedLedger, Report, chart, lanes, listed, votes};
+use super::{PlayedLedger, Report, ballots, chart, lanes, listed, votes};
 use crate::replica;
 use crate::world::day_of;
 
@@ -80,6 +80,9 @@ fn result(report: &Report) -> Markup {
         }
         @for warning in &verdict.warnings { p.notice.open { (said(warning)) } }
         (votes(report))
+        @for count in ballots::counts(report) {
+            article.card { h3 { (said(&count.headline)) } (pages::decision::count(&count.view)) }
+        }
         @if !report.lesson.is_empty() { p.words { "The scenario says: “" (prose(&report.lesson)) "”" } }
         @if has_held { p.quiet { "One seed proves nothing. To try more: " code { (verdict::search_command(report, "FILE")) } } }
     }

@@ -1,28 +1,31 @@
-//! How long outages left a height without a quorum.
+//! How long outages left a cluster without a quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use althing::Timestamp;
+use althing::authorization::quorum::is_quorum;
 
 use super::Report;
+use super::heights::short_time;
+use crate::founding::START;
 use crate::scenario::Behaviour;
+use crate::setup::Mode;
 use crate::trace::HeightTrace;
+use crate::world::day_of;
 
-/// The time in which no connected group of members had a quorum.
+/// The time in which no connected group of validators had a quorum.
 pub(super) struct QuorumLoss {
-    pub(super) began_at: Timestamp,
+    began_at: Timestamp,
+    /// The number of separate periods.
+    times: usize,
     pub(super) micros: u64,
     /// The weight of the heaviest connected group in that time.
     pub(super) weight: u64,
 }
 
 impl QuorumLoss {
-    pub(super) fn during(
-        report: &Report,
-        height: &HeightTrace,
-        period: Range<Timestamp>,
-    ) -> Option<Self> {
+    pub(super) fn during(report: &Report, period: Range<Timestamp>) -> Option<Self> {
         let played = &report.played;
         let outages = played
             .setup
@@ -34,32 +37,68 @@ impl QuorumLoss {
             .iter()
             .map(|(_, fault, _)| fault.clone());
 
-        // Who reaches whom is constant between these instants.
+        // The validators, and who reaches whom, are constant between these instants.
         let mut changes = BTreeSet::from([period.start, period.end]);
         let edges = outages
             .chain(faults)
             .flat_map(|fault| [fault.start, fault.end]);
-        changes.extend(edges.filter(|at| period.contains(at)));
+        let decisions = report
+            .trace
+            .heights
+            .values()
+            .filter_map(HeightTrace::decided_at);
+        changes.extend(edges.chain(decisions).filter(|at| period.contains(at)));
 
         let mut loss = Self {
             began_at: period.end,
+            times: 0,
             micros: 0,
             weight: 0,
         };
+        let mut had_quorum = true;
         for (start, end) in changes.iter().zip(changes.iter().skip(1)) {
-            let weight = connected_weight(report, height, *start);
-            if weight < height.quorum() {
+            let validators = validators_at(report, *start);
+            let weight = connected_weight(report, validators, *start);
+            let has_quorum = is_quorum(weight, validators.values().sum());
+            if !has_quorum {
+                loss.times += usize::from(had_quorum);
                 loss.began_at = loss.began_at.min(*start);
                 loss.micros += end.as_micros() - start.as_micros();
                 loss.weight = loss.weight.max(weight);
             }
+            had_quorum = has_quorum;
         }
         (loss.micros > 0).then_some(loss)
     }
 }
 
-/// The weight of the heaviest group of running members that are on the same side of every partition.
-fn connected_weight(report: &Report, height: &HeightTrace, at: Timestamp) -> u64 {
+/// Tells for how long a cluster had no quorum, whether or not a vote was waiting.
+pub(super) fn warning(report: &Report) -> Option<String> {
+    if report.mode != Mode::Cluster {
+        return None;
+    }
+    let loss = QuorumLoss::during(report, START..report.played.ended_at)?;
+    let day = day_of(loss.began_at);
+    let length = short_time(loss.micros);
+    Some(match loss.times {
+        1 => format!(
+            "The cluster lost its quorum on day {day}, and could decide nothing for {length}."
+        ),
+        times => format!(
+            "The cluster lost its quorum {times} times, first on day {day}, and could decide nothing for {length} in all."
+        ),
+    })
+}
+
+/// The validators of the first height that was undecided at that time.
+fn validators_at(report: &Report, at: Timestamp) -> &BTreeMap<usize, u64> {
+    let mut heights = report.trace.heights.values();
+    let next = heights.find(|height| height.decided_at().is_none_or(|end| end > at));
+    next.map_or(&report.played.validators, |height| &height.weights)
+}
+
+/// The weight of the heaviest group of running validators that are on the same side of every partition.
+fn connected_weight(report: &Report, validators: &BTreeMap<usize, u64>, at: Timestamp) -> u64 {
     let Report { played, trace, .. } = report;
     let plans = played.scenario.each_member();
     let outages = played.setup.downtimes(&played.scenario);
@@ -67,7 +106,7 @@ fn connected_weight(report: &Report, height: &HeightTrace, at: Timestamp) -> u64
         Vec::from_iter(outages.filter(|outage| !outage.crash && outage.period.contains(&at)));
 
     let mut groups: BTreeMap<Vec<bool>, u64> = BTreeMap::new();
-    for (&member, weight) in &height.weights {
+    for (&member, weight) in validators {
         let plan = &plans[member];
         let is_down = trace.crashes(member).any(|crash| crash.contains(&at));
         if !is_down && plan.behaviour != Behaviour::Silent {

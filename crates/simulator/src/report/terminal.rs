@@ -6,11 +6,12 @@ use std::fmt;
 use althing_views::layout::{
     Column, FULL_WIDTH, Table, Text, bold, escaped, fields, green, red, yellow,
 };
+use althing_views::terminal;
 
 use super::heights::{self, Cell, Height, RoundTable};
 use super::story::Story;
 use super::verdict::{self, Verdict};
-use super::{Report, ReportLine, votes};
+use super::{Report, ballots, votes};
 
 /// The most unusual heights to show.
 const HEIGHTS: usize = 3;
@@ -46,13 +47,6 @@ impl Report {
             ));
         }
         text
-    }
-
-    /// The lines that it displays as.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn lines(&self) -> Vec<ReportLine> {
-        ReportLine::split(&self.to_string())
     }
 }
 
@@ -111,6 +105,11 @@ fn votes(report: &Report) -> Text {
 
     let mut text = Text::new();
     text.table(table).gap().append(notes);
+    for count in ballots::counts(report) {
+        text.gap().line(bold(&escaped(&count.headline)));
+        text.indented(terminal::ballots(&count.view)).gap();
+        text.indented(terminal::requirements(&count.state(report), count.vote));
+    }
     text
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::Event;
+use althing::authorization::quorum::validators;
 use althing::rules::evidence::Evidence;
 use althing::values::slug::Slug;
 
@@ -89,7 +90,11 @@ pub(super) fn setting(report: &Report) -> String {
     let scenario = &report.played.scenario;
     let members = scenario.each_member();
     let size = members.iter().filter(|member| member.is_founder()).count();
+    let validators = validators(&report.ledger.start).len();
     let group = match (report.mode, scenario.rules) {
+        (Mode::Cluster, _) if validators < size => {
+            format!("group of {size} with {validators} validators")
+        }
         (Mode::Cluster, _) => format!("cluster of {size}"),
         (Mode::Host, _) => format!("group of {size} with a host"),
         (Mode::Rules, RuleSet::Althing) => format!("group of {size}, rules only"),

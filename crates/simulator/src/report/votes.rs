@@ -123,7 +123,7 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
     rows
 }
 
-pub(super) fn caveat(report: &Report) -> Option<&'static str> {
+pub(crate) fn caveat(report: &Report) -> Option<&'static str> {
     (report.mode == Mode::Cluster && !report.stops.is_empty())
         .then_some("Only stops in the ledger count here. In a real cluster, a stop that has enough approvals takes effect even while consensus is halted.")
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Report, heights, votes};
+use althing::codes::CLUSTER_WOULD_HALT;
+
+use super::{Report, quorum, votes};
 
 /// What a warning is about, gravest first. A number is the index of the planned vote, or of the note.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,6 +13,7 @@ pub(crate) enum Concern {
     Relapse(usize),
     LateProposal(usize),
     LostQuorum,
+    WouldHalt,
     FaultyThird,
     Note(usize),
 }
@@ -20,8 +23,13 @@ pub(crate) fn of(report: &Report) -> BTreeMap<Concern, String> {
     for row in votes::rows(report) {
         warnings.extend(row.warnings);
     }
-    if let Some(text) = heights::quorum_warning(&heights::all(report)) {
+    if let Some(text) = quorum::warning(report) {
         warnings.insert(Concern::LostQuorum, text);
+    }
+    if report.refusals.contains_key(CLUSTER_WOULD_HALT) {
+        let text =
+            "Nodes refused ballots on a change of members that would have halted the cluster.";
+        warnings.insert(Concern::WouldHalt, text.to_owned());
     }
     if let Some(text) = &report.warning {
         warnings.insert(Concern::FaultyThird, text.clone());

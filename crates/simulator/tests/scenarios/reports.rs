@@ -86,7 +86,7 @@ fn a_lost_quorum_is_in_the_verdict_and_outranks_harmless_lies() {
     assert_says(
         report,
         &[
-            "! The cluster lost its quorum: from day 3",
+            "! The cluster lost its quorum on day 2, and could decide nothing for 3 d 0 h.",
             "VOTE",
             "large was down. For 1 d",
             "weighed only 4 of 6, and a quorum is 5. Decided",
@@ -266,6 +266,8 @@ fn a_search_has_the_warnings_and_the_time_of_its_run() {
         let (_, text) = warning.split_once("seed 0: ").unwrap();
         assert_says(report, &[text, "VOTE"]);
     }
-    let stop = search.finish()[1].lines().pop().unwrap().prose;
+    let table = althing_simulator::VoteTimes::table(&search.finish());
+    let shown = althing_views::layout::Text::new().table(table).plain();
+    let stop = shown.lines().last().unwrap();
     assert!(stop.contains("still allowed for  3 d 0 h"), "{stop}");
 }
