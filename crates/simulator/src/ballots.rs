@@ -79,7 +79,7 @@ impl World<'_> {
         }
     }
 
-    /// Lets double voters send both ballots to a member that is about to vote, so that the evidence precedes its ballot.
+    /// Lets double voters send both ballots to a member that is about to vote, so that the evidence comes first.
     /// If they waited for their own turn, the vote would often be over.
     pub(crate) fn hear_double_votes(&mut self, listener: usize) {
         for voter in self.links.reachable(listener).iter() {

@@ -33,11 +33,13 @@ pub enum SimulateCommand {
 Example group.toml:
 
   name = \"One of five lies\"
-  members = [{ name = \"clinic\", count = 4 }, { name = \"bank\", behaviour = \"liar\" }]
+  members = [{ name = \"clinic\", count = 4, weight = 2 }, { name = \"bank\", behaviour = \"liar\" }]
   votes = [
       { day = 0, propose = { authorize = \"triage\" }, ballots = { clinic-4 = \"none\" } },
       { day = 3, propose = { remove = \"bank\" } },
+      { day = 9, propose = { revoke = \"triage\" } },
   ]
+  outages = [{ members = [\"clinic-2\"], from_day = 1, until_day = 2, crash = true }]
   host = [{ attack = \"delay\", statements = \"ballots\", hours = 12 }]
 
 For consensus rounds, replace the last line with:

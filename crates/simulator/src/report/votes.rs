@@ -9,11 +9,13 @@ use althing_views::model::outcome::Outcome;
 
 use super::warnings::Concern;
 use super::{Report, VoteReport, listed};
+use crate::founding::START;
 use crate::plan::Planned;
 use crate::scenario::VotePlan;
 use crate::setup::Mode;
 use crate::timing::{StopReach, StopReport, in_words, seconds};
-use crate::world::day_of;
+use crate::trace::Fault;
+use crate::world::{DAY, day_of};
 
 /// A row of the table. A cell that does not apply is empty.
 #[derive(Default)]
@@ -106,6 +108,8 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
         };
         if let Some(late) = LateProposal::of(report, index) {
             row.warn(Concern::LateProposal(index), &late.to_string());
+        } else if let Some(wait) = wait_for_proposer(report, planned) {
+            row.warn(Concern::LateProposal(index), &wait);
         }
         row.add_result(report, vote, planned);
 
@@ -115,12 +119,38 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
         }
         if let Some(stop) = report.stops.iter().find(|stop| stop.vote == index) {
             row.add_stop(stop);
+            if let Some(decision) = decision {
+                row.add_cut_off(report, stop, decision.decided_at);
+            }
         } else if let Some(decision) = decision {
             row.add_exposure(report, index, plan, decision.decided_at);
         }
         rows.push(row);
     }
     rows
+}
+
+/// Tells of a crash that held a proposal up within its planned day.
+fn wait_for_proposer(report: &Report, planned: &Planned) -> Option<String> {
+    let state = &report.ledger.state;
+    let name = &state
+        .members
+        .get(planned.vote(state)?.content.proposer)?
+        .name;
+    let member = report
+        .trace
+        .lanes
+        .iter()
+        .position(|(lane, _)| lane == name)?;
+    let at = planned.proposed_at()?;
+    let mut crashes = report.trace.crashes(member);
+    // An outage that ends at midnight takes nothing from the day.
+    let midnight = START.as_micros() + day_of(at) * DAY;
+    let crash = crashes.find(|it| it.end <= at && it.end.as_micros() > midnight)?;
+    Some(format!(
+        "was proposed only after {name} had been down for {}, which its times leave out. `by` names another proposer.",
+        in_words(seconds(crash))
+    ))
 }
 
 pub(crate) fn caveat(report: &Report) -> Option<&'static str> {
@@ -252,6 +282,26 @@ impl VoteRow {
             .filter(|reach| reach.seconds == Some(longest));
         if let [only] = Vec::from_iter(slowest)[..] {
             self.allowed_for += &format!(" (at {})", only.member);
+        }
+    }
+
+    /// Warns of the members that a partition kept from a stop that had passed.
+    fn add_cut_off(&mut self, report: &Report, stop: &StopReport, decided_at: Timestamp) {
+        let trace = &report.trace;
+        let late = stop.members.iter().filter(|reach| {
+            trace.faults.iter().any(|(member, outage, fault)| {
+                let lasts = |it: &Range<Timestamp>| it.start <= decided_at && it.end >= outage.end;
+                *fault == Fault::Partition
+                    && *trace.name(*member) == reach.member
+                    && outage.contains(&decided_at)
+                    && reach.seconds.is_some()
+                    && reach.periods.iter().any(lasts)
+            })
+        });
+        let names = listed(late.map(|reach| &reach.member));
+        if self.has_passed && !names.is_empty() {
+            let text = format!("passed, but {names} kept allowing the model while cut off.");
+            self.warn(Concern::CutOff(stop.vote), &text);
         }
     }
 

@@ -271,3 +271,25 @@ fn a_search_has_the_warnings_and_the_time_of_its_run() {
     let stop = shown.lines().last().unwrap();
     assert!(stop.contains("still allowed for  3 d 0 h"), "{stop}");
 }
+
+#[test]
+fn an_outage_of_an_hour_is_in_the_verdict() {
+    let outage = |who: &str| {
+        shared_run(&format!(
+            "name = 'x'
+            mode = 'cluster'
+            members = [{{ name = 'm', count = 4 }}]
+            votes = [{{ day = 0, propose.authorize = 'a' }}, {{ day = 1, propose.revoke = 'a' }}]
+            delays = [{{ seconds = 60 }}]
+            timed_outages = [{{ {who}, day = 1, from_second = 0, until_second = 3600 }}]"
+        ))
+    };
+    assert_says(
+        outage("members = ['m-1'], crash = true"),
+        &["after m-1 had been down for 1 h", "VOTE"],
+    );
+    assert_says(
+        outage("members = ['m-2']"),
+        &["but m-2 kept allowing", "VOTE"],
+    );
+}

@@ -87,3 +87,16 @@ fn a_decided_round_has_a_quorum_of_precommits() {
         );
     }
 }
+
+#[test]
+fn the_lint_names_each_validator_that_the_quorum_needs() {
+    let lint = |size| {
+        cluster(size, 0)
+            .parse::<ScenarioFile>()
+            .unwrap()
+            .lint()
+            .unwrap()
+    };
+    assert!(lint(3).concat().contains("halts whenever n2 is down"));
+    assert!(lint(4).is_empty());
+}
