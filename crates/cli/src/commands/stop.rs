@@ -121,6 +121,7 @@ pub fn run(
         error
     })?;
 
+    let running = Plans::of(session.unsynced_node()?).may_still_run(&plan.plan.wanted_stops());
     let committed = session.commit(&mut key, &plan.plan);
     let signed = SignedStop {
         session,
@@ -128,6 +129,7 @@ pub fn run(
         offers: Offers::after(&plan.plan, stop.reason.clone(), session, output),
         plan,
         revokes: stop.revoke,
+        was_running: running.unwrap_or(false),
     };
     let is_stopped = signed.follow_up(committed, &mut key)?;
     Ok(super::check::exit(is_stopped))
@@ -139,6 +141,8 @@ struct SignedStop<'a> {
     output: &'a CliOutput,
     plan: WordedPlan,
     revokes: bool,
+    /// False also on a replica that has missed the grant.
+    was_running: bool,
     offers: Offers<'a>,
 }
 

@@ -19,13 +19,14 @@ WAITING = "Press Enter to stop waiting"
 
 
 class Stop(unittest.TestCase):
-    def found(self, options=""):
+    def found(self, options="", is_approved=True):
         home = self.enterContext(tempfile.TemporaryDirectory())
         self.runner = Runner(env={"HOME": home, "NO_COLOR": "1"}, cwd=home)
         for member in ["ada", "bo", "cy"]:
             self.althing(f"key new {member}")
         self.althing(f"init --name Test --founder ada --founder bo --founder cy {options}")
-        self.grant = self.approve("prod", options)
+        if is_approved:
+            self.grant = self.approve("prod", options)
 
     def approve(self, environment, options=""):
         terms = f"authorize-model triage --scope env={environment} --title Test"
@@ -51,12 +52,13 @@ class Stop(unittest.TestCase):
             yield
 
     def sign_apart(self, first, second):
-        """Two members sign on their own replicas, which can reach nobody."""
-        self.found()
+        """Two members sign on their own replicas, which can reach nobody and have missed the grant."""
+        self.found(is_approved=False)
         self.port = free_port()
         with self.serving():
             for name in ["bo", "cy"]:
                 self.althing(f"join http://127.0.0.1:{self.port} --ledger {name} --state {name}.state")
+            self.approve("prod")
         lines = {"bo": first, "cy": second}
         return [self.sign(f"{line} --as {name} --ledger {name} --state {name}.state") for name, line in lines.items()]
 

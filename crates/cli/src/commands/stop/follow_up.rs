@@ -94,7 +94,9 @@ impl SignedStop<'_> {
     /// Returns whether another vote has stopped what the member wanted frozen.
     fn is_overtaken(&self) -> Result<bool, CliError> {
         let plans = Plans::of(self.session.unsynced_node()?);
-        Ok(!self.revokes && !plans.may_still_run(&self.plan.plan.wanted_stops())?)
+        Ok(self.was_running
+            && !self.revokes
+            && !plans.may_still_run(&self.plan.plan.wanted_stops())?)
     }
 
     /// Waits until the stop is complete or in the ledger, can no longer enter it, or the member presses Enter.

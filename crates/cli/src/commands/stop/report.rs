@@ -52,7 +52,9 @@ impl SignedStop<'_> {
             session.warn(&escaped(warning));
         }
 
-        let mut text = self.result(outcome, state.as_ref(), may_run.unwrap_or(true));
+        // A replica that can't deliver its vote may also have missed a grant.
+        let may_run = may_run.unwrap_or(true) || self.is_unrecorded();
+        let mut text = self.result(outcome, state.as_ref(), may_run);
         // An incomplete vote has gone far enough once the ledger has it.
         let should_repeat = !will_wait && (outcome.stopped || self.is_unrecorded());
         if should_repeat && let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {

@@ -149,7 +149,7 @@ impl Node {
                     Headline::OnlyFrozen(least)
                 } else if revokes && has_only_votes {
                     Headline::OnlyProposed(least)
-                } else if !revokes && is_revoked {
+                } else if !revokes && is_revoked && authorizer.health().problem().is_none() {
                     Headline::OnlyRevoked(least)
                 } else {
                     Headline::Progress(least)
