@@ -10,7 +10,8 @@ from support.ports import free_port, wait_for_port
 from support.program import Runner
 from support.terminal import typed
 
-FREEZE = "stop triage --reason Unsafe"
+# A replica that has never seen the model needs its full name.
+FREEZE = "stop urn:model:triage --reason Unsafe"
 REVOKE = f"{FREEZE} --revoke"
 EVERYTHING = "stop * --reason Unsafe"
 FOR_A_DAY = "propose emergency-freeze triage --duration 1d --title Unsafe --approve"
