@@ -112,7 +112,9 @@ impl Node {
         if is_emergency(plan) {
             self.deliver_stop(&votes, &mut committed)?;
         }
-        committed.other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops())?;
+        // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
+        let other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
+        committed.other_stops = other_stops.unwrap_or_default();
         Ok((committed, votes))
     }
 
