@@ -5,15 +5,12 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use althing::State;
-use althing::authorization::quorum::{is_quorum, validators};
 use serde::{Deserialize as _, Serialize};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, ValueDeserializer};
 
 use crate::ballots::Ballots;
-use crate::founding::{START, found};
-use crate::rule_set::RuleSet;
+use crate::founding::found;
 use crate::scenario::{Scenario, ScenarioError, expect};
 use crate::setup::{Mode, Setup};
 
@@ -41,27 +38,6 @@ impl ScenarioFile {
     #[must_use]
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
-    }
-
-    /// What `policy lint` says of the group as it is founded, and who can halt its cluster.
-    #[doc(hidden)]
-    pub fn lint(&self) -> Result<Vec<String>, ScenarioError> {
-        let genesis = found(&self.scenario, Mode::Rules)?;
-        let state = State::founded(&genesis.statement, START, RuleSet::Althing.constitution());
-        let mut lint = state.lint();
-        if self.setup.mode == Some(Mode::Cluster) {
-            let validators = validators(&state);
-            let total: u64 = validators.iter().map(|(_, it)| it.weight.get()).sum();
-            for (_, member) in validators {
-                if !is_quorum(total - member.weight.get(), total) {
-                    lint.push(format!(
-                        "The cluster halts whenever {} is down.",
-                        member.name
-                    ));
-                }
-            }
-        }
-        Ok(lint)
     }
 
     /// The TOML as people write it, with one line for each member, vote and fault, and without the lesson.

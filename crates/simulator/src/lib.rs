@@ -57,6 +57,7 @@ mod sweep;
 mod timing;
 mod trace;
 mod trial;
+mod vetoes;
 mod witness;
 mod world;
 

@@ -1,13 +1,14 @@
 //! Reports of runs: the outcome of each vote, and each day's events.
 //!
-//! This file holds the data. `verdict`, `votes`, `heights`, `faults` and `story` put it into words, once, and `terminal`
-//! and `page` lay those out.
+//! This file holds the data. `verdict`, `votes`, `outages`, `heights`, `faults` and `story` put it into words, once,
+//! and `terminal` and `page` lay those out.
 
 mod ballots;
 mod chart;
 mod faults;
 mod heights;
 mod lanes;
+mod outages;
 mod page;
 mod quorum;
 mod story;
@@ -111,6 +112,17 @@ pub(crate) struct PlayedLedger {
     pub(crate) keys: Vec<usize>,
     /// The lines as a real node has stored them, in host mode.
     pub(crate) signed_lines: Option<Vec<u8>>,
+}
+
+impl PlayedLedger {
+    /// The state before the first entry that `is_end` matches.
+    fn state_before(&self, is_end: impl Fn(&Entry) -> bool) -> State {
+        let mut state = State::clone(&self.start);
+        for entry in self.entries.iter().skip(1).take_while(|it| !is_end(it)) {
+            state.apply(entry.timestamp, &entry.event);
+        }
+        state
+    }
 }
 
 /// The outcome of a planned vote.

@@ -2,11 +2,10 @@
 
 use std::fmt;
 
+use althing::State;
 use althing::authorization::quorum::{has_validator_role, is_quorum, select_validators};
 use althing::keys::seeded::SeededKey;
-use althing::rules::action::{Action, FreezeTarget, GrantTerms, Matter, RevocationTerms};
-use althing::values::time::Seconds;
-use althing::{Policy, State, Subject};
+use althing::rules::action::Matter;
 use serde::Serialize;
 
 use crate::file::ScenarioFile;
@@ -14,7 +13,7 @@ use crate::founding::{START, found, key};
 use crate::rule_set::RuleSet;
 use crate::scenario::{MemberPlan, Scenario, ScenarioError};
 use crate::setup::Mode;
-use crate::trial::{Stance, Trial};
+use crate::trial::{Stance, Trial, actions};
 
 /// What coalitions can do, for several groups and rule sets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -125,32 +124,11 @@ impl Sweep {
     }
 }
 
-/// An action for each of the four rules.
-fn actions(policy: &Policy) -> Vec<Action> {
-    let Ok(subject) = "urn:model:triage".parse::<Subject>() else {
-        return Vec::new();
-    };
-    vec![
-        Action::EmergencyFreeze {
-            duration_seconds: Seconds::DAY,
-            target: FreezeTarget::Everything,
-        },
-        Action::RevokeModel(RevocationTerms {
-            grant_id: None,
-            subject: subject.clone(),
-        }),
-        Action::AuthorizeModel(GrantTerms::unlimited(subject)),
-        Action::UpdatePolicy {
-            policy: policy.clone(),
-        },
-    ]
-}
-
 /// The possible coalitions of a group. Members with the same weight and roles are interchangeable, so only one
 /// coalition is listed for each number of them.
-struct Coalitions {
+pub(crate) struct Coalitions {
     mode: Mode,
-    keys: Vec<SeededKey>,
+    pub(crate) keys: Vec<SeededKey>,
     weights: Vec<u64>,
     /// The founders that take part in consensus.
     validators: Vec<usize>,
@@ -159,7 +137,7 @@ struct Coalitions {
 }
 
 impl Coalitions {
-    fn of(group: &Scenario, mode: Mode) -> Result<Self, ScenarioError> {
+    pub(crate) fn of(group: &Scenario, mode: Mode) -> Result<Self, ScenarioError> {
         let members = group.each_member().into_iter().enumerate();
         let members: Vec<_> = members.filter(|(_, member)| member.is_founder()).collect();
         let alike = |one: &MemberPlan, other: &MemberPlan| {
@@ -218,7 +196,7 @@ impl Coalitions {
 
     /// Returns whether nothing is recorded while all other members are silent. A cluster needs more than two thirds of
     /// the validators' weight for each entry.
-    fn halts_alone(&self, coalition: &[bool]) -> bool {
+    pub(crate) fn halts_alone(&self, coalition: &[bool]) -> bool {
         let weight = |member: &usize| self.weights[*member];
         let running = self.validators.iter().filter(|member| coalition[**member]);
         let total = self.validators.iter().map(weight).sum();

@@ -1,11 +1,13 @@
 //! Hypothetical votes: the outcome that the engine gives if members vote in a given way.
 
 use althing::keys::seeded::SeededKey;
+use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::evidence::{ContradictingBallots, Evidence};
 use althing::rules::statements::hash_of;
 use althing::values::label::Prose;
 use althing::{
-    Action, Ballot, Command, Decision, Proposal, ProposalId, ProposalStatus, State, Timestamp,
+    Action, Ballot, Command, Decision, GrantTerms, Policy, Proposal, ProposalId, ProposalStatus,
+    Seconds, State, Subject, Timestamp,
 };
 
 use crate::member::Participant;
@@ -82,6 +84,15 @@ impl Trial {
 
     /// Returns whether the proposal passes if each voter takes its stance.
     pub(crate) fn passes(&self, stances: impl IntoIterator<Item = Stance>) -> bool {
+        self.has_passed_by(self.deadline, stances)
+    }
+
+    /// Returns whether it passes without waiting for the silent members or the deadline.
+    pub(crate) fn passes_early(&self, stances: impl IntoIterator<Item = Stance>) -> bool {
+        self.has_passed_by(self.at, stances)
+    }
+
+    fn has_passed_by(&self, end: Timestamp, stances: impl IntoIterator<Item = Stance>) -> bool {
         let mut state = self.state.clone();
         for ([approve, reject, lie], stance) in self.choices.iter().zip(stances) {
             let command = match stance {
@@ -92,7 +103,7 @@ impl Trial {
             };
             Engine::default().submit(&mut state, command, self.at);
         }
-        let end = state.settled(self.deadline);
+        let end = state.settled(end);
         let vote = end.proposals.get(self.vote);
         vote.is_some_and(|vote| vote.status == ProposalStatus::Passed)
     }
@@ -120,4 +131,25 @@ pub(crate) fn can_decide(members: &[Participant], state: &State, now: Timestamp)
     let keys: Vec<SeededKey> = honest.into_iter().map(|(key, _)| key).collect();
     let trial = Trial::open(state, &keys, Action::UpdatePolicy { policy }, now);
     trial.is_some_and(|trial| trial.passes(keys.iter().map(|_| Stance::Approve)))
+}
+
+/// An action for each of the four rules.
+pub(crate) fn actions(policy: &Policy) -> Vec<Action> {
+    let Ok(subject) = "urn:model:triage".parse::<Subject>() else {
+        return Vec::new();
+    };
+    vec![
+        Action::EmergencyFreeze {
+            duration_seconds: Seconds::DAY,
+            target: FreezeTarget::Everything,
+        },
+        Action::RevokeModel(RevocationTerms {
+            grant_id: None,
+            subject: subject.clone(),
+        }),
+        Action::AuthorizeModel(GrantTerms::unlimited(subject)),
+        Action::UpdatePolicy {
+            policy: policy.clone(),
+        },
+    ]
 }

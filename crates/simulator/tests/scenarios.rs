@@ -13,6 +13,8 @@ mod ballots;
 mod host;
 #[path = "scenarios/modes.rs"]
 mod modes;
+#[path = "scenarios/outages.rs"]
+mod outages;
 #[path = "scenarios/pace.rs"]
 mod pace;
 #[path = "scenarios/reports.rs"]

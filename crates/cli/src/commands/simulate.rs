@@ -2,6 +2,7 @@
 
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::path::{Path, PathBuf};
+use std::slice;
 use std::time::{Duration, Instant};
 
 use althing::ProposalStatus;
@@ -155,9 +156,8 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
             let mut sweep = Sweep { rows: Vec::new() };
             let mut tables = Text::new();
             for group in groups {
-                let lint = group.lint()?;
-                let rows = Sweep::over_files(&[group], &RuleSet::ALL)?.rows;
-                tables.append(swept_group(&lint, &rows)).gap();
+                let rows = Sweep::over_files(slice::from_ref(&group), &RuleSet::ALL)?.rows;
+                tables.append(swept_group(&group, &rows)?).gap();
                 sweep.rows.extend(rows);
             }
 
@@ -440,7 +440,8 @@ impl CommandReport for SweepReport {
     }
 }
 
-fn swept_group(lint: &[String], rows: &[SweepRow]) -> Text {
+fn swept_group(group: &ScenarioFile, rows: &[SweepRow]) -> Result<Text, ScenarioError> {
+    let lint = group.lint()?;
     let mut text = Text::new();
     if let Some(row) = rows.first() {
         text.heading(&format!("{}, weight {}", escaped(&row.group), row.total));
@@ -449,10 +450,13 @@ fn swept_group(lint: &[String], rows: &[SweepRow]) -> Text {
         text.line("Under Althing's rules, no member can veto what all the others approve.");
     }
     for remark in lint {
-        text.warning(escaped(remark));
+        text.warning(escaped(&remark));
+    }
+    for pairs in group.blocking_pairs()? {
+        text.line(pairs);
     }
     text.gap().table(sweep_table(rows));
-    text
+    Ok(text)
 }
 
 fn sweep_table(rows: &[SweepRow]) -> Table {

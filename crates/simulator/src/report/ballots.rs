@@ -72,10 +72,6 @@ impl<'r> Count<'r> {
     /// The state in which the vote was counted. Weights and roles may have changed since.
     pub(super) fn state(&self, report: &Report) -> State {
         let end = self.vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
-        let mut state = State::clone(&report.ledger.start);
-        for entry in report.ledger.entries[1..].iter().filter(|it| it.seq < end) {
-            state.apply(entry.timestamp, &entry.event);
-        }
-        state
+        report.ledger.state_before(|entry| entry.seq >= end)
     }
 }

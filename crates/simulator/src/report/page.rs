@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use super::heights::{self, Cell, Height, MemberCells, RoundTable, Trouble};
 use super::story::Story;
 use super::verdict::{self, Verdict};
-use super::{PlayedLedger, Report, ballots, chart, lanes, listed, votes};
+use super::{PlayedLedger, Report, ballots, chart, lanes, listed, outages, votes};
 use crate::replica;
 use crate::world::day_of;
 
@@ -82,6 +82,16 @@ fn result(report: &Report) -> Markup {
         (votes(report))
         @for count in ballots::counts(report) {
             article.card { h3 { (said(&count.headline)) } (pages::decision::count(&count.view)) }
+        }
+        @for outage in outages::effects(report) {
+            article.card {
+                h3 { (outage.headline) }
+                @for side in &outage.sides {
+                    p { (side.who) }
+                    dl.facts { @for (label, fact) in &side.facts { dt { (label) } dd { (fact) } } }
+                }
+                @for note in &outage.notes { p { (said(note)) } }
+            }
         }
         @if !report.lesson.is_empty() { p.words { "The scenario says: “" (prose(&report.lesson)) "”" } }
         @if has_held { p.quiet { "One seed proves nothing. To try more: " code { (verdict::search_command(report, "FILE")) } } }

@@ -57,14 +57,15 @@ impl QuorumLoss {
         };
         let mut had_quorum = true;
         for (start, end) in changes.iter().zip(changes.iter().skip(1)) {
-            let validators = validators_at(report, *start);
-            let weight = connected_weight(report, validators, *start);
-            let has_quorum = is_quorum(weight, validators.values().sum());
+            let sides = sides(report, *start).into_iter();
+            let shares = sides.map(|side| ValidatorShare::of(report, &side, *start));
+            let heaviest = shares.max_by_key(|share| share.weight).unwrap_or_default();
+            let has_quorum = heaviest.is_quorum();
             if !has_quorum {
                 loss.times += usize::from(had_quorum);
                 loss.began_at = loss.began_at.min(*start);
                 loss.micros += end.as_micros() - start.as_micros();
-                loss.weight = loss.weight.max(weight);
+                loss.weight = loss.weight.max(heaviest.weight);
             }
             had_quorum = has_quorum;
         }
@@ -97,24 +98,44 @@ fn validators_at(report: &Report, at: Timestamp) -> &BTreeMap<usize, u64> {
     next.map_or(&report.played.validators, |height| &height.weights)
 }
 
-/// The weight of the heaviest group of running validators that are on the same side of every partition.
-fn connected_weight(report: &Report, validators: &BTreeMap<usize, u64>, at: Timestamp) -> u64 {
+/// The weight that some members bring to consensus.
+#[derive(Default)]
+pub(super) struct ValidatorShare {
+    pub(super) weight: u64,
+    pub(super) total: u64,
+}
+
+impl ValidatorShare {
+    pub(super) fn of(report: &Report, members: &[usize], at: Timestamp) -> Self {
+        let validators = validators_at(report, at);
+        let plans = report.played.scenario.each_member();
+        let active = members
+            .iter()
+            .filter(|member| plans[**member].behaviour != Behaviour::Silent);
+        Self {
+            weight: active.filter_map(|member| validators.get(member)).sum(),
+            total: validators.values().sum(),
+        }
+    }
+
+    pub(super) fn is_quorum(&self) -> bool {
+        is_quorum(self.weight, self.total)
+    }
+}
+
+/// The groups of running members that are on the same side of every partition.
+pub(super) fn sides(report: &Report, at: Timestamp) -> Vec<Vec<usize>> {
     let Report { played, trace, .. } = report;
-    let plans = played.scenario.each_member();
     let outages = played.setup.downtimes(&played.scenario);
     let partitions =
         Vec::from_iter(outages.filter(|outage| !outage.crash && outage.period.contains(&at)));
 
-    let mut groups: BTreeMap<Vec<bool>, u64> = BTreeMap::new();
-    for (&member, weight) in validators {
-        let plan = &plans[member];
-        let is_down = trace.crashes(member).any(|crash| crash.contains(&at));
-        if !is_down && plan.behaviour != Behaviour::Silent {
-            let sides = partitions
-                .iter()
-                .map(|partition| partition.members.contains(&plan.name));
-            *groups.entry(sides.collect()).or_default() += weight;
+    let mut groups: BTreeMap<Vec<bool>, Vec<usize>> = BTreeMap::new();
+    for (member, (name, _)) in trace.lanes.iter().enumerate() {
+        if !trace.crashes(member).any(|crash| crash.contains(&at)) {
+            let sides = partitions.iter().map(|it| it.members.contains(name));
+            groups.entry(sides.collect()).or_default().push(member);
         }
     }
-    groups.into_values().max().unwrap_or(0)
+    groups.into_values().collect()
 }

@@ -13,7 +13,7 @@ use althing_views::layout::bare_name;
 use althing_views::model::outcome::Outcome;
 use althing_views::text::{failure, plural};
 
-use super::{Report, clause, faults, listed, verdict};
+use super::{Report, clause, faults, listed, outages, verdict};
 use crate::founding::START;
 use crate::setup::Mode;
 use crate::stops::allows;
@@ -123,13 +123,8 @@ impl<'r> Story<'r> {
 
     fn add_outages(&mut self) {
         let played = &self.report.played;
-        for outage in played.setup.downtimes(&played.scenario) {
+        for outage in outages::played(self.report) {
             let period = &outage.period;
-            // A violation can end the run early, and shrinking can leave an outage without members.
-            if period.start > played.ended_at || outage.members.is_empty() {
-                continue;
-            }
-
             let who = clause(outage.members, "is", "are");
             let (begins, ends) = match outage.crash {
                 true => ("down", "up again"),

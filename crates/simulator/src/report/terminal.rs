@@ -1,4 +1,4 @@
-//! A report as text: the verdict, the votes, the unusual rounds and the story.
+//! A report as text: the verdict, the votes, the outages, the unusual rounds and the story.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use althing_views::terminal;
 use super::heights::{self, Cell, Height, RoundTable};
 use super::story::Story;
 use super::verdict::{self, Verdict};
-use super::{Report, ballots, votes};
+use super::{Report, ballots, outages, votes};
 
 /// The most unusual heights to show.
 const HEIGHTS: usize = 3;
@@ -29,7 +29,13 @@ impl Report {
             bold(&escaped(&self.scenario)),
             verdict::setting(self)
         ));
-        for part in [verdict(self), votes(self), rounds(self, width), story(self)] {
+        for part in [
+            verdict(self),
+            votes(self),
+            outages(self),
+            rounds(self, width),
+            story(self),
+        ] {
             text.gap().append(part);
         }
 
@@ -109,6 +115,21 @@ fn votes(report: &Report) -> Text {
         text.gap().line(bold(&escaped(&count.headline)));
         text.indented(terminal::ballots(&count.view)).gap();
         text.indented(terminal::requirements(&count.state(report), count.vote));
+    }
+    text
+}
+
+fn outages(report: &Report) -> Text {
+    let mut text = Text::new();
+    for outage in outages::effects(report) {
+        let mut body = Text::new();
+        for side in outage.sides {
+            body.line(side.who).indented(fields(&side.facts));
+        }
+        for note in outage.notes {
+            body.line(escaped(&note));
+        }
+        text.gap().line(bold(&outage.headline)).indented(body);
     }
     text
 }

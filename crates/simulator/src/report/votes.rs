@@ -10,7 +10,7 @@ use althing_views::model::outcome::Outcome;
 use super::warnings::Concern;
 use super::{Report, VoteReport, listed};
 use crate::founding::START;
-use crate::plan::Planned;
+use crate::plan::{Planned, PlannedAction};
 use crate::scenario::VotePlan;
 use crate::setup::Mode;
 use crate::timing::{StopReach, StopReport, in_words, seconds};
@@ -111,6 +111,12 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
         } else if let Some(wait) = wait_for_proposer(report, planned) {
             row.warn(Concern::LateProposal(index), &wait);
         }
+        if names_unknown_model(report, plan) {
+            row.warn(
+                Concern::UnknownModel(index),
+                "is about a model that no vote authorizes. Check its spelling.",
+            );
+        }
         row.add_result(report, vote, planned);
 
         let decision = report.decision_times.iter().find(|time| time.vote == index);
@@ -128,6 +134,15 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
         rows.push(row);
     }
     rows
+}
+
+fn names_unknown_model(report: &Report, plan: &VotePlan) -> bool {
+    use PlannedAction::{Authorize, Freeze, Lift, Revoke};
+    let (Revoke(model) | Freeze(model) | Lift(model)) = &plan.propose else {
+        return false;
+    };
+    let mut plans = report.played.scenario.votes.iter();
+    !plans.any(|other| other.propose == Authorize(model.clone()))
 }
 
 /// Tells of a crash that held a proposal up within its planned day.

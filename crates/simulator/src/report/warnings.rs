@@ -10,6 +10,7 @@ use super::{Report, quorum, votes};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Concern {
     MissedStop(usize),
+    UnknownModel(usize),
     CutOff(usize),
     Relapse(usize),
     LateProposal(usize),

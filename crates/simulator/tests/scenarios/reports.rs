@@ -293,3 +293,16 @@ fn an_outage_of_an_hour_is_in_the_verdict() {
         &["but m-2 kept allowing", "VOTE"],
     );
 }
+
+#[test]
+fn a_stop_of_a_misspelt_model_gets_a_warning() {
+    for (model, warns) in [("triage", false), ("traige", true)] {
+        let report = shared_run(&format!(
+            "name = 'x'
+            mode = 'rules'
+            members = [{{ name = 'm', count = 3 }}]
+            votes = [{{ day = 0, propose.authorize = 'triage' }}, {{ day = 3, propose.revoke = '{model}' }}]"
+        ));
+        assert_eq!(report.outcome()[0].contains("no vote authorizes"), warns);
+    }
+}
