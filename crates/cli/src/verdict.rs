@@ -1,7 +1,5 @@
 //! Words the answer to a check for the terminal, for `check` and `run`.
 
-mod shortfall;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::artifact::FilesDenial;
@@ -15,9 +13,9 @@ use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped, green, red, shell_word};
 use althing_views::model::standing::end_of;
 use althing_views::wording::names::Names;
+use althing_views::wording::shortfall::GrantShortfall;
 use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::{answers, model_files};
-use shortfall::Shortfall;
 
 /// The most grants that a denial lists.
 const SHOWN_GRANTS: usize = 10;
@@ -30,7 +28,7 @@ pub struct Verdict<'a> {
     state: Option<&'a SettledState<'a>>,
     files: &'a FilesDenial,
     /// If the context is outside every grant, what each of them needs, closest first.
-    shortfalls: Vec<Shortfall>,
+    shortfalls: Vec<GrantShortfall>,
 }
 
 impl<'a> Verdict<'a> {
@@ -41,7 +39,10 @@ impl<'a> Verdict<'a> {
         files: &'a FilesDenial,
     ) -> Self {
         let shortfalls = match state {
-            Some(state) if decision.is_out_of_scope() => Shortfall::all(state, decision, context),
+            Some(state) if decision.is_out_of_scope() => {
+                let question = Question::new(decision.kind, &decision.subject, context);
+                GrantShortfall::all(state, question, decision.grant)
+            }
             _ => Vec::new(),
         };
         Self {
@@ -83,7 +84,9 @@ impl<'a> Verdict<'a> {
         if decision.is_blocked() {
             return format!("{may_not}: it is blocked on this installation.");
         }
-        if let (Some(ended), None) = (&decision.ended_grant, decision.local_denial) {
+        if let (Some(ended), None) = (&decision.ended_grant, decision.local_denial)
+            && !self.shortfalls.is_empty()
+        {
             return format!(
                 "{may_not}: grant {}, which covered this, {} on {}.",
                 self.id(ended.grant),
@@ -103,11 +106,6 @@ impl<'a> Verdict<'a> {
             Some(state) if decision.local_denial.is_none() && !decision.is_out_of_scope() => {
                 self.group_denial(state)
             }
-            // Don't use the server's sentence here, because it would print every digest of the files in full.
-            None if decision.outside.contains("artifact") && self.files.hint.is_some() => {
-                let stated = layout::context(self.context);
-                format!("{may_not} with {stated}: {}.", self.reason())
-            }
             _ => match decision.local_denial {
                 Some(denial) => self.local_denial(denial),
                 None => self.given_sentence(),
@@ -126,6 +124,13 @@ impl<'a> Verdict<'a> {
             text.indented(Text::of(format!(
                 "and {more} more, which `althing grants` lists"
             )));
+        }
+
+        if let Some(state) = self.state
+            && !self.shortfalls.is_empty()
+            && let Some(vote) = answers::awaited_vote(state, self.question())
+        {
+            text.line(vote);
         }
 
         let is_compared = matches!(self.files.mismatch, Some(Mismatch::Differs(_)));
@@ -184,11 +189,7 @@ impl<'a> Verdict<'a> {
             CheckReason::NotYetValid => "has not started yet".to_owned(),
             CheckReason::ParentNotLive => "is delegated from one that is not valid".to_owned(),
             CheckReason::OutOfScope => {
-                let keys = decision.outside.iter().map(|key| match key.as_str() {
-                    "artifact" => "other files".to_owned(),
-                    key => format!("another {}", escaped(key)),
-                });
-                format!("is for {}", Vec::from_iter(keys).join(" and "))
+                return format!("no grant allows it {}", answers::with_context(self.context));
             }
         };
         let grant = decision.grant.map(|id| self.id(id)).unwrap_or_default();
@@ -213,6 +214,10 @@ impl<'a> Verdict<'a> {
         );
         words.extend(missing);
         Some(words.join(" "))
+    }
+
+    fn question(&self) -> Question<'_> {
+        Question::new(self.decision.kind, &self.decision.subject, self.context)
     }
 
     fn name(&self) -> String {
@@ -275,26 +280,18 @@ impl<'a> Verdict<'a> {
     }
 
     fn group_denial(&self, state: &SettledState<'_>) -> String {
-        let Decision {
-            kind,
-            subject,
-            reason,
-            grant,
-            ..
-        } = self.decision;
         let verdict = althing::Verdict {
-            reason: *reason,
-            grant: *grant,
+            reason: self.decision.reason,
+            grant: self.decision.grant,
             outside: BTreeSet::new(),
             obligations: BTreeMap::new(),
             fresh_within: None,
         };
         let names = Names::of(state).for_terminal();
-        let question = Question::new(*kind, subject, self.context);
         escaped(&answers::with_advice(
             state,
             Vocabulary::Board(&names),
-            question,
+            self.question(),
             &verdict,
         ))
     }
@@ -304,7 +301,7 @@ impl<'a> Verdict<'a> {
         if self
             .shortfalls
             .first()
-            .and_then(Shortfall::unstated_options)
+            .and_then(GrantShortfall::unstated_options)
             .is_some()
         {
             let grant = if count == 1 {
@@ -323,7 +320,7 @@ impl<'a> Verdict<'a> {
         }
     }
 
-    fn describe(&self, shortfall: &Shortfall) -> Text {
+    fn describe(&self, shortfall: &GrantShortfall) -> Text {
         let mut needs = shortfall.needs();
         let mut remarks = Vec::from_iter(shortfall.remark.map(str::to_owned));
         if let Some(Mismatch::Differs(found)) = &self.files.mismatch
@@ -362,10 +359,7 @@ impl<'a> Verdict<'a> {
             warnings.push(format!("It is also {}.", self.freeze()));
         }
         if decision.overridden {
-            warnings.push(
-                "This rests on an operator's override, so recent decisions may be missing."
-                    .to_owned(),
-            );
+            warnings.push(answers::OVERRIDDEN.trim_start().to_owned());
         }
         warnings
     }

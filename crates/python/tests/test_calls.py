@@ -81,13 +81,13 @@ def test_tasks_and_threads_have_their_own_requests(ledger):
 
 def test_what_is_not_allowed_does_not_run(ledger):
     with (
-        pytest.raises(althing.NotAllowed, match="Expected tool refill, found order"),
+        pytest.raises(althing.NotAllowed, match=r"tool=order.* needs tool=refill"),
         althing.allowed(AGENT, tool="order"),
     ):
         pytest.fail("it ran")
     with pytest.raises(althing.NotAllowed, match="at most 20"), althing.allowed(AGENT, tool="refill", max_amount=21):
         pytest.fail("it ran")
-    with pytest.raises(PermissionError, match="Expected version 4.0, found 5.0"):
+    with pytest.raises(PermissionError, match=r"version=5\.0.* needs version=4\.0"):
         althing.audited(MODEL, version="5.0", environment="prod")(pytest.fail)("it ran")
     with pytest.raises(PermissionError, match="urn:model:sepsis may not run"):
         althing.audited("sepsis")(pytest.fail)("it ran")

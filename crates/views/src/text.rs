@@ -146,12 +146,7 @@ pub(crate) fn verdict_about(
     kind: GrantKind,
     verdict: &Verdict,
 ) -> String {
-    let act = match kind {
-        GrantKind::Model => "run",
-        GrantKind::Agent => "act",
-        GrantKind::Delegation => "act for others",
-    };
-
+    let act = act(kind);
     let reason = match verdict.reason {
         CheckReason::Granted => {
             let limits = verdict.obligations.iter();
@@ -175,6 +170,15 @@ pub(crate) fn verdict_about(
         CheckReason::Frozen => "it is frozen".to_owned(),
     };
     format!("{subject} may not {act}: {reason}.")
+}
+
+/// What a grant of this kind lets its subject do.
+pub(crate) const fn act(kind: GrantKind) -> &'static str {
+    match kind {
+        GrantKind::Model => "run",
+        GrantKind::Agent => "act",
+        GrantKind::Delegation => "act for others",
+    }
 }
 
 /// Describes a member's equivocation.

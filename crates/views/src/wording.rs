@@ -29,6 +29,7 @@ pub mod renewals;
 pub(crate) mod reversals;
 pub mod rules;
 pub(crate) mod shared_model;
+pub mod shortfall;
 pub mod standing;
 pub mod vocabulary;
 pub mod warnings;

@@ -152,10 +152,22 @@ impl<A: View> CommandReport for CheckReport<'_, A> {
     }
 }
 
-fn report(answer: impl View, files: &FilesDenial, text: Text, output: &CliOutput) {
+fn report(
+    answer: impl View,
+    decision: &Decision,
+    files: &FilesDenial,
+    text: Text,
+    output: &CliOutput,
+) {
+    // The JSON output reports a file mismatch only if the grant that the answer names differs in its files.
+    let file_mismatch = if decision.outside.contains("artifact") {
+        files.mismatch.as_ref()
+    } else {
+        None
+    };
     output.report(&CheckReport {
         answer,
-        file_mismatch: files.mismatch.as_ref(),
+        file_mismatch,
         text,
     });
 }
@@ -223,7 +235,7 @@ pub fn run(
         let mut text = Verdict::new(&decision, &context, None, &files).text(Text::new());
         text.append(fields(&answer.trust.fields()));
         text.append(answer.trust.caveats());
-        report(answer, &files, text, output);
+        report(answer, &decision, &files, text, output);
         return Ok(exit(decision.allowed));
     }
 
@@ -274,16 +286,12 @@ pub fn run(
     let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));
     let mut text = verdict.text(hint.unwrap_or_default());
 
-    // The JSON output reports a file mismatch only if the grant that the answer names differs in its files.
-    if !decision.outside.contains("artifact") {
-        denial = FilesDenial::default();
-    }
     if asked.why {
         let why = answer.why(&state);
         text.append(origins(&why, &state));
-        report(why, &denial, text, output);
+        report(why, &decision, &denial, text, output);
     } else {
-        report(answer, &denial, text, output);
+        report(answer, &decision, &denial, text, output);
     }
     Ok(exit)
 }

@@ -323,11 +323,7 @@ impl Wrapper<'_> {
         let Some(artifact) = &self.artifact else {
             return FilesDenial::default();
         };
-        // With a local ledger, the files can be compared with the subject's other grants too. A server's answer
-        // describes only one grant.
-        let is_local = matches!(**self.authority, Authority::Local { .. });
-        let has_other_grants = is_local && decision.is_out_of_scope();
-        if !has_other_grants && !decision.outside.contains("artifact") {
+        if decision.outside.is_empty() {
             return FilesDenial::default();
         }
         if let Some(last) = &self.compared

@@ -55,7 +55,7 @@ fn an_answer_says_why_and_what_to_do() {
         (
             "other weights",
             "out-of-scope",
-            "urn:model:x may not run: its closest grant is for another artifact. Expected artifact sha256:aa, found sha256:bb."
+            "urn:model:x may not run with environment=prod, files sha256:bb. Its closest grant, ID, needs files sha256:aa."
                 .to_owned(),
         ),
         (
@@ -89,6 +89,7 @@ fn an_answer_says_why_and_what_to_do() {
         }
         let artifact = if what == "other weights" { "sha256:bb" } else { APPROVED };
         let view = check(&group, artifact);
+        let sentence = sentence.replace("ID", &view.grant.map(|id| id.short()).unwrap_or_default());
         assert_eq!((view.reason.name(), view.sentence.as_str()), (reason, sentence.as_str()));
         let json = view.to_json();
         assert_eq!(json["allowed"], reason == "granted");

@@ -1,18 +1,18 @@
 //! The answer to a check, with the facts behind it and what would change it.
 
-use std::collections::BTreeSet;
-
+use super::shortfall::GrantShortfall;
 use super::vocabulary::Vocabulary;
 use super::words::listed;
 use crate::SettledState;
 use crate::model::standing::open_grant_votes;
-use crate::text;
+use crate::{layout, text};
 use althing::authorization::{Answer, LocalDenial, Question};
+use althing::guards::gives_way;
 use althing::rules::action::FreezeTarget;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
-use althing::values::scope::{ScopeDimension, ScopeKey};
-use althing::{Context, Digest, GrantId, GrantKind, Subject, Timestamp, Verdict};
+use althing::values::scope::ScopeKey;
+use althing::{Context, GrantId, GrantKind, Subject, Timestamp, Verdict};
 
 /// An installation's answer, which may differ from the group's verdict.
 pub(crate) fn answer(
@@ -54,32 +54,71 @@ pub fn with_advice(
     found: &Verdict,
 ) -> String {
     let subject = question.subject;
-    let advice = advice(state, vocabulary, subject, question.context, found);
+    let name = vocabulary.system(subject.as_str());
+    let grant = vocabulary.grant();
+    let shortfalls = match found.reason {
+        CheckReason::OutOfScope => GrantShortfall::all(state, question, found.grant),
+        _ => Vec::new(),
+    };
+
     let mut sentences = Vec::new();
     if let Some(ended) = ended_grant(state, question, found) {
         sentences.push(format!(
-            "{} is denied: {} {}, which covered this, {} on {}.",
-            vocabulary.system(subject.as_str()),
-            vocabulary.grant(),
+            "{name} is denied: {grant} {}, which covered this, {} on {}.",
             ended.grant.short(),
             how_it_ended(&ended),
             vocabulary.time(ended.at)
         ));
-        if found.reason == CheckReason::OutOfScope {
-            sentences.push(format!(
-                "Its newest {} has other limits.",
-                vocabulary.grant()
-            ));
-            sentences.extend(advice);
-        }
-    } else {
+    } else if shortfalls.is_empty() {
         sentences.push(verdict(vocabulary, question.kind, subject, found));
-        sentences.extend(advice);
+        sentences.extend(advice(state, vocabulary, subject, question.context, found));
+    } else {
+        let act = text::act(question.kind);
+        sentences.push(format!(
+            "{name} may not {act} {}.",
+            with_context(question.context)
+        ));
+    }
+
+    if let Some(closest) = shortfalls.first() {
+        let id = closest.grant.short();
+        sentences.push(format!("Its closest {grant}, {id}, {}.", closest.needs()));
+        sentences.extend(closest.remark.map(str::to_owned));
+    }
+    if matches!(
+        found.reason,
+        CheckReason::OutOfScope | CheckReason::Revoked | CheckReason::Expired
+    ) {
+        sentences.extend(awaited_vote(state, question));
     }
     if found.reason != CheckReason::Frozen && state.grants.is_frozen(subject, state.at) {
         sentences.push(frozen(state, vocabulary, subject));
     }
     sentences.join(" ")
+}
+
+/// What a check stated, as it follows "may not run".
+pub fn with_context(context: &Context) -> String {
+    match layout::context(context).as_str() {
+        "" => "without a context".to_owned(),
+        stated => format!("with {stated}"),
+    }
+}
+
+/// Names an open vote that can still pass, and whose grant would cover a denied check.
+pub fn awaited_vote(state: &SettledState<'_>, question: Question<'_>) -> Option<String> {
+    let vote = state.proposals.open().find(|vote| {
+        vote.content.action.grants().is_some_and(|(kind, terms)| {
+            kind == question.kind
+                && terms.subject == *question.subject
+                && terms.scope.keys_outside(question.context).next().is_none()
+                && !gives_way(state, vote)
+        })
+    })?;
+    Some(format!(
+        "The vote to allow this, {}, is still open.",
+        layout::id(state, vote.id)
+    ))
 }
 
 /// The grant that explains a denial better than the verdict's own.
@@ -171,7 +210,7 @@ fn advice(
     };
 
     Some(match found.reason {
-        CheckReason::ParentNotLive => return None,
+        CheckReason::ParentNotLive | CheckReason::OutOfScope => return None,
         CheckReason::Granted => return unnamed(state, vocabulary, found.grant?, context),
         CheckReason::NoGrant => ungranted(state, vocabulary, subject),
         CheckReason::Revoked => renew(grant()?.ended?.1),
@@ -179,11 +218,6 @@ fn advice(
         CheckReason::NotYetValid => {
             let start = grant()?.terms.not_before?;
             format!("It begins {}.", vocabulary.time(start))
-        }
-        CheckReason::OutOfScope => {
-            let keys = found.outside.iter();
-            let found = keys.filter_map(|key| mismatch(state, found.grant?, key, context));
-            found.collect::<Vec<_>>().join(" ")
         }
         CheckReason::Frozen => frozen(state, vocabulary, subject),
     })
@@ -240,52 +274,4 @@ fn frozen(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subjec
         .filter(|(target, _)| target.covers(subject));
     let ends = freezes.map(|(target, freeze)| frozen_until(vocabulary, target, freeze.until));
     ends.collect::<Vec<_>>().join(" ")
-}
-
-/// Compares the context's value for `key` with what the grant, or a grant that it was delegated from, allows.
-fn mismatch(
-    state: &SettledState<'_>,
-    grant: GrantId,
-    key: &ScopeKey,
-    context: &Context,
-) -> Option<String> {
-    let mut scopes = state.grants.lineage(grant).map(|it| &it.terms.scope);
-    let scope = scopes.find(|scope| scope.keys_outside(context).any(|it| it == key))?;
-
-    let expected = match scope.dimensions().find(|(it, _)| *it == key) {
-        None => return Some(format!("Nobody has approved this or any other {key}.")),
-        Some((_, ScopeDimension::Limit(most))) => format!("at most {most}"),
-        Some((_, ScopeDimension::Values(values))) => {
-            let artifact = context.get(key).filter(|_| key.as_str() == "artifact");
-            if let Some(cause) = artifact.and_then(|found| artifact_mismatch(values, found)) {
-                return Some(cause.to_owned());
-            }
-            let values: Vec<&str> = values.iter().map(String::as_str).collect();
-            values.join(" or ")
-        }
-    };
-
-    Some(match context.about(key) {
-        Some(found) => format!("Expected {key} {expected}, found {found}."),
-        None => format!("Expected {key} {expected}, but the request has none."),
-    })
-}
-
-/// Explains an artifact mismatch that comparing the digests would not reveal: renamed files, or a plain checksum.
-pub fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
-    let is_checksum_of = |checksum: &str, digest: &str| {
-        let checksum = checksum.parse::<Digest>();
-        checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)
-    };
-    if approved.contains(found) {
-        Some("The files have the approved contents, but under different names.")
-    } else if approved.iter().any(|value| is_checksum_of(found, value)) {
-        Some("That is the file's sha256sum. Use the digest that `althing artifact` prints.")
-    } else if approved.iter().any(|value| is_checksum_of(value, found)) {
-        Some(
-            "The grant lists the file's sha256sum, not its artifact digest. Propose it again with --artifact PATH.",
-        )
-    } else {
-        None
-    }
 }

@@ -14,7 +14,7 @@ use crate::model::renewal::added_term;
 pub(crate) use crate::model::standing::ARTIFACT;
 use crate::model::standing::{end_of, end_through_parent};
 pub use crate::text::shortened;
-use crate::text::time;
+use crate::text::{act, time};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::Preview;
 use althing::rules::state::ProposalState;
@@ -342,12 +342,7 @@ pub(crate) fn for_board(
 fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &RevocationTerms) -> String {
     let name = names.system(terms.subject.as_str());
     let Some(id) = terms.grant_id else {
-        let verb = match kind {
-            GrantKind::Model => "run",
-            GrantKind::Agent => "act",
-            GrantKind::Delegation => "act for others",
-        };
-        return format!("{name} may no longer {verb}.");
+        return format!("{name} may no longer {}.", act(kind));
     };
 
     match state.grants.get(id) {

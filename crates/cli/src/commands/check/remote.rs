@@ -63,12 +63,12 @@ pub(super) fn check(
 
     let mut denial = FilesDenial::default();
     if let Some(artifact) = artifact
-        && decision.outside.contains("artifact")
+        && !decision.outside.is_empty()
     {
         denial = FilesDenial::from_server(artifact, &server, &decision.query);
     }
 
     let text = Verdict::new(&decision, context, None, &denial).text(Text::new());
-    report(ServerAnswer(json), &denial, text, output);
+    report(ServerAnswer(json), &decision, &denial, text, output);
     Ok(exit(decision.allowed))
 }

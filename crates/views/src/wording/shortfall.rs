@@ -1,18 +1,16 @@
 //! What one grant needs that a check did not supply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::enforcement::authority::Decision;
-use althing::authorization::Standings;
+use crate::SettledState;
+use crate::layout::{self, shell_word};
+use crate::model::standing::ARTIFACT;
+use althing::authorization::{Question, Standings};
 use althing::values::scope::{ScopeDimension, ScopeKey};
-use althing::{Context, GrantId, Scope, State};
-use althing_views::layout::{self, shell_word};
-use althing_views::wording::answers::artifact_mismatch;
-
-const ARTIFACT: &str = "artifact";
+use althing::{Context, Digest, GrantId, Scope, State};
 
 /// The restrictions of a live grant that a check's context does not meet.
-pub(super) struct Shortfall {
+pub struct GrantShortfall {
     pub grant: GrantId,
     /// Explains files that were denied although their digests don't show why.
     pub remark: Option<&'static str>,
@@ -22,22 +20,23 @@ pub(super) struct Shortfall {
     is_unstated: bool,
 }
 
-impl Shortfall {
-    /// One for each live grant that does not cover the context, closest first.
-    pub fn all(state: &State, decision: &Decision, context: &Context) -> Vec<Self> {
+impl GrantShortfall {
+    /// One for each live grant that does not cover the context, closest first. The verdict's own grant, `named`, wins a
+    /// tie.
+    pub fn all(
+        state: &SettledState<'_>,
+        question: Question<'_>,
+        named: Option<GrantId>,
+    ) -> Vec<Self> {
         let standings = Standings::of(state);
-        let live = standings.live_grants(decision.kind, &decision.subject, decision.at);
-        let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, context)));
+        let live = standings.live_grants(question.kind, question.subject, state.at);
+        let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, question.context)));
         all.retain(|shortfall| !shortfall.allowed.is_empty());
         // Sort by the mismatched keys other than the files first. A grant for this environment but other files is a
         // closer match than a grant for these files in another environment.
         all.sort_by_cached_key(|it| {
             let keys = it.allowed.keys().filter(|key| key.as_str() != ARTIFACT);
-            (
-                keys.count(),
-                it.allowed.len(),
-                Some(it.grant) != decision.grant,
-            )
+            (keys.count(), it.allowed.len(), Some(it.grant) != named)
         });
         all
     }
@@ -111,5 +110,24 @@ impl Shortfall {
             format!("--context {}", shell_word(&pair))
         });
         Some(options.collect())
+    }
+}
+
+/// Explains an artifact mismatch that comparing the digests would not reveal: renamed files, or a plain checksum.
+fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
+    let is_checksum_of = |checksum: &str, digest: &str| {
+        let checksum = checksum.parse::<Digest>();
+        checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)
+    };
+    if approved.contains(found) {
+        Some("The files have the approved contents, but under different names.")
+    } else if approved.iter().any(|value| is_checksum_of(found, value)) {
+        Some("That is the file's sha256sum. Use the digest that `althing artifact` prints.")
+    } else if approved.iter().any(|value| is_checksum_of(value, found)) {
+        Some(
+            "The grant lists the file's sha256sum, not its artifact digest. Propose it again with --artifact PATH.",
+        )
+    } else {
+        None
     }
 }
