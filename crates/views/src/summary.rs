@@ -6,6 +6,8 @@ use std::fmt;
 
 use super::text::{contradiction, failure, plural, time};
 use crate::model::outcome::Outcome;
+use crate::terminal::{Detail, effect_of};
+use crate::wording::names::with_token;
 use crate::wording::vocabulary::Vocabulary;
 use althing::{Decision, Event, NodeId, ProposalId, ProposalStatus, State};
 
@@ -167,9 +169,29 @@ impl EventSummary {
         Self(says.parts)
     }
 
+    /// Like [`of`](Self::of), but with a terminal's short terms, and the token that asked for a proposal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn brief(event: &Event, state: &State) -> Self {
+        let mut summary = Self::of(event, state);
+        let Some(vote) = event.proposal().and_then(|id| state.proposals.get(id)) else {
+            return summary;
+        };
+        for part in &mut summary.0 {
+            match part {
+                SummaryPart::Proposal(_, text) => *text = effect_of(state, vote, Detail::Brief),
+                SummaryPart::Node(_, name) if matches!(event, Event::ProposalCreated(_)) => {
+                    *name = with_token(name, &vote.content.parameters);
+                }
+                _ => {}
+            }
+        }
+        summary
+    }
+
     pub(crate) fn worded(event: &Event, state: &State, vocabulary: Vocabulary<'_>) -> Self {
         match vocabulary {
-            Vocabulary::Ledger => Self::of(event, state),
+            Vocabulary::Ledger => Self::brief(event, state),
             Vocabulary::Board(names) => board::summary(event, state, names),
         }
     }

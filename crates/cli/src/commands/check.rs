@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 
+use super::proposal::decided;
 use super::receipt::{self, trust::TrustView};
 use crate::artifact::{self, FilesDenial};
 use crate::enforcement::decision::Decision;
@@ -17,6 +18,7 @@ use crate::options::{each_pair, parse_ledger};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::verdict::{Verdict, hint_to_state};
+use althing::SubjectName;
 use althing::artifact::Artifact;
 use althing::authorization::Question;
 use althing::ledger::Moment;
@@ -27,14 +29,13 @@ use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
 use althing::values::time::Seconds;
-use althing::{State, SubjectName};
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
 use althing_views::layout::{self, Text, bold, escaped, fields};
 use althing_views::moment::MomentViews as _;
 use althing_views::terminal::{self, Detail};
 use althing_views::why::WhyView;
-use althing_views::{View, text};
+use althing_views::{SettledState, View, text};
 
 /// Arguments of `check`.
 #[derive(Debug, Args)]
@@ -173,7 +174,7 @@ fn report(
 }
 
 /// Lists every grant of the subject with the votes that decided it. Grants that have ended come last.
-pub fn origins(why: &WhyView, state: &State) -> Text {
+pub fn origins(why: &WhyView, state: &SettledState<'_>) -> Text {
     let mut origins = Vec::from_iter(&why.grants);
     origins.sort_by_key(|origin| {
         let GrantView {
@@ -191,13 +192,10 @@ pub fn origins(why: &WhyView, state: &State) -> Text {
         let id = bold(&layout::id(state, origin.grant.id));
         text.gap()
             .hanging(format!("Grant {id}  "), terms(&origin.grant));
-        for (what, decision) in [
-            ("Given by", &origin.granted_by),
-            ("Ended by", &origin.ended_by),
-        ] {
-            if let Some(decision) = decision {
-                text.gap().append(super::proposal::decided(what, decision));
-            }
+        text.gap()
+            .append(decided("Given by", state, origin.grant.id));
+        if let Some(id) = origin.grant.ended_by {
+            text.gap().append(decided("Ended by", state, id));
         }
         for parent in &origin.parents {
             let id = layout::id(state, parent.id);

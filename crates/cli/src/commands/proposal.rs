@@ -10,11 +10,12 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
+use althing::ProposalId;
 use althing::State;
-use althing::authorization::VoteBrief;
 use althing::model_files::ProposedFiles;
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalStatus;
+use althing_views::SettledState;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim};
 use althing_views::model::outcome::Outcome;
@@ -109,12 +110,7 @@ impl CommandReport for ListedProposals<'_> {
                 summary.reject_weight.to_string(),
                 terminal::effect_of(self.state, vote, Detail::Brief),
             ]);
-            let proposer = &summary.proposer.name;
-            table.below(quotes::byline(
-                proposer,
-                summary.subject.clone(),
-                &VoteBrief::of(vote),
-            ));
+            table.below(quotes::byline(&summary.proposer.name, &vote.content));
         }
         table.to_string()
     }
@@ -143,13 +139,13 @@ impl CommandReport for ShownProposal {
 }
 
 /// A decision and its votes, after words such as "Given by".
-pub fn decided(words: &str, view: &ProposalView) -> Text {
-    let summary = &view.summary;
-    let mut text = Text::new();
-    text.verbatim(format!("{words} proposal {}", summary.proposal_id.short()));
-    if let Some(title) = quotes::own_title(summary.subject.clone(), &summary.title) {
-        text.quote(&format!("{} proposes", summary.proposer.name), title);
-    }
+pub fn decided(words: &str, state: &SettledState<'_>, id: ProposalId) -> Text {
+    let Some(vote) = state.proposals.get(id) else {
+        return Text::new();
+    };
+    let view = &ProposalView::of(state, vote);
+    let mut text = Text::of(format!("{words} proposal {}", layout::id(state, id)));
+    text.append(quotes::byline(&view.summary.proposer.name, &vote.content));
     text.append(details::ending(view));
     text.gap().append(terminal::ballots(view));
     text

@@ -233,7 +233,7 @@ def decide_on_evidence(site, member):
     author.fill("[name='file.1.link']", "https://models.example/card.pdf")
     author.click("button:has-text('Preview')")
     # Three calendar months have 89 to 92 days.
-    says(author, re.compile(r"where environment is prod and version is 1\.2, for (89|9[0-2]) days"), "#preview")
+    says(author, re.compile(r"with environment=prod, version=1\.2, for (89|9[0-2]) days"), "#preview")
     site.inspect(author, "draft")
     link = author.locator(".share a").evaluate("link => link.href")
     check(len(link) > 8192, "the draft is longer than nginx allows for a URL")

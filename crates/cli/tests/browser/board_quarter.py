@@ -156,7 +156,7 @@ def import_the_inventory(board):
     sam.fill("[name=scope]", "environment=prod")
     sam.fill("[name=review-by]", board.date(100))
     sam.click("text=Update the preview")
-    says(sam, "may run where environment is prod")
+    says(sam, "may run with environment=prod")
     board.site.inspect(sam, "import")
     board.sign_draft("asa", "draft-import")
 

@@ -199,7 +199,7 @@ def members_propose_in_their_browsers(server, ledger):
         page.fill(".draft [name=duration]", "30 days")
         page.keyboard.press("Enter")
         page.wait_for_selector("#preview")
-        check("may run where environment is test and beds is at most 7, for 30 days" in page.inner_text("#preview"), "it says what is proposed")
+        check("may run with environment=test, max_beds=7, for 30 days" in page.inner_text("#preview"), "it says what is proposed")
         looks_right(page, "a proposal")
         page.fill(".draft [name=duration]", "90 days")
         check("The form has changed." in page.inner_text(".ballot") and not page.is_visible("#signing"), "nobody signs something else")

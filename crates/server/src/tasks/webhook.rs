@@ -30,6 +30,7 @@ use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
 use althing_views::model::notices::{self, Notice};
 use althing_views::model::timeline::Timeline;
+use althing_views::summary::EventSummary;
 use althing_views::text::escaped;
 use althing_views::wording::words::moment;
 
@@ -282,7 +283,7 @@ fn payload(service: &Service, state: &State, entry: &Entry) -> String {
     let payload = json!({
         "type": said.operation,
         "timestamp": said.at,
-        "text": chat_text(&format!("{}: {}", said.operation.replace('_', " "), said.sentence)),
+        "text": chat_text(&format!("{}: {}", said.operation.replace('_', " "), EventSummary::brief(&entry.event, state))),
         // Mattermost reads `type` as a post type and rejects ours, unless there is an attachment.
         "attachments": [{"fallback": place, "text": place}],
         "data": {"ledger": state.ledger, "entry": said, "proposal_id": entry.event.proposal()},

@@ -199,12 +199,6 @@ pub fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
         .ok()
 }
 
-/// The token with which a pipeline asked for a proposal, according to its proposer.
-pub(crate) fn token_name(parameters: &Map<String, Value>) -> Option<Label> {
-    let name = parameters.get(althing::plan::TOKEN_NAME)?;
-    name.as_str()?.parse().ok()
-}
-
 pub(crate) fn set_member_name(parameters: &mut Map<String, Value>, name: &Name) {
     parameters.insert(MEMBER.to_owned(), json!({"display_name": name}));
 }

@@ -13,6 +13,7 @@ use crate::model::facts::{Citation, FactChange, SystemFacts};
 use crate::model::outcome::Outcome;
 use crate::proposals::{ProposalEnd, ProposalView};
 use crate::text::{escaped, escaped_lines};
+use crate::wording::names::with_token;
 use crate::wording::words;
 use althing::model_files::ProposedFiles;
 use althing::rules::action::Matter;
@@ -164,8 +165,11 @@ pub(super) fn detail(view: &ProposalView, ballot: &Markup, links: LinkStyle) -> 
         links,
     };
 
+    let mut proposer = summary.proposer.clone();
+    proposer.name = with_token(&proposer.name, &view.parameters);
+
     html! {
-        p.words { (parts::node(&summary.proposer, links)) ": " q { (parts::said(&summary.title)) } }
+        p.words { (parts::node(&proposer, links)) ": " q { (parts::said(&summary.title)) } }
         (parts::changes(&summary.preview))
         (case(&view.description, &view.parameters, links))
         (model_files::stated(&ProposedFiles::stated(&view.action, &view.parameters)))
@@ -275,7 +279,7 @@ fn rules(view: &ProposalView) -> Markup {
 
     let proposer = &view.summary.proposer;
     let mut votes = view.votes.iter();
-    let can_withdraw = votes.all(|vote| vote.decision.is_none() || vote.voter == *proposer);
+    let can_withdraw = votes.all(|vote| vote.decision.is_none() || vote.voter.id == proposer.id);
     let rules = html! {
         ul.plain {
             @for need in &view.needs { li { (need) } }
@@ -283,7 +287,7 @@ fn rules(view: &ProposalView) -> Markup {
         }
         @if can_withdraw {
             p {
-                "Until someone else votes, " (parts::said(&proposer.name)) " can withdraw it: "
+                "Until someone else votes, its proposer can withdraw it: "
                 code { "althing withdraw " (view.summary.proposal_id.short()) }
             }
         }

@@ -20,7 +20,7 @@ pub(super) fn summary(event: &Event, state: &State, names: &Names<'_>) -> EventS
     let effect = Effect::of(state, names, vote);
     parts.push(SummaryPart::Text(": ".to_owned()));
     parts.push(SummaryPart::Proposal(vote.id, escaped(&matter(&effect))));
-    parts.extend(addition(event, names, vote, &effect).map(SummaryPart::Text));
+    parts.push(SummaryPart::Text(addition(event, names, vote, &effect)));
     EventSummary(parts)
 }
 
@@ -94,27 +94,26 @@ fn matter(effect: &Effect) -> String {
 }
 
 /// The term, title or reason that follows the description of the vote.
-fn addition(
-    event: &Event,
-    names: &Names<'_>,
-    vote: &ProposalState,
-    effect: &Effect,
-) -> Option<String> {
+fn addition(event: &Event, names: &Names<'_>, vote: &ProposalState, effect: &Effect) -> String {
     let term = match effect.verb {
         Verb::Admit | Verb::Remove | Verb::Change => String::new(),
         _ => format!(", {}", effect.term),
     };
+    let limits = match vote.content.action.grants() {
+        Some((_, terms)) if effect.verb != Verb::Change => words::appended_limits(&terms.scope),
+        _ => String::new(),
+    };
+
     match event {
-        Event::ProposalCreated(_) => Some(format!(
-            "{term} – “{}”",
-            words::title_of(names, &vote.content)
-        )),
-        Event::VoteCast(signed) => {
-            let reason = Vec::from_iter(signed.content().rationale.as_str().split_whitespace());
-            (!reason.is_empty()).then(|| format!(" – “{}”", reason.join(" ")))
+        Event::ProposalCreated(_) => {
+            format!("{term} – “{}”", words::title_of(names, &vote.content))
         }
-        Event::FreezeImposed { until, .. } => Some(format!(", until {}", words::moment(*until))),
-        Event::AuthorizationGranted { .. } | Event::AuthorizationRevoked { .. } => Some(term),
-        _ => None,
+        Event::VoteCast(signed) if !signed.content().rationale.as_str().trim().is_empty() => {
+            let reason = Vec::from_iter(signed.content().rationale.as_str().split_whitespace());
+            format!("{limits} – “{}”", reason.join(" "))
+        }
+        Event::FreezeImposed { until, .. } => format!(", until {}", words::moment(*until)),
+        Event::AuthorizationGranted { .. } | Event::AuthorizationRevoked { .. } => term,
+        _ => limits,
     }
 }

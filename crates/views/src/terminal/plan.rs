@@ -4,7 +4,7 @@ use super::files::first_files;
 use super::{Detail, changes, effect, effect_of, quotes};
 use crate::layout::{self, Column, Table, Text, bold, dim, escaped, green, red, yellow};
 use crate::wording::afterwards::Afterwards;
-use crate::wording::names::Names;
+use crate::wording::names::{Names, with_token};
 use crate::wording::objections::earlier_objections;
 use crate::wording::plan::{WordedPlan, other_vote};
 use althing::authorization::VoteBrief;
@@ -80,7 +80,7 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
         terms.append(quotes::debate(names, action.subject(), brief, Detail::Full));
     } else if let Some(StatementDraft::Proposal { content, .. }) = &step.draft {
         terms.append(quotes::case(
-            &names.person(plan.member),
+            &with_token(&names.person(plan.member), &content.parameters),
             quotes::own_title(action.subject(), content.title.as_str()),
             content.description.as_str(),
             Detail::Full,

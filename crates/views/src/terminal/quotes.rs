@@ -4,13 +4,13 @@ use serde_json::{Map, Value};
 
 use super::Detail;
 use crate::layout::{Text, escaped};
-use crate::model::facts::{Citation, SystemFacts, member_name, token_name};
+use crate::model::facts::{Citation, SystemFacts, member_name};
 use crate::wording::consequences::{past_heading, prevailing_reason};
-use crate::wording::names::Names;
+use crate::wording::names::{Names, with_token};
 use crate::wording::reasons::REASON_CHARS;
 use crate::wording::words::{shortened, suggested_title};
 use althing::authorization::{VoteBrief, VoterComment};
-use althing::{Action, Decision, ProposalStatus};
+use althing::{Action, Decision, Proposal, ProposalStatus};
 
 /// A title, unless it is merely the one that Althing suggests, which repeats the effect.
 pub fn own_title(subject: Option<String>, title: &str) -> Option<&str> {
@@ -62,10 +62,16 @@ pub fn proposer(
 }
 
 /// The proposer and the title, or else the description, for a list of many proposals.
-pub fn byline(proposer: &str, subject: Option<String>, vote: &VoteBrief) -> Text {
-    match own_title(subject, vote.title.as_str()) {
-        Some(title) => reason(proposer, title, Detail::Full),
-        None => case(proposer, None, vote.description.as_str(), Detail::Brief),
+pub fn byline(proposer: &str, proposal: &Proposal) -> Text {
+    let proposer = with_token(proposer, &proposal.parameters);
+    match own_title(proposal.action.subject(), proposal.title.as_str()) {
+        Some(title) => reason(&proposer, title, Detail::Full),
+        None => case(
+            &proposer,
+            None,
+            proposal.description.as_str(),
+            Detail::Brief,
+        ),
     }
 }
 
@@ -114,12 +120,9 @@ pub fn past(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> Text {
     text
 }
 
-/// The inventory facts and cited files that a vote also approves, and the token that asked for it.
+/// The inventory facts and cited files that a vote also approves.
 pub fn facts(parameters: &Map<String, Value>) -> Text {
     let mut text = Text::new();
-    if let Some(name) = token_name(parameters) {
-        text.quote("Requested with the token", name.as_str());
-    }
     for (label, value) in SystemFacts::of(parameters).stated() {
         text.quote(label, value);
     }

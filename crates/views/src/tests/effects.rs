@@ -32,7 +32,7 @@ fn the_verb_and_the_term_come_from_the_signed_terms() {
     let effect = card(&group, first).outline;
     assert_eq!(
         (effect.verb, effect.term.as_str()),
-        (Verb::Approve, "for 1 year, with limits")
+        (Verb::Approve, "for 1 year, environment=prod")
     );
     assert_eq!(effect.label.tag.as_deref(), Some("gpt-4o"));
     approve(&mut group, &[0, 1], first);
@@ -51,17 +51,17 @@ fn the_verb_and_the_term_come_from_the_signed_terms() {
         (
             replacing(scope("prod")),
             Verb::Renew,
-            "no end date, with limits",
+            "no end date, environment=prod",
         ),
         (
             replacing(serde_json::from_value(narrower).unwrap()),
             Verb::Limit,
-            "no end date, with limits",
+            "no end date, environment=prod, ward=3",
         ),
         (
             replacing(scope("test")),
             Verb::Replace,
-            "no end date, with limits",
+            "no end date, environment=test",
         ),
         (replacing(Scope::default()), Verb::Replace, "no end date"),
         (unchanged, Verb::Change, ", as before"),

@@ -315,12 +315,8 @@ fn a_limit_ends_the_overlapping_approvals_and_a_revocation_ends_all() {
 
     let reviewed = names.use_of_grant(children).unwrap();
     let page = pages::review::page(&settled(&group), &reviewed, icu).0;
-    assert!(page.contains("also ends what is approved where shift is night."));
-    assert!(
-        page.contains(
-            "also ends what is approved where shift is night and where ward is children."
-        )
-    );
+    assert!(page.contains("also ends what is approved with shift=night."));
+    assert!(page.contains("also ends what is approved with shift=night and with ward=children."));
 }
 
 #[test]

@@ -471,7 +471,7 @@ fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option
     }
     let extent = |grant: &GrantChange| match grant.grant {
         Some(id) => names.extent(id, &grant.terms.scope),
-        None => names.limits(&grant.terms.scope),
+        None => words::limits(&grant.terms.scope),
     };
     if names.is_for_terminal() || !names.uses(kind, &terms.subject).are_several() {
         let limits = listed(found.unchanged.iter().map(extent))?;

@@ -118,7 +118,7 @@ pub struct Sentence {
 pub struct Effect {
     pub verb: Verb,
     pub label: Label,
-    /// For a list: "for 1 year, with limits".
+    /// For a list: "for 1 year, environment=prod".
     pub term: String,
     /// For a ballot: the term with every limit.
     pub sentence: Sentence,
@@ -337,6 +337,9 @@ impl Effect {
         };
 
         effect.term = term.to_owned();
+        if let Some(grant) = terms.grant_id.and_then(|id| state.grants.get(id)) {
+            effect.term += &words::appended_limits(&grant.terms.scope);
+        }
         let (stressed, when) = match &vote.ended {
             Some(end) if vote.status == ProposalStatus::Passed => (
                 "Its approval ended",
@@ -453,11 +456,10 @@ fn term_of_approval(
         "act"
     };
     let mut start = format!("May {does} {link} ");
+    term += &words::appended_limits(&terms.scope);
     if verb.keeps_terms() {
         term += ", as before";
         start = format!("Only the facts change. As before, it may {does} {link} ");
-    } else if is_limited {
-        term += ", with limits";
     } else if is_conditional {
         term += ", with conditions";
     }

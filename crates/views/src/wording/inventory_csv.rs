@@ -7,6 +7,7 @@ use crate::model::inventory::{System, system_kind};
 use crate::model::standing::end_of;
 use crate::text::csv_line;
 use crate::text::date;
+use althing::values::scope::{Scope, ScopeDimension};
 use althing::{Grant, State};
 
 const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
@@ -38,9 +39,7 @@ pub fn csv_by_use(names: &Names<'_>, uses: &[System<'_>], tells_lapsed: bool) ->
             |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
         let approvers = row.approvers_as(|vote, node| names.voter(vote.id, node));
         let terms = [
-            each(&|grant| {
-                words::extent(&grant.terms.scope, has_conditions(&row.approved.conditions))
-            }),
+            each(&|grant| limits(&grant.terms.scope, has_conditions(&row.approved.conditions))),
             each(&|grant| end_of(state, grant).map_or("never".to_owned(), date)),
             Vec::from_iter(row.flags()).join(" | "),
             row.approved.conditions.clone(),
@@ -81,4 +80,27 @@ fn cells(system: &System<'_>, approvers: &[String], tells_lapsed: bool) -> [Stri
         &proposed.review_date,
     ]
     .map(str::to_owned)
+}
+
+/// The column `limits` keeps its released wording, because scripts and spreadsheets filter by it.
+fn limits(scope: &Scope, has_conditions: bool) -> String {
+    if scope.is_unrestricted() {
+        return words::extent(scope, has_conditions);
+    }
+    let limits = scope.dimensions().map(|(key, dimension)| match dimension {
+        ScopeDimension::Limit(limit) => {
+            let name = key.as_str().trim_start_matches("max_");
+            format!("{name} is at most {limit}")
+        }
+        ScopeDimension::Values(_) if key.as_str() == words::ARTIFACT => {
+            let digests = scope.artifact_digests().into_iter();
+            let digests = Vec::from_iter(digests.map(|it| words::shortened(it, 20)));
+            format!("the model files are {}", digests.join(" or "))
+        }
+        ScopeDimension::Values(values) => {
+            let values = Vec::from_iter(values.iter().cloned());
+            format!("{key} is {}", values.join(" or "))
+        }
+    });
+    format!("where {}", Vec::from_iter(limits).join(" and "))
 }

@@ -29,9 +29,11 @@ pub fn of_notice(state: &State, names: &Names<'_>, notice: &Notice) -> String {
         Some(_) => names.vote(vote),
         None => "everything".to_owned(),
     };
+    let granted = vote.content.action.grants();
+    let limits = granted.map_or_else(String::new, |(_, it)| words::appended_limits(&it.scope));
     match (notice.topic, matter(state, vote, &name)) {
-        (Topic::Decided, Some(_)) => decision(state, vote, &name),
-        (_, Some(matter)) => format!("{lead} {matter}"),
+        (Topic::Decided, Some(_)) => decision(state, vote, &name) + &limits,
+        (_, Some(matter)) => format!("{lead} {matter}{limits}"),
         (topic, None) => {
             let effect = words::effect(state, names, vote);
             let effect = effect.trim_end_matches('.');

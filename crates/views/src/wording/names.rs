@@ -10,19 +10,21 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
 use std::sync::OnceLock;
 
+use serde_json::{Map, Value};
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::input;
 use crate::model::facts::{SYSTEM, member_name, system_name};
 use crate::model::inventory::short_name;
 use crate::model::standing::KINDS;
 use crate::model::subjects::subject_for;
 use crate::model::system_uses::UseIndex;
 use crate::settled::former_names::FormerNames;
+use crate::{input, layout};
+use althing::plan::TOKEN_NAME;
 use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::values::label::Name;
+use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::{
     Action, Digest, GrantKind, NodeId, ProposalId, ProposalKind, ProposalStatus, State, Subject,
@@ -121,6 +123,16 @@ fn with_hash(ascii: &str, shown: &Name) -> Result<Slug, String> {
     };
     let hash = Digest::of(shown.as_str().as_bytes()).short();
     input::name(&format!("{start:.50}-{hash}"))
+}
+
+/// A proposer's name, and the token with which a pipeline asked it to propose. Without that, a member who approves the
+/// pipeline's release would seem to approve its own change.
+pub fn with_token(proposer: &str, parameters: &Map<String, Value>) -> String {
+    let token = parameters.get(TOKEN_NAME).and_then(Value::as_str);
+    match token.and_then(|name| name.parse::<Label>().ok()) {
+        Some(name) => format!("{proposer} (for token {})", layout::quoted(name.as_str())),
+        None => proposer.to_owned(),
+    }
 }
 
 /// The display names of a group's systems and members.
@@ -345,11 +357,14 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// A member's display name when it proposed a vote.
+    /// A member's display name when it proposed a vote, [with the token](with_token) that asked for it.
     pub fn proposer(&self, vote: ProposalId, node: NodeId) -> String {
-        let vote = self.state.proposals.get(vote);
-        let former = vote.and_then(|vote| self.former.at(node, vote.entry));
-        former.map_or_else(|| self.person(node), str::to_owned)
+        let current = self.person(node);
+        let Some(vote) = self.state.proposals.get(vote) else {
+            return current;
+        };
+        let name = self.former.at(node, vote.entry).unwrap_or(&current);
+        with_token(name, &vote.content.parameters)
     }
 
     /// A member's display name when it took part in a vote.

@@ -155,7 +155,7 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
         "This allows more than the {} {}, which holds only {}. To keep its limits, {}",
         names.grant_noun(),
         id.short(),
-        names.limits(old),
+        words::limits(old),
         renew_instead(names, id)
     ))
 }

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::members;
 use super::names::Names;
 use super::{policy, shared_model};
-use crate::layout::duration;
+use crate::layout::{self, duration};
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::member_name;
 use crate::model::inventory::short_name;
@@ -18,7 +18,7 @@ use crate::text::{act, time};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::Preview;
 use althing::rules::state::ProposalState;
-use althing::values::scope::{Scope, ScopeDimension};
+use althing::values::scope::Scope;
 use althing::{Action, GrantKind, GrantTerms, Proposal, ProposalKind, State, Timestamp};
 
 const MONTHS: [&str; 12] = [
@@ -401,11 +401,6 @@ fn granted(
     text + "."
 }
 
-/// Enough of each digest to tell versions apart. The signed terms have all of it.
-pub(crate) fn short_digests<'a>(digests: impl IntoIterator<Item = &'a str>) -> String {
-    Vec::from_iter(digests.into_iter().map(|digest| shortened(digest, 20))).join(" or ")
-}
-
 /// Shown instead of "everywhere" for a use with free-text conditions.
 pub(crate) const UNDER_CONDITIONS: &str = "under conditions";
 
@@ -423,33 +418,18 @@ pub(crate) fn allows_any_tool(kind: GrantKind, terms: &GrantTerms) -> bool {
     kind != GrantKind::Model && terms.scope.values_of("tool").is_empty()
 }
 
-/// "everywhere", or "where environment is prod".
+/// "everywhere", or "with environment=prod, files d1992f76".
 pub fn limits(scope: &Scope) -> String {
-    match conditions_of(scope).as_str() {
-        "" => "everywhere".to_owned(),
-        conditions => format!("where {conditions}"),
+    if scope.is_unrestricted() {
+        return "everywhere".to_owned();
     }
+    format!("with {}", layout::scope(scope))
 }
 
-/// "environment is prod and ward is 3"; empty for a scope without limits.
-pub(crate) fn conditions_of(scope: &Scope) -> String {
-    let limits = scope.dimensions().map(|(key, dimension)| match dimension {
-        ScopeDimension::Limit(limit) => {
-            let name = key.as_str().trim_start_matches("max_");
-            format!("{name} is at most {limit}")
-        }
-        ScopeDimension::Values(_) if key.as_str() == ARTIFACT => {
-            format!(
-                "the model files are {}",
-                short_digests(scope.artifact_digests())
-            )
-        }
-        ScopeDimension::Values(values) => {
-            format!(
-                "{key} is {}",
-                Vec::from_iter(values.iter().cloned()).join(" or ")
-            )
-        }
-    });
-    Vec::from_iter(limits).join(" and ")
+/// A scope to append to a row of a list, such as ", environment=prod". It is empty if nothing is limited.
+pub(crate) fn appended_limits(scope: &Scope) -> String {
+    if scope.is_unrestricted() {
+        return String::new();
+    }
+    format!(", {}", shortened(&layout::scope(scope), 100))
 }

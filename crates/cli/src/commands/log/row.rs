@@ -1,6 +1,5 @@
 //! An entry as a row of the log. Rows are printed as they are read, so the columns have fixed widths.
 
-use althing::authorization::VoteBrief;
 use althing::chain::line::Line;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -50,11 +49,7 @@ pub(super) fn what_happened(event: &Event, state: &State) -> Text {
     let mut text = Text::of(format!("{id}: {}", step(event, state, vote, &actor)));
     match event {
         Event::ProposalCreated(_) => {
-            text.append(quotes::byline(
-                &actor,
-                vote.content.action.subject(),
-                &VoteBrief::of(vote),
-            ));
+            text.append(quotes::byline(&actor, &vote.content));
         }
         Event::VoteCast(signed) if !signed.content().rationale.as_str().trim().is_empty() => {
             text.quote(&actor, signed.content().rationale.as_str());

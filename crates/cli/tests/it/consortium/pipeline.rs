@@ -312,12 +312,9 @@ fn voters_see_the_changed_files_and_the_tokens_name_which_repeats_ignore() {
             .get("c", &format!("/proposals/{id}"), &reader)
             .text(),
     ] {
-        let (_, name) = text.split_once("Requested with the token").unwrap();
-        assert!(name.find("nightly").unwrap() < 20, "{text}");
-        assert!(
-            text.replace("&quot;", "\"").says("changed: \"head.bin\""),
-            "{text}"
-        );
+        let text = text.replace("&quot;", "\"");
+        assert!(text.says("a (for token \"nightly\")"), "{text}");
+        assert!(text.says("changed: \"head.bin\""), "{text}");
     }
 
     let other = ci.group.json("a", "token create weekly --propose fraud");

@@ -41,13 +41,10 @@ fn the_deciding_voter_sees_the_objection_the_past_and_the_freeze_in_text_and_in_
         );
     }
     for (in_text, in_json) in [
-        (
-            "- version=1 ends now",
-            "- fraud where version is 1: ends now",
-        ),
+        ("- version=1 ends now", "- fraud with version=1: ends now"),
         (
             "+ version=2 allowed from 2020-05-07",
-            "+ fraud where version is 2: allowed from 7 May 2020",
+            "+ fraud with version=2: allowed from 7 May 2020",
         ),
         (
             "fraud is frozen until 2020-05-07",

@@ -103,7 +103,7 @@ fn fact(
 fn limits(state: &State, system: &System<'_>) -> String {
     let limits = match Vec::from_iter(system.live(state))[..] {
         [] => return String::new(),
-        [grant] => words::conditions_of(&grant.terms.scope),
+        [grant] => crate::layout::scope(&grant.terms.scope),
         ref several => return format!("{} approvals", several.len()),
     };
 

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::warnings::ranked;
 use super::{BRIEF_CHARS, Card, Emphasis, Reason};
-use crate::model::facts::{Citation, token_name};
+use crate::model::facts::Citation;
 use crate::model::outcome::Outcome;
 use crate::pages::effect;
 use crate::pages::icons::Icon;
@@ -122,7 +122,6 @@ impl Card {
                     @if self.has_notes_in_head() { @for note in &self.outline.notes { " " (escaped(note)) } }
                 }
                 @if let Some(conditions) = self.conditions() { p.conditions { (parts::prose(&shortened(&conditions, BRIEF_CHARS))) } }
-                @if let Some(name) = token_name(&self.view.parameters) { p.soft { "Requested with the token " q { (said(name.as_str())) } } }
                 @if !facts.is_empty() {
                     small {
                         @for (index, (label, value)) in facts.iter().enumerate() {

@@ -84,22 +84,9 @@ impl Names<'_> {
         }
     }
 
-    /// "everywhere", or a scope as it follows "may run".
-    pub(crate) fn limits(&self, scope: &Scope) -> String {
-        if self.is_for_terminal && !scope.is_unrestricted() {
-            format!("with {}", layout::scope(scope))
-        } else {
-            words::limits(scope)
-        }
-    }
-
-    /// As [`limits`](Self::limits) for a grant's scope, but never "everywhere" if its use has conditions.
+    /// As [`words::limits`] for a grant's scope, but never "everywhere" if its use has conditions.
     pub(crate) fn extent(&self, id: GrantId, scope: &Scope) -> String {
-        if scope.is_unrestricted() && is_conditional(self, id) {
-            words::UNDER_CONDITIONS.to_owned()
-        } else {
-            self.limits(scope)
-        }
+        words::extent(scope, is_conditional(self, id))
     }
 
     /// A grant as a terminal writes it.
