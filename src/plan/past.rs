@@ -24,19 +24,20 @@ pub fn past_of(state: &State, action: &Action) -> Vec<VoteBrief> {
         state
             .proposals
             .notable_about(&subject, SEARCHED)
-            .filter(|vote| is_adverse(vote)),
+            .filter(|vote| is_adverse(vote, action)),
     );
     votes.sort_by_key(|vote| Reverse(vote.ended.as_ref().map(|end| end.entry)));
     votes.dedup_by_key(|vote| vote.id);
     votes.into_iter().take(SHOWN).map(VoteBrief::of).collect()
 }
 
-/// A grant that lapsed because nobody voted says nothing about its subject.
-fn is_adverse(vote: &ProposalState) -> bool {
+/// A grant that lapsed because nobody voted says nothing about its subject, and a rejected grant matters only to
+/// someone who is deciding on another grant.
+fn is_adverse(vote: &ProposalState, planned: &Action) -> bool {
     let action = &vote.content.action;
     match vote.status {
         ProposalStatus::Passed => action.is_stop(),
-        ProposalStatus::Rejected => {
+        ProposalStatus::Rejected if planned.grants().is_some() => {
             action.grants().is_some() && vote.electorate.values().any(Elector::rejects)
         }
         _ => false,

@@ -173,9 +173,19 @@ fn report(
     });
 }
 
-/// Lists every grant of the subject with the votes that decided it. Grants that have ended come last.
+/// Lists the decisions behind an answer: the freezes, the allowing grant, or else every grant, with ended ones last.
 pub fn origins(why: &WhyView, state: &SettledState<'_>) -> Text {
+    let mut text = Text::new();
+    for freeze in &why.freezes {
+        text.gap().append(decided("Frozen by", state, freeze.by));
+    }
+
     let mut origins = Vec::from_iter(&why.grants);
+    match why.check.reason {
+        CheckReason::Frozen => return text,
+        CheckReason::Granted => origins.retain(|it| Some(it.grant.id) == why.check.grant),
+        _ => {}
+    }
     origins.sort_by_key(|origin| {
         let GrantView {
             status, ended_by, ..
@@ -183,7 +193,6 @@ pub fn origins(why: &WhyView, state: &SettledState<'_>) -> Text {
         matches!(status, CheckReason::Revoked | CheckReason::Expired) || ended_by.is_some()
     });
 
-    let mut text = Text::new();
     let terms = |grant: &GrantView| match state.proposals.get(grant.id) {
         Some(vote) => Text::of(terminal::effect_of(state, vote, Detail::Full)),
         None => Text::of(layout::grant(state, &grant.terms)),

@@ -152,11 +152,10 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
     });
     let (id, old) = narrower.last()?;
     Some(format!(
-        "This allows more than the {} {}, which holds only {}. To keep its limits, {}",
+        "This allows more than the {} {}, which holds only {}.",
         names.grant_noun(),
         id.short(),
-        words::limits(old),
-        renew_instead(names, id)
+        words::limits(old)
     ))
 }
 
@@ -168,23 +167,11 @@ fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<S
     let mut replaced = terms.replaces.iter();
     let (id, end) = replaced.find_map(|id| Some((*id, state.grants.get(*id)?.expires_at?)))?;
     Some(format!(
-        "This has no end date, but the {} {} that it replaces ends on {}. To keep its term, {}",
+        "This has no end date, but the {} {} that it replaces ends on {}. A renewal would keep its term.",
         names.grant_noun(),
         id.short(),
-        names.moment(end),
-        renew_instead(names, id)
+        names.moment(end)
     ))
-}
-
-fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
-    if names.is_for_terminal() {
-        let id = grant.short();
-        format!(
-            "repeat the old options here, or run `althing propose renew {id}` instead, which ends that grant at the deciding vote."
-        )
-    } else {
-        "renew it instead.".to_owned()
-    }
 }
 
 /// Warns that removing a member stops the systems on their machines. A former member's machines can't learn of a stop,

@@ -357,7 +357,7 @@ impl StatusReport<'_> {
 
     /// What this installation's records say of the subjects that are stopped.
     fn enforcement(&self) -> Text {
-        let now = self.status.situation.state.at;
+        let state = &self.status.situation.state;
         let mut lines = Text::new();
         for stop in &self.document.stops {
             // Skip a stop that is over, and an uneventful one that the members' confirmations already show.
@@ -365,9 +365,9 @@ impl StatusReport<'_> {
             let confirmed = confirmations
                 .find(|it| it.subject.covers(&stop.subject) && it.cause.name() == stop.cause);
             let is_uneventful = stop.denied == 0 && stop.declared_at.is_none();
-            let is_known = confirmed.is_some_and(|it| is_uneventful || items::is_over(it, now));
+            let is_known = confirmed.is_some_and(|it| is_uneventful || items::is_over(it, state));
             if stop.unstopped > 0 || !is_known {
-                let name = layout::name(&self.status.situation.state, &stop.subject);
+                let name = layout::name(state, &stop.subject);
                 lines.line(format!("{name}: {stop}"));
             }
         }

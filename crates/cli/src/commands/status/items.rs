@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::{Block, VoteBrief};
 use althing::receipts::confirmation::Outcome;
+use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, NodeId, ProposalId, Seconds, State, Timestamp};
 use althing_app::status::{Alert, PendingStop, RefusalView, Status};
@@ -23,11 +24,15 @@ use althing_views::wording::words::{capitalized, joined};
 /// The most items that are printed under one heading.
 pub(super) const SHOWN_ITEMS: usize = 20;
 
-/// Whether a stop is a day old, and nobody's confirmation is missing.
-pub(super) fn is_over(stop: &ConfirmedStop, now: Timestamp) -> bool {
-    !stop.members.needs_attention()
-        && stop.on_databases.is_empty()
-        && stop.decided_at.saturating_add(Seconds::DAY) <= now
+/// Whether a stop is a day old, and no confirmation is awaited. After a freeze has ended, none is.
+pub(super) fn is_over(stop: &ConfirmedStop, state: &SettledState<'_>) -> bool {
+    let is_confirmed = !stop.members.needs_attention() && stop.on_databases.is_empty();
+    let mut freezes = state.grants.freezes(state.at);
+    let has_ended = stop.recorded
+        && stop.cause == CheckReason::Frozen
+        && !freezes.any(|(target, _)| *target == stop.subject);
+    stop.decided_at.saturating_add(Seconds::DAY) <= state.at
+        && (is_confirmed || has_ended && !stop.is_still_running())
 }
 
 /// An id at the start of an item.
@@ -268,9 +273,8 @@ impl<'a> Stops<'a> {
 
     /// Leaves out the stops that [are over](is_over), unless a wrapper still waits because of one.
     pub(super) fn drop_old(&mut self, status: &Status<'_>) {
-        let now = self.state.at;
         self.unshown.retain(|stop| {
-            !is_over(stop, now) || status.waiting_after(stop.proposal).next().is_some()
+            !is_over(stop, self.state) || status.waiting_after(stop.proposal).next().is_some()
         });
     }
 
