@@ -50,6 +50,12 @@ pub(crate) const RENEWS: &str = "renews";
 /// Marks a form whose duration counts from the end of the grant that it replaces.
 pub(crate) const EXTENDS: &str = "extends";
 
+/// Marks a form that repeats a failed proposal. Its name and owner are read-only, because they identify the use.
+pub(crate) const REPEATS: &str = "repeats";
+
+/// The hidden fields that say what a form was opened for.
+pub(crate) const MARKS: [&str; 4] = [NARROWS, RENEWS, EXTENDS, REPEATS];
+
 /// A form with its entered values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProposalForm {
@@ -86,7 +92,7 @@ impl ProposalForm {
             let value = value.trim().replace("\r\n", "\n");
             if !value.is_empty()
                 && (rows::is_row_field(&name)
-                    || [NARROWS, RENEWS, EXTENDS].contains(&name.as_str())
+                    || MARKS.contains(&name.as_str())
                     || fields.iter().any(|field| field.name == name))
             {
                 values
@@ -188,7 +194,7 @@ impl ProposalForm {
         let uses = UseIndex::of(state);
         let form = self
             .naming_its_use(&uses)?
-            .with_known_terms(state, &uses, now);
+            .with_known_terms(state, &uses, now)?;
         let mut draft = form.draft()?;
         uses.start_from_use(&mut draft, now);
         uses.check_up_to_date(&draft, now)

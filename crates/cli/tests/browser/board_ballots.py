@@ -127,6 +127,15 @@ def a_ballot_has_one_box(site: Site) -> None:
         if site.pictures and site.is_phone:
             save(page, site.pictures / f"header-{width}.png")
 
+    # A member who logged in with a key file has no passkey to be asked for.
+    page.check("[value=approve]")
+    with page.expect_file_chooser() as chooser:
+        page.click("#signing button")
+    chooser.value.set_files(site.dir / "keys/emil.pem")
+    says(page, "your vote.")
+    votes = site.run("proposal", "show", ballots["approval"][0])["votes"]
+    check({vote["voter"]["name"]: vote["decision"] for vote in votes}["emil"] == "approve", "the file has signed")
+
 
 def a_quarter_fits_on_few_pages(site: Site) -> None:
     """Eighty systems with names and purposes as long as those of a city's register, all decided in the period."""

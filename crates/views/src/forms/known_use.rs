@@ -1,6 +1,6 @@
 //! Forms for a use that the group already knows.
 
-use super::{EXTENDS, FormProblem, ProposalForm, lines};
+use super::{EXTENDS, FormProblem, ProposalForm, REPEATS, lines};
 use crate::SettledState;
 use crate::model::facts::{Citation, FACTS, SystemFacts};
 use crate::model::renewal;
@@ -70,7 +70,7 @@ impl ProposalForm {
             return None;
         }
 
-        let form = Self::again(vote)?;
+        let form = Self::again(vote)?.and(REPEATS, "on");
         let draft = form.draft_at(state, state.at).ok()?;
         Hazard::check_draft(state, &draft.action, &draft.parameters).ok()?;
 
@@ -109,11 +109,21 @@ impl ProposalForm {
         state: &State,
         uses: &UseIndex<'_>,
         now: Timestamp,
-    ) -> Self {
+    ) -> Result<Self, FormProblem> {
         let mut form = self.clone();
-        let Some((id, grant)) = self.latest_approval(state, uses, now) else {
-            return form;
+        let approvals = self.known_approvals(state, uses, now).unwrap_or_default();
+        let Some(&(id, grant)) = approvals.last() else {
+            return Ok(form);
         };
+        // The proposal replaces all of them, so the limits of one would end the others.
+        if self.value("scope").is_empty()
+            && approvals
+                .iter()
+                .any(|(_, it)| it.terms.scope != grant.terms.scope)
+        {
+            let problem = "this use has approvals with different limits, and this would replace them all. Enter every limit that it needs, or have a member renew each approval on the use's page";
+            return Err(self.problem("scope", problem));
+        }
 
         let mut keep = |name: &str, value: String| {
             if form.value(name).is_empty() && !value.is_empty() {
@@ -133,16 +143,17 @@ impl ProposalForm {
         if form.scope().is_ok_and(|scope| scope == grant.terms.scope) {
             form = form.and(EXTENDS, "on");
         }
-        form
+        Ok(form)
     }
 
-    /// The latest approval of the use that the form names; `None` if the form's `replaces` field is filled in.
-    fn latest_approval<'a>(
+    /// The live approvals of the use that the form names, or else its last one; `None` if the form's `replaces` field
+    /// is filled in.
+    fn known_approvals<'a>(
         &self,
         state: &'a State,
         uses: &UseIndex<'_>,
         now: Timestamp,
-    ) -> Option<(GrantId, &'a Grant)> {
+    ) -> Option<Vec<(GrantId, &'a Grant)>> {
         let kind = self.kind.grants()?;
         let SystemFacts { name, owner, .. } = self.facts().ok()?;
         if !self.value("replaces").is_empty() || name.is_empty() && owner.is_empty() {
@@ -151,9 +162,13 @@ impl ProposalForm {
         let subject = self.subject().ok()?;
         let found = uses.identify(kind, &subject, &name, &owner).existing?;
 
-        let live = found.approvals_of_kind(state, kind, now);
-        let id = *live.last().or(found.grants.last())?;
-        let grant = state.grants.get(id).filter(|grant| grant.kind == kind)?;
-        Some((id, grant))
+        let mut ids = found.approvals_of_kind(state, kind, now);
+        if ids.is_empty() {
+            ids.extend(found.grants.last());
+        }
+        let grants = ids
+            .into_iter()
+            .filter_map(|id| Some((id, state.grants.get(id)?)));
+        Some(grants.filter(|(_, grant)| grant.kind == kind).collect())
     }
 }

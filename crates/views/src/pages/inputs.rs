@@ -8,7 +8,7 @@ use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, Row};
 use crate::forms::{
-    EXTENDS, FieldInput, FormField, NARROWS, ProposalForm, RENEWS, fields, invitation,
+    FieldInput, FormField, MARKS, NARROWS, ProposalForm, REPEATS, fields, invitation,
 };
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
@@ -57,8 +57,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
         form.draft method="post" action="/propose/preview" autocapitalize="none" autocorrect="off" autocomplete="off"
             aria-label=(invitation(form.kind)) {
             input type="hidden" name="kind" value=(form.kind);
-            @if narrows { input type="hidden" name=(NARROWS) value="on"; }
-            @for mark in [RENEWS, EXTENDS] {
+            @for mark in MARKS {
                 @if !form.value(mark).is_empty() { input type="hidden" name=(mark) value="on"; }
             }
             @for field in &usual {
@@ -137,6 +136,7 @@ fn input(
     let capitals = ["title", "description", "purpose", "owner", "conditions"]
         .contains(&name)
         .then_some("sentences");
+    let is_fixed = !form.value(REPEATS).is_empty() && ["display_name", "owner"].contains(&name);
 
     html! {
         label.field {
@@ -149,9 +149,9 @@ fn input(
             } @else if field.input == FieldInput::Lines {
                 textarea name=(name) rows="4" required[is_needed] autocapitalize=[capitals] { "\n" (value) }
             } @else {
-                input type="text" name=(name) value=(value) required[is_needed] autocapitalize=[capitals];
+                input type="text" name=(name) value=(value) required[is_needed] readonly[is_fixed] autocapitalize=[capitals];
             }
-            small { (hint) }
+            small { @if is_fixed { "This identifies the use. To correct it, change the facts once the use is approved" } @else { (hint) } }
         }
     }
 }

@@ -483,3 +483,57 @@ fn a_name_that_has_its_identifier_does_not_repeat_it_and_is_found_without_hyphen
         assert!(found.iter().any(|item| item.sort == "model"), "{text}");
     }
 }
+
+#[test]
+fn empty_limits_are_refused_if_the_live_approvals_differ() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let production = scribe(&[("scope", "environment=prod")]);
+    pass(&mut group, &production);
+    add(&mut group, &production);
+    assert_eq!(
+        draft(&group, &scribe(&[])).action,
+        draft(&group, &production).action
+    );
+
+    add(&mut group, &scribe(&[("scope", "environment=staging")]));
+    let refused = scribe(&[]).draft_at(&group.state, group.now).unwrap_err();
+    assert_eq!(refused.label, "Limits");
+
+    let both = scribe(&[("scope", "environment=prod, environment=staging")]);
+    assert_eq!(
+        draft(&group, &both)
+            .action
+            .grants()
+            .unwrap()
+            .1
+            .replaces
+            .len(),
+        3
+    );
+}
+
+#[test]
+fn the_name_and_owner_are_read_only_when_a_use_is_proposed_again() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let first = draft(&group, &scribe(&[]));
+    let lapsed = open(&mut group, first);
+    group.wait_days(8);
+
+    let state = settled(&group);
+    let again = ProposalForm::after_failure(&state, group.proposal(lapsed)).unwrap();
+    let posted = again
+        .pairs()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let previewed = ProposalForm::from_pairs(again.kind, posted);
+    for (form, is_fixed) in [(previewed, true), (scribe(&[]), false)] {
+        let desk = pages::propose::ProposalDesk::of(&state, &form, None);
+        let page = pages::propose::page(&desk).into_string();
+        for field in [
+            r#"value="Scribe" readonly"#,
+            r#"value="Wards" readonly"#,
+            r#"name="repeats""#,
+        ] {
+            assert_eq!(page.contains(field), is_fixed, "{field}");
+        }
+    }
+}

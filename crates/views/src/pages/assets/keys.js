@@ -10,6 +10,7 @@
  * @property {(domain: string, text: string) => Promise<string>} sign
  * @property {(name: string) => void} download Saves the recovery key file.
  * @property {() => void} wipe
+ * @property {boolean} [isPasskey]
  */
 
 const votingKeys = (() => {
@@ -97,8 +98,13 @@ const votingKeys = (() => {
    */
   async function logIn(key) {
     const { challenge } = await postJson("/login/challenge", "{}");
-    return postJson("/login/key", canonical({ challenge, key: key.publicKey, signature: await key.sign("browser-login", challenge) }));
+    const login = await postJson("/login/key", canonical({ challenge, key: key.publicKey, signature: await key.sign("browser-login", challenge) }));
+    localStorage.setItem("logged in with", key.isPasskey ? "passkey" : "file");
+    return login;
   }
 
-  return { fromFile, fromSeed: (/** @type {Uint8Array} */ seed) => fromSeed(seed, DEFAULT), generate, use, logIn, requireSecurePage };
+  /** @param {Uint8Array} seed */
+  const fromPasskey = async (seed) => ({ ...await fromSeed(seed, DEFAULT), isPasskey: true });
+
+  return { fromFile, fromPasskey, generate, use, logIn, requireSecurePage };
 })();

@@ -65,7 +65,7 @@ const passkeys = (() => {
     const seed = noble.sha256(input);
     for (const bytes of [input, output]) bytes.fill(0);
     localStorage.removeItem("old passkey");
-    return votingKeys.fromSeed(seed);
+    return votingKeys.fromPasskey(seed);
   }
 
   async function open() {
@@ -73,7 +73,7 @@ const passkeys = (() => {
     const handle = new Uint8Array(assertion.response.userHandle ?? []);
     if (MARK.every((byte, index) => handle[index] === byte)) return derive(assertion);
     localStorage.setItem("old passkey", "used");
-    return votingKeys.fromSeed(assertion.output);
+    return votingKeys.fromPasskey(assertion.output);
   }
 
   /**

@@ -171,6 +171,21 @@
     document.getElementById("signing-result")?.append(notice("plain", "It is now blocked on this server."));
   };
 
+  /** No key is stored, so a member who logged in with a file has to choose it again. */
+  const openKey = async () => {
+    const input = inputIn(panel, "#signing-key");
+    if (input && !input.files?.length && localStorage.getItem("logged in with") === "file") {
+      input.closest("details")?.setAttribute("open", "");
+      await new Promise((resolve, reject) => {
+        input.onchange = resolve;
+        input.oncancel = () => reject(new Error("Nothing was signed. Choose your key file, or log in with your passkey to sign with that."));
+        input.click();
+      });
+    }
+    const file = input?.files?.[0];
+    return file ? votingKeys.fromFile(file) : passkeys.open();
+  };
+
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
@@ -179,8 +194,7 @@
       const blocking = block && blockHere(block).catch((error) => {
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
       });
-      const file = inputIn(panel, "#signing-key")?.files?.[0];
-      await votingKeys.use(file ? votingKeys.fromFile(file) : passkeys.open(), async (key) => {
+      await votingKeys.use(openKey(), async (key) => {
         /** @type {<T>(request: () => Promise<T>) => Promise<T>} */
         const loggedIn = (request) => request().catch(async (error) => {
           // The login may have expired while the member was writing. The key that signed also logs in.
