@@ -10,6 +10,7 @@ use rustix::process::{
     Pid, Signal, WaitId, WaitIdOptions, WaitOptions, getpid, kill_process, kill_process_group,
     test_kill_process_group, wait, waitid,
 };
+use rustix::termios::Termios;
 
 use super::helpers::{launcher, parse_pid};
 use super::signals::{FOR_GROUP, Signals};
@@ -57,6 +58,8 @@ pub struct Supervised<'a> {
     signals: &'a Signals,
     is_terminated: bool,
     exit_code: Option<u8>,
+    /// From before the command first had the terminal.
+    terminal_settings: Option<Termios>,
 }
 
 pub fn not_started(error: io::Error) -> CliError {
@@ -72,7 +75,7 @@ impl<'a> Supervised<'a> {
         let watchdog = Watchdog::start(launch.limits)?;
         let unrelated = children();
 
-        let mut launcher = launcher(launch.command)?;
+        let mut launcher = launcher(&signals.keeping_nohup(launch.command))?;
         if launch.hides_token {
             launcher.env_remove("ALTHING_TOKEN");
         }
@@ -96,6 +99,7 @@ impl<'a> Supervised<'a> {
             signals,
             is_terminated: false,
             exit_code: None,
+            terminal_settings: None,
         })
     }
 
@@ -133,7 +137,7 @@ impl<'a> Supervised<'a> {
             }
         }
         match self.reap() {
-            Some(Signal::TTIN | Signal::TTOU) if terminal::hand_to(self.leader) => {
+            Some(Signal::TTIN | Signal::TTOU) if self.lend_terminal() => {
                 self.signal_group(Signal::CONT);
             }
             // Without a terminal, no shell would resume the wrapper.
@@ -143,6 +147,14 @@ impl<'a> Supervised<'a> {
             _ => {}
         }
         self.exit_code
+    }
+
+    fn lend_terminal(&mut self) -> bool {
+        let Some(settings) = terminal::hand_to(self.leader) else {
+            return false;
+        };
+        self.terminal_settings.get_or_insert(settings);
+        true
     }
 
     /// Returns the signal that suspended the command, if one did.
@@ -213,6 +225,9 @@ impl<'a> Supervised<'a> {
             self.signal_and_wait(Signal::KILL, if is_refused { TICK } else { KILL_TIMEOUT })
         };
         terminal::take_from(self.leader);
+        if let Some(settings) = &self.terminal_settings {
+            terminal::restore(settings);
+        }
         self.watchdog.dismiss();
         is_gone.then_some(()).ok_or_else(|| {
             let message = format!(

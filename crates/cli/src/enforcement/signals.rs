@@ -1,8 +1,10 @@
 //! The signals that a wrapper receives, and sleeping until one arrives.
 
 use std::cell::RefCell;
+use std::ffi::OsString;
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -55,6 +57,8 @@ pub struct Signals {
     received: RefCell<Vec<(Signal, Arc<AtomicBool>)>>,
     alarm: UnixStream,
     waker: Waker,
+    /// True if this process was started with SIGHUP ignored.
+    is_under_nohup: bool,
 }
 
 /// Ends a [`Signals::wait`] from another thread.
@@ -72,10 +76,11 @@ impl Signals {
     pub fn listen() -> io::Result<Self> {
         let (alarm, waker) = UnixStream::pair()?;
         waker.set_nonblocking(true)?;
-        let signals = Self {
+        let mut signals = Self {
             received: RefCell::default(),
             alarm,
             waker: Waker(Arc::new(waker)),
+            is_under_nohup: false,
         };
         // If the parent left SIGCHLD ignored, the kernel would discard the exit status. A handler undoes that.
         let all = FOR_GROUP
@@ -83,7 +88,28 @@ impl Signals {
             .chain(FOR_LEADER)
             .chain([Signal::CHILD]);
         all.into_iter().try_for_each(|signal| signals.add(signal))?;
+
+        // Safe Rust can neither ask whether a signal is ignored nor ignore it, but a shell can.
+        let probe = Command::new("/bin/sh")
+            .args(["-c", "kill -HUP $$"])
+            .status();
+        signals.is_under_nohup = probe.is_ok_and(|status| status.success());
         Ok(signals)
+    }
+
+    /// The command line that starts `command` as `nohup` would. Once SIGHUP has a handler, children no longer inherit
+    /// that it was ignored.
+    pub fn keeping_nohup(&self, command: &[OsString]) -> Vec<OsString> {
+        let has_handler = self
+            .received
+            .borrow()
+            .iter()
+            .any(|(it, _)| *it == Signal::HUP);
+        if !(self.is_under_nohup && has_handler) {
+            return command.to_vec();
+        }
+        let shell = ["/bin/sh", "-c", "trap '' HUP; exec \"$@\"", "sh"].map(OsString::from);
+        [&shell, command].concat()
     }
 
     pub fn add(&self, signal: Signal) -> io::Result<()> {

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::process::{Command, ExitCode};
 
 use rustix::process::{Pid, getpgid, getpid};
-use rustix::termios::{tcgetpgrp, tcsetpgrp};
+use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr, tcsetpgrp};
 
 use super::helpers::{FOREGROUND, parse_pid};
 
@@ -16,10 +16,21 @@ fn held_by(group: Pid) -> Option<File> {
     open().filter(|terminal| tcgetpgrp(terminal) == Ok(group))
 }
 
-/// Makes `group` the terminal's foreground group. Returns false if this process is not in the foreground itself.
-pub fn hand_to(group: Pid) -> bool {
-    let terminal = group_of(getpid()).and_then(held_by);
-    terminal.is_some_and(|terminal| tcsetpgrp(terminal, group).is_ok())
+/// Makes `group` the terminal's foreground group, and returns the terminal's settings. Returns `None` if this process
+/// is not in the foreground itself.
+pub fn hand_to(group: Pid) -> Option<Termios> {
+    let terminal = group_of(getpid()).and_then(held_by)?;
+    let settings = tcgetattr(&terminal).ok()?;
+    tcsetpgrp(terminal, group).ok()?;
+    Some(settings)
+}
+
+/// Undoes a command's changes to the terminal, such as turning echo off. A killed command can't do so itself.
+pub fn restore(settings: &Termios) {
+    if let Some(terminal) = group_of(getpid()).and_then(held_by) {
+        // This fails only if the terminal is gone.
+        let _ = tcsetattr(terminal, OptionalActions::Now, settings);
+    }
 }
 
 /// Takes the terminal back from `group`. A background process must ignore SIGTTOU to do so. Safe Rust can't ignore a
