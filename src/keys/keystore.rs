@@ -267,7 +267,7 @@ impl KeyStore {
     ) -> Result<SigningKey, KeyStoreError> {
         let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
         let text = read_secret(file, path)?;
-        let pem = PrivateKeyPem::parse_foreign(without_byte_order_mark(&text).trim_ascii());
+        let pem = PrivateKeyPem::parse_foreign(without_byte_order_mark(&text));
         decode(&path.to_string_lossy(), path, pem, passphrase)
     }
 

@@ -108,10 +108,17 @@ impl PrivateKeyPem {
         })
     }
 
-    /// Like [`parse`](Self::parse), but also accepts OpenSSL's defaults.
+    /// Like [`parse`](Self::parse), but also accepts OpenSSL's defaults, and the white space that pasting adds.
     pub(super) fn parse_foreign(text: &[u8]) -> Result<Self, PemError> {
+        // The buffer never grows, so it leaves no copy of the key behind.
+        let mut tidy = Zeroizing::new(Vec::with_capacity(text.len() + 1));
+        let lines = text.split(|byte| b"\r\n".contains(byte));
+        for line in lines.map(<[u8]>::trim_ascii).filter(|it| !it.is_empty()) {
+            tidy.extend(line);
+            tidy.push(b'\n');
+        }
         let is_foreign = true;
-        Self::parse(text).map(|pem| Self { is_foreign, ..pem })
+        Self::parse(&tidy).map(|pem| Self { is_foreign, ..pem })
     }
 
     /// Returns whether the key needs a passphrase.

@@ -83,6 +83,16 @@ mod tests {
     }
 
     #[test]
+    fn a_pasted_key_reads_like_a_clean_one() {
+        let clean = encode(&key(), None).unwrap();
+        for end in ["  \n", "\t\r\n", "\n\n", "\n    ", "\r"] {
+            let pasted = PrivateKeyPem::parse_foreign(clean.replace('\n', end).as_bytes());
+            let read = pasted.unwrap().into_key().unwrap();
+            assert_eq!(read.public_key(), key().public_key(), "{end:?}");
+        }
+    }
+
+    #[test]
     fn plain_and_encrypted_keys_read_back() {
         let plain = encode(&key(), None).unwrap();
         assert_eq!(is_encrypted(plain.as_bytes()), Some(false));

@@ -250,8 +250,10 @@ fn own_steps(place: &Place, raw: &[u8], computed: Digest) -> Vec<Step> {
             stated.clone(),
         ),
         Step::new(
-            "the SHA-256 of every byte before them (82 with the line feed) is that hash",
-            format!("sed -n {line}p {file} | head -c -82 | sha256sum | head -c 64"),
+            "the SHA-256 of every byte before them is that hash",
+            format!(
+                r"LC_ALL=C sed -n '{line}s/.\{{81\}}$//p' {file} | tr -d '\n' | sha256sum | head -c 64"
+            ),
             stated,
             Some(computed),
         ),
@@ -312,8 +314,9 @@ fn tree_steps(entries: &[Digest], seq: u64, steps: &mut Vec<Step>) -> Option<Mer
 
 /// A step that hashes the bytes given in `hex`.
 fn computed(what: String, hex: &str, hash: Digest) -> Step {
-    let command =
-        format!("printf {hex} | tr a-f A-F | basenc -d --base16 | sha256sum | head -c 64");
+    let command = format!(
+        r#"for byte in $(echo {hex} | fold -w2); do printf "\\$(printf %o 0x$byte)"; done | sha256sum | head -c 64"#
+    );
     Step::new(
         what,
         command,

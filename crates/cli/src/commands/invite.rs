@@ -14,6 +14,7 @@ use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Timestamp, Weight};
 use althing_app::invitations::{InvitationError, Invitations};
+use althing_hosting::internal::Replication;
 use althing_server::PublicUrl;
 use althing_views::input;
 use althing_views::layout::{self, Text, bold};
@@ -33,9 +34,10 @@ pub struct InviteArgs {
     /// The invitee's name, such as ethics or 'Åsa Lind'
     #[arg(value_name = "NAME")]
     person: PersonName,
-    /// The server's address as the invitee will use it; their passkey is tied to its domain
-    #[arg(long, value_name = "URL", default_value = "http://localhost:8460", value_parser = parse_url)]
-    url: String,
+    /// The server's address as the invitee will use it; their passkey is tied to its domain [default: the
+    /// address that the group knows, or http://localhost:8460]
+    #[arg(long, value_name = "URL", value_parser = parse_url)]
+    url: Option<String>,
     /// How long the link works
     #[arg(long, value_name = "DURATION", default_value = "7d")]
     valid_for: Seconds,
@@ -99,6 +101,10 @@ pub fn run(
     }
 
     let (state, now) = (session.view()?.state, session.now());
+    let known = Replication::of(session.node()?).own_address(&state);
+    let url = invite.url.clone().or_else(|| parse_url(&known?).ok());
+    let url = url.unwrap_or_else(|| "http://localhost:8460".to_owned());
+
     let expires_at = now.saturating_add(invite.valid_for);
     let invitations = Invitations::new(session.dir()?, &state, now);
     let person = invitations.identify(&invite.person, invite.replace_key)?;
@@ -112,13 +118,13 @@ pub fn run(
             vote.short()
         ));
     }
-    if !invite.url.starts_with("https://") {
+    if !url.starts_with("https://") {
         session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
     }
 
     output.show(&InviteReport {
         name: person.name,
-        link: format!("{}{path}", invite.url),
+        link: format!("{url}{path}"),
         expires_at,
     })?;
     Ok(ExitReason::Ok)

@@ -5,6 +5,7 @@ use std::io;
 use clap::Args;
 use serde::Serialize;
 
+use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -16,6 +17,7 @@ use althing::storage::check_exists;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, SubjectName, Timestamp};
 use althing_app::blocks::{self, BlockChange, BlockOrder};
+use althing_hosting::internal::codes;
 use althing_views::layout::{self, Text, escaped};
 
 /// Arguments of `block`.
@@ -171,7 +173,7 @@ impl<'a> Operator<'a> {
     fn new(session: &'a CliSession, reason: Option<&'a str>) -> Result<Self, CliError> {
         // An emergency must not wait for the host or the database, so only a missing ledger is fetched.
         if check_exists(session.ledger_dir()).is_err() {
-            session.dir()?;
+            session.dir().map_err(refer_to_server)?;
         }
         let user = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER"));
         Ok(Self {
@@ -270,6 +272,16 @@ impl<'a> Operator<'a> {
             recorded,
         })
     }
+}
+
+/// The usual advice for a missing ledger is to join, but programs that ask a server would not obey that replica.
+fn refer_to_server(mut error: CliError) -> CliError {
+    if error.code != codes::LEDGER_NOT_FOUND || server_url().is_none() {
+        return error;
+    }
+    error.message = "nothing was blocked or changed, because this machine has no ledger".to_owned();
+    error.causes = vec!["its programs obey the server in ALTHING_URL".to_owned()];
+    error.hint("run this command on that server's machine")
 }
 
 /// Runs `althing block`.

@@ -26,7 +26,7 @@ pub enum TokenCommand {
   althing token create board-chair --scope sign --member clinic
   althing token create ci --propose triage
   althing token create on-call --operator
-  althing token create dashboard --scope read --expires 2027-01-01T00:00:00Z"
+  althing token create dashboard --scope read --expires 2040-01-01T00:00:00Z"
     ))]
     Create(CreateTokenArgs),
     /// List the tokens.
@@ -67,7 +67,7 @@ pub struct CreateTokenArgs {
 /// Arguments of `token revoke`.
 #[derive(Debug, Args)]
 pub struct RevokeTokenArgs {
-    /// The token's id.
+    /// The token's id, or its name.
     id: String,
 }
 
@@ -254,11 +254,33 @@ pub fn run(
             })?;
         }
         TokenCommand::Revoke(revoke) => {
-            let ApiToken { id, name, .. } = file.revoke(&revoke.id)?;
+            let ApiToken { id, name, .. } = file.revoke(&id_of(&file.list()?, &revoke.id)?)?;
             output.report(&RevokeReport { id, name });
         }
     }
     Ok(ExitReason::Ok)
+}
+
+/// Resolves a name to an id. A token and its successor often share a name, so that is never guessed.
+fn id_of(tokens: &[ApiToken], typed: &str) -> Result<String, CliError> {
+    if tokens.iter().any(|token| token.id == typed) {
+        return Ok(typed.to_owned());
+    }
+    let named = tokens.iter().filter(|token| token.name.as_str() == typed);
+    match &Vec::from_iter(named.map(|token| token.id.as_str()))[..] {
+        [] => Err(TokenError::Unknown(typed.to_owned()).into()),
+        [only] => Ok((*only).to_owned()),
+        several => {
+            let message = format!(
+                "several tokens are named {typed}, oldest first: {}",
+                several.join(", ")
+            );
+            Err(
+                CliError::new(ExitReason::Failure, "token.ambiguous", message)
+                    .hint("revoke one by its id"),
+            )
+        }
+    }
 }
 
 /// Binds a token that signs or proposes to the named member, or to the only member whose key is here.

@@ -15,7 +15,10 @@ const MAX_EXAMINED_BYTES: u64 = 64 << 20;
 impl CliSession {
     /// Adds the likely cause to a failure, if it is one of the common ones.
     pub fn with_ordinary_cause(&self, mut failure: CliError) -> CliError {
-        if failure.code == codes::LEDGER_NOT_FOUND && server_url().is_some() {
+        if failure.code == codes::LEDGER_NOT_FOUND
+            && failure.causes.is_empty()
+            && server_url().is_some()
+        {
             failure.message = format!(
                 "this command needs a local ledger, and there is none at {}",
                 self.ledger_name()

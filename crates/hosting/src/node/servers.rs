@@ -35,6 +35,15 @@ impl Replication<'_> {
         (!node.is_served()).then_some(url)
     }
 
+    /// The address of this installation's server, if the group knows one.
+    #[must_use]
+    pub fn own_address(&self, state: &State) -> Option<String> {
+        match &state.host.url {
+            Some(url) if self.node.is_host() => Some(url.to_string()),
+            _ => self.node.announced_address(state),
+        }
+    }
+
     /// The current members that are known to have a server.
     #[must_use]
     pub fn members_with_servers(&self, state: &State) -> BTreeSet<NodeId> {

@@ -95,7 +95,7 @@ fn by_hand(is_served: bool) -> Markup {
             "It trusts neither this page nor its script." }
         @if is_served { pre tabindex="0" { (COPY) } }
         p { "The hash of line 5, and what the line states:" }
-        pre tabindex="0" { "sed -n 5p FILE | head -c -82 | sha256sum\nsed -n 5p FILE | jq -r .entry_hash" }
+        pre tabindex="0" { "sed -n '5s/.\\{81\\}$//p' FILE | tr -d '\\n' | sha256sum\nsed -n 5p FILE | jq -r .entry_hash" }
     }
 }
 

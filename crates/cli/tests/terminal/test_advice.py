@@ -1,0 +1,53 @@
+"""Commands give advice that works, and leave out what no longer matters. ALTHING names the program."""
+
+from datetime import UTC, datetime, timedelta
+
+from group import GroupTest
+
+
+def in_days(days):
+    return f"--now {datetime.now(UTC) + timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
+
+
+class Advice(GroupTest):
+    def test_a_block_without_a_ledger_is_referred_to_the_server(self):
+        error = self.client("unused").run("block fraud", code=1)["error"]
+        self.assertEqual(error["code"], "ledger.not-found")
+        self.assertIn("nothing was blocked", error["message"])
+        self.assertNotIn("join", error["hint"])
+
+    def test_a_token_is_revoked_by_its_name_unless_that_is_ambiguous(self):
+        old, new = (self.host.run("token create ci --scope check")["id"] for _ in range(2))
+        self.assertEqual(self.host.run("token revoke ci", code=1)["error"]["code"], "token.ambiguous")
+        self.host.run(f"token revoke {old}")
+        self.assertEqual(self.host.run("token revoke ci")["id"], new)
+        self.assertEqual(self.host.run("token list")["tokens"], [])
+
+    def test_an_invitation_leads_to_the_address_in_the_ledger(self):
+        self.assertIn(f"{self.url}/join/", self.host.run("invite dee")["link"])
+        self.assertIn("https://board.example/join/", self.host.run("invite eve --url board.example")["link"])
+
+    def test_a_renewal_with_wider_limits_warns_without_advising_a_renewal(self):
+        self.decide("authorize-agent porter --scope max_beds=5")
+        plan = self.host.output("propose renew porter --scope max_beds=9 --as ada --dry-run")
+        self.assertIn("This allows more", plan)
+        self.assertNotIn("propose renew", plan)
+
+    def test_an_old_objection_is_shown_for_a_grant_but_not_for_a_freeze(self):
+        self.decide("authorize-model fraud --scope environment=prod")
+        self.decide("authorize-model fraud --scope environment=staging", "reject --reason Untested")
+        later = f"--as ada --dry-run {in_days(8)}"
+        self.assertIn("Untested", self.host.output("propose authorize-model fraud --title Again", later))
+        self.assertNotIn("Untested", self.host.output("stop fraud --reason Leaks", later))
+
+    def test_a_freeze_explains_its_denial_and_leaves_the_status_once_it_is_over(self):
+        grant = self.decide("authorize-model fraud")
+        self.host.run("stop fraud --reason Leaks --as ada", code=3)
+        self.host.run("stop fraud --reason Agreed --as bo")
+        why = self.host.output("check fraud --why", code=3)
+        self.assertRegex(why, "(?s)Leaks.*Agreed")
+        self.assertNotIn(grant[:8], why)
+
+        self.decide("lift-freeze fraud")
+        self.assertIn("No confirmation", self.host.output("status --as ada"))
+        self.assertNotIn("No confirmation", self.host.output("status --as ada", in_days(2)))
