@@ -115,6 +115,12 @@ pub(crate) struct PlayedLedger {
 }
 
 impl PlayedLedger {
+    /// The state in which a vote was counted. Weights and roles may have changed since.
+    fn state_at_count(&self, vote: &ProposalState) -> State {
+        let end = vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
+        self.state_before(|entry| entry.seq >= end)
+    }
+
     /// The state before the first entry that `is_end` matches.
     fn state_before(&self, is_end: impl Fn(&Entry) -> bool) -> State {
         let mut state = State::clone(&self.start);

@@ -26,10 +26,8 @@ pub(super) fn counts(report: &Report) -> impl Iterator<Item = Count<'_>> {
 impl<'r> Count<'r> {
     fn of(state: &State, vote: &'r ProposalState, ballots: &Ballots) -> Self {
         let mut view = ProposalView::of(&SettledState::new(state, state.now), vote);
-        let is_early = vote
-            .ended
-            .as_ref()
-            .is_some_and(|end| end.at < vote.deadline);
+        let counted = vote.ended.as_ref().filter(|end| end.decision.is_some());
+        let is_early = counted.is_some_and(|end| end.at < vote.deadline);
         for (row, elector) in view.votes.iter_mut().zip(vote.electorate.values()) {
             let member = state.members.get(row.voter.id);
             if elector.vote.as_ref().is_some_and(|it| it.is_contradicted) {
@@ -51,7 +49,7 @@ impl<'r> Count<'r> {
         view.votes
             .sort_by_key(|row| (std::cmp::Reverse(row.weight), row.voter.name.clone()));
 
-        let when = match vote.ended {
+        let when = match counted {
             None => "",
             Some(_) if is_early => " early",
             Some(_) => " at the deadline",
@@ -67,11 +65,5 @@ impl<'r> Count<'r> {
             vote,
             view,
         }
-    }
-
-    /// The state in which the vote was counted. Weights and roles may have changed since.
-    pub(super) fn state(&self, report: &Report) -> State {
-        let end = self.vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
-        report.ledger.state_before(|entry| entry.seq >= end)
     }
 }

@@ -3,7 +3,7 @@
 use althing::keys::seeded::SeededKey;
 use althing::rules::action::Matter;
 use althing::rules::members::Member;
-use althing::{NodeId, State, Timestamp};
+use althing::{NodeId, Seconds, State, Timestamp};
 
 use super::{Report, clause, listed, quorum};
 use crate::pace::Downtime;
@@ -56,6 +56,12 @@ fn effect(report: &Report, outage: &Downtime<'_>) -> OutageEffect {
         "A stop on one side reaches the other side only when the outage ends.".to_owned()
     }];
     notes.extend(votes_during(report, outage));
+    if report.played.setup.delays.is_empty() && seconds(&outage.period) < Seconds::DAY.get() {
+        notes.push(
+            "Members take hours to vote here, which hides a short outage. `delays` changes that."
+                .to_owned(),
+        );
+    }
 
     OutageEffect {
         headline: format!(
@@ -81,7 +87,7 @@ fn votes_during(report: &Report, outage: &Downtime<'_>) -> Vec<String> {
         } else if time.proposed_at < period.end && period.end <= time.decided_at {
             let later = in_words(seconds(&(period.end..time.decided_at)));
             sentences.push(format!(
-                "\"{title}\" was decided only {later} after the outage had ended."
+                "\"{title}\" was not decided until {later} after the outage had ended."
             ));
         }
     }
@@ -126,7 +132,10 @@ impl Side<'_> {
         let mut facts = vec![("approved models", models), ("the ledger", ledger)];
         facts.extend(self.possible_votes(has_ledger));
         Some(SideEffect {
-            who: format!("For {} (weight {weight} of {total}):", listed(names)),
+            who: format!(
+                "For {} (weight {weight} of {total}), if they all agree:",
+                listed(names)
+            ),
             facts,
         })
     }
@@ -173,7 +182,7 @@ impl Side<'_> {
             } else if trial.passes_early(approvals()) {
                 "can pass"
             } else {
-                "can pass, but only at the vote's deadline"
+                "passes when more members vote, or at its deadline"
             };
             facts.push((label, prospect.to_owned()));
         }

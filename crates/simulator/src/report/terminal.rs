@@ -114,7 +114,8 @@ fn votes(report: &Report) -> Text {
     for count in ballots::counts(report) {
         text.gap().line(bold(&escaped(&count.headline)));
         text.indented(terminal::ballots(&count.view)).gap();
-        text.indented(terminal::requirements(&count.state(report), count.vote));
+        let state = report.ledger.state_at_count(count.vote);
+        text.indented(terminal::requirements(&state, count.vote));
     }
     text
 }

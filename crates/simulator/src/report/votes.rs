@@ -7,6 +7,7 @@ use althing::values::slug::Slug;
 use althing::{ProposalStatus, Timestamp};
 use althing_views::model::outcome::Outcome;
 
+use super::quorum::QuorumLoss;
 use super::warnings::Concern;
 use super::{Report, VoteReport, listed};
 use crate::founding::START;
@@ -16,6 +17,8 @@ use crate::setup::Mode;
 use crate::timing::{StopReach, StopReport, in_words, seconds};
 use crate::trace::Fault;
 use crate::world::{DAY, day_of};
+use althing::rules::state::ProposalState;
+use althing::rules::tally::OtherVotes;
 
 /// A row of the table. A cell that does not apply is empty.
 #[derive(Default)]
@@ -127,6 +130,7 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
             row.add_stop(stop);
             if let Some(decision) = decision {
                 row.add_cut_off(report, stop, decision.decided_at);
+                row.add_halt(report, stop, decision.decided_at);
             }
         } else if let Some(decision) = decision {
             row.add_exposure(report, index, plan, decision.decided_at);
@@ -134,6 +138,12 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
         rows.push(row);
     }
     rows
+}
+
+fn had_enough_approvals(report: &Report, vote: &ProposalState) -> bool {
+    let state = report.ledger.state_at_count(vote);
+    let open = state.proposals.get(vote.id);
+    open.is_some_and(|vote| state.shortfalls(vote, OtherVotes::AsCast).is_empty())
 }
 
 fn names_unknown_model(report: &Report, plan: &VotePlan) -> bool {
@@ -267,6 +277,9 @@ impl VoteRow {
                 self.note(&format!("was proposed {} times.", planned.attempts.len()));
             }
             ProposalStatus::Passed | ProposalStatus::Open | ProposalStatus::Withdrawn => {}
+            ProposalStatus::Superseded if had_enough_approvals(report, proposal) => {
+                self.note(&format!("had enough approvals to pass at its deadline on day {}, but not to pass earlier. A later decision ended it first.", day_of(proposal.deadline)));
+            }
             _ => self.note(&format!("failed: {}.", vote.reason)),
         }
     }
@@ -297,6 +310,17 @@ impl VoteRow {
             .filter(|reach| reach.seconds == Some(longest));
         if let [only] = Vec::from_iter(slowest)[..] {
             self.allowed_for += &format!(" (at {})", only.member);
+        }
+    }
+
+    /// Marks a time that pending stops, which the simulated cluster lacks, could have shortened.
+    fn add_halt(&mut self, report: &Report, stop: &StopReport, decided_at: Timestamp) {
+        if report.mode == Mode::Cluster
+            && stop.longest().is_some()
+            && QuorumLoss::during(report, stop.proposed_at..decided_at).is_some()
+        {
+            self.allowed_for += " or less";
+            self.note("waited for the quorum. Real nodes stop the model as soon as they have enough approvals.");
         }
     }
 

@@ -31,7 +31,7 @@ fn without_the_host_a_majority_can_stop_a_model_but_not_grant_one() {
     assert_says(
         report,
         &[
-            "For uni, lab and startup (weight 53 of 100):",
+            "For uni, lab and startup (weight 53 of 100), if they all agree:",
             "approved models keep running",
             "the ledger halts: hospital is the host",
             "a revocation can take effect at once, and enters the ledger later",
@@ -49,10 +49,10 @@ fn each_side_of_a_partition_is_judged_by_its_own_weight() {
     assert_says(
         report,
         &[
-            "For hospital, lab and startup (weight 63 of 100):",
+            "For hospital, lab and startup (weight 63 of 100), if they all agree:",
             "the ledger goes on a freeze can pass a revocation can pass",
-            "a new grant can pass, but only at the vote's deadline",
-            "For uni and insurer (weight 37 of 100):",
+            "a new grant passes when more members vote, or at its deadline",
+            "For uni and insurer (weight 37 of 100), if they all agree:",
             "a freeze can take effect at once",
             "a revocation needs an approval from another member",
             "was decided during the outage",
@@ -67,7 +67,10 @@ fn a_cluster_halts_for_the_weight_that_is_down() {
     let report = hour_without("cluster", "members = ['uni', 'insurer'], crash = true");
     assert_says(
         report,
-        &["the ledger halts: its validators weigh 63 of 100"],
+        &[
+            "min or less",
+            "the ledger halts: its validators weigh 63 of 100",
+        ],
     );
     assert!(report.page().contains("its validators weigh 63 of 100"));
     assert!(report.decision_times[1].seconds >= 3600);

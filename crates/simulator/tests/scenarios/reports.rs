@@ -306,3 +306,25 @@ fn a_stop_of_a_misspelt_model_gets_a_warning() {
         assert_eq!(report.outcome()[0].contains("no vote authorizes"), warns);
     }
 }
+
+#[test]
+fn a_superseded_vote_says_whether_it_was_only_waiting_for_its_deadline() {
+    for (ballot, reason) in [
+        (
+            "approve",
+            "had enough approvals to pass at its deadline on day 7",
+        ),
+        ("none", "failed"),
+    ] {
+        let report = shared_run(&format!(
+            "name = 'x'
+            mode = 'rules'
+            members = [{{ name = 'm', count = 5 }}]
+            votes = [
+                {{ day = 0, propose.authorize = 'a', ballots = {{ m-3 = '{ballot}', m-4 = 'none', m-5 = 'none' }} }},
+                {{ day = 4, propose.revoke = 'a' }},
+            ]"
+        ));
+        assert_says(report, &[reason, "Authorize a: superseded,"]);
+    }
+}
