@@ -6,8 +6,8 @@ use std::fmt;
 
 use super::text::{contradiction, failure, plural, time};
 use crate::model::outcome::Outcome;
-use crate::terminal::{Detail, effect_of};
 use crate::wording::names::with_token;
+use crate::wording::terms::{Detail, effect_of};
 use crate::wording::vocabulary::Vocabulary;
 use althing::{Decision, Event, NodeId, ProposalId, ProposalStatus, State};
 

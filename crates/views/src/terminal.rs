@@ -4,14 +4,15 @@
 //! proposer and the voters follows as [`quotes`], so that it can't be mistaken for an effect. Functions that take
 //! [`Names`](crate::wording::names::Names) expect names [for a terminal](crate::wording::names::Names::for_terminal).
 
-mod effect;
+mod changes;
 mod files;
 mod plan;
 pub mod quotes;
 mod tally;
 mod votes;
 
-pub use effect::{Detail, changes, effect, effect_of};
+pub use crate::wording::terms::{Detail, effect, effect_of};
+pub use changes::changes;
 pub use files::all_files;
 pub use plan::{Needs, afterwards, plan};
 pub use tally::{ballots, requirements};

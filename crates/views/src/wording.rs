@@ -31,6 +31,7 @@ pub mod rules;
 pub(crate) mod shared_model;
 pub mod shortfall;
 pub mod standing;
+pub(crate) mod terms;
 pub mod vocabulary;
 pub mod warnings;
 pub mod words;

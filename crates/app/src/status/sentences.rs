@@ -241,10 +241,11 @@ pub fn cause_of_wait(wrapper: &WaitingWrapper) -> String {
             wrapper.cause
         );
     };
-    let files = wrapper
-        .files
-        .filter(|_| wrapper.outside.contains("artifact"));
-    match (files, wrapper.approved_files) {
+    match (wrapper.files, wrapper.approved_files) {
+        (Some(files), _) if !wrapper.outside.contains("artifact") => format!(
+            "no grant allows its files, {}, with its {keys}",
+            files.short()
+        ),
         (Some(files), Some(approved)) => format!(
             "its files are {} and the group now allows {}",
             files.short(),

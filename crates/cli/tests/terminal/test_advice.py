@@ -33,6 +33,17 @@ class Advice(GroupTest):
         self.assertIn("This allows more", plan)
         self.assertNotIn("propose renew", plan)
 
+    def test_only_a_new_key_has_to_be_stated_by_programs(self):
+        self.decide("authorize-model fraud")
+        for limit, must_be_stated in (("max_rate=9", False), ("region=eu", True)):
+            plan = self.host.output(f"propose renew fraud --scope {limit} --as ada --dry-run")
+            self.assertEqual("do not state them" in " ".join(plan.split()), must_be_stated, plan)
+
+    def test_a_first_release_is_not_told_to_wait_for_the_vote_of_another_environment(self):
+        vote = self.host.run("propose authorize-model fraud --scope env=staging --title Test --as ada")["proposal_id"]
+        for context, is_named in (("--context env=staging", True), ("", True), ("--context env=prod", False)):
+            self.assertEqual(vote[:8] in self.host.run("check fraud", context, code=3)["sentence"], is_named)
+
     def test_an_old_objection_is_shown_for_a_grant_but_not_for_a_freeze(self):
         self.decide("authorize-model fraud --scope environment=prod")
         self.decide("authorize-model fraud --scope environment=staging", "reject --reason Untested")

@@ -109,3 +109,8 @@ class Release(GroupTest):
         self.assertNotIn(self.release[:8], elsewhere["sentence"])
         self.vote(self.release, "reject")
         self.assertNotIn(self.release[:8], self.pipeline.run(f"check {PRODUCTION}", code=3)["sentence"])
+
+    def test_the_status_names_the_files_that_a_wrapper_waits_with(self):
+        with self.host.background(f"run {PRODUCTION} --resume -- true", stderr=subprocess.DEVNULL) as wrapper:
+            alerts = wait_until(lambda: self.host.run("status --as ada")["attention"], "the alert", process=wrapper)
+        self.assertIn(self.limits[-8:], str(alerts))

@@ -311,7 +311,7 @@ fn a_limit_ends_the_overlapping_approvals_and_a_revocation_ends_all() {
         [icu, wide].into()
     );
     let effect = words::drafted(&group.state, &names, &limit.action, &limit.parameters);
-    assert!(effect.contains("shift is night"), "{effect}");
+    assert!(effect.contains("shift=night"), "{effect}");
 
     let reviewed = names.use_of_grant(children).unwrap();
     let page = pages::review::page(&settled(&group), &reviewed, icu).0;
@@ -485,7 +485,7 @@ fn a_name_that_has_its_identifier_does_not_repeat_it_and_is_found_without_hyphen
 }
 
 #[test]
-fn empty_limits_are_refused_if_the_live_approvals_differ() {
+fn the_limits_choose_among_live_approvals_that_differ() {
     let mut group = TestGroup::of(&[1; 2]);
     let production = scribe(&[("scope", "environment=prod")]);
     pass(&mut group, &production);
@@ -495,9 +495,16 @@ fn empty_limits_are_refused_if_the_live_approvals_differ() {
         draft(&group, &production).action
     );
 
-    add(&mut group, &scribe(&[("scope", "environment=staging")]));
-    let refused = scribe(&[]).draft_at(&group.state, group.now).unwrap_err();
-    assert_eq!(refused.label, "Limits");
+    let staging = scribe(&[("scope", "environment=staging")]);
+    let id = add(&mut group, &staging);
+    assert_eq!(
+        draft(&group, &staging).action.grants().unwrap().1.replaces,
+        [id].into()
+    );
+    for unclear in ["", "environment=test"] {
+        let refused = scribe(&[("scope", unclear)]).draft_at(&group.state, group.now);
+        assert_eq!(refused.unwrap_err().label, "Limits");
+    }
 
     let both = scribe(&[("scope", "environment=prod, environment=staging")]);
     assert_eq!(

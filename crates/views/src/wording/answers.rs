@@ -111,7 +111,7 @@ pub fn awaited_vote(state: &SettledState<'_>, question: Question<'_>) -> Option<
         vote.content.action.grants().is_some_and(|(kind, terms)| {
             kind == question.kind
                 && terms.subject == *question.subject
-                && terms.scope.keys_outside(question.context).next().is_none()
+                && terms.scope.admits(question.context)
                 && !gives_way(state, vote)
         })
     })?;
@@ -212,7 +212,7 @@ fn advice(
     Some(match found.reason {
         CheckReason::ParentNotLive | CheckReason::OutOfScope => return None,
         CheckReason::Granted => return unnamed(state, vocabulary, found.grant?, context),
-        CheckReason::NoGrant => ungranted(state, vocabulary, subject),
+        CheckReason::NoGrant => ungranted(state, vocabulary, subject, context),
         CheckReason::Revoked => renew(grant()?.ended?.1),
         CheckReason::Expired => renew(grant()?.expires_at?),
         CheckReason::NotYetValid => {
@@ -245,7 +245,12 @@ pub fn unnamed(
 }
 
 /// Advice for a subject without a grant: check another kind, wait for an open vote, fix the name or start a vote.
-fn ungranted(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subject) -> String {
+fn ungranted(
+    state: &SettledState<'_>,
+    vocabulary: Vocabulary<'_>,
+    subject: &Subject,
+    context: &Context,
+) -> String {
     use GrantKind::{Agent, Delegation, Model};
     let mut kinds = [Model, Agent, Delegation].into_iter();
     if let Some(kind) = kinds.find(|kind| state.grants.standing(*kind, subject).next().is_some()) {
@@ -256,7 +261,20 @@ fn ungranted(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Sub
         );
     }
 
-    let votes = open_grant_votes(state, subject);
+    // A vote for staging is not the one that production waits for.
+    let mut votes = open_grant_votes(state, subject);
+    votes.retain(|id| {
+        let proposed = state
+            .proposals
+            .get(*id)
+            .and_then(|it| it.content.action.grants());
+        proposed.is_some_and(|(_, terms)| {
+            terms
+                .scope
+                .keys_outside(context)
+                .all(|key| context.about(key).is_none())
+        })
+    });
     match listed(votes.iter().map(|vote| vote.short())) {
         Some(vote) if votes.len() == 1 => format!("The vote on it, {vote}, is open."),
         Some(votes) => format!("The votes on it, {votes}, are open."),

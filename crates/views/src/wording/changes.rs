@@ -382,7 +382,12 @@ fn interruption(
             names.moment(first.from)
         )
     } else {
-        let programs = if names.may_have_software() {
+        // A check need not state an amount, but has to state every key that lists values.
+        let has_new_key = new.terms.scope.dimensions().any(|(key, _)| {
+            !new.terms.scope.values_of(key.as_str()).is_empty()
+                && old.terms.scope.values_of(key.as_str()).is_empty()
+        });
+        let programs = if has_new_key && names.may_have_software() {
             ", and in programs that do not state them in their checks"
         } else {
             ""

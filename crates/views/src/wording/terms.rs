@@ -1,13 +1,12 @@
-//! What a proposal does, from its signed terms.
+//! What a proposal does, from its signed terms, in the short words of a terminal, a webhook or an export.
 
-use crate::layout::{self, Column, Table, escaped};
+use crate::layout::{self, escaped};
 use crate::model::conditions::{conditions_with, has_conditions};
 use crate::model::standing::end_through_parent;
 use crate::model::system_uses::UseIndex;
 use crate::wording::words::{UNDER_CONDITIONS, allows_any_tool};
 use althing::guards::is_misfiled;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
-use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, GrantTerms, State, Subject};
 
@@ -213,17 +212,4 @@ fn revocation(state: &State, kind: GrantKind, terms: &RevocationTerms, detail: D
         layout::id(state, id),
         parts.join(", ")
     )
-}
-
-/// What a decision about members or the policy changes, as a table of today and after.
-pub fn changes(changes: &[PreviewedChange]) -> Table {
-    let mut table = Table::new([
-        Column::fixed(""),
-        Column::wrapped("today"),
-        Column::wrapped("after"),
-    ]);
-    for change in changes {
-        table.row([&change.what, &change.today, &change.after].map(|cell| escaped(cell)));
-    }
-    table
 }
