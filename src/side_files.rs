@@ -90,6 +90,10 @@ pub const SUBSCRIBERS: SideFile = SideFile::flat("subscribers.json");
 pub const HANDOVER: SideFile = SideFile::flat("handover.json");
 /// The last anchors of this directory's records, also of the members that it acted for before a handover.
 pub const FORMER_ANCHORS: SideFile = SideFile::versioned("former-anchors.json");
+/// The name under which this directory's records are anchored.
+pub const RECORD_LOG: SideFile = SideFile::versioned("record-log.json").advise(
+    "restore it from a backup, or name the log again with `althing serve --record-log NAME`",
+);
 /// A founding that is under way in browsers.
 pub const FOUNDERS: SideFile = SideFile::flat("founders.json");
 /// What the server knows of its members' passkeys.

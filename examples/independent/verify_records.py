@@ -163,12 +163,18 @@ def check(directory: Path, member_name: str | None, log_name: str | None, wanted
     records = directory / "records"
     claimed = side_file(records / "anchor.json", {}).get("anchor") or {}
     member = choose_member(state, member_name, claimed)
-    name = log_name or side_file(records / "settings.json", {}).get("name") or claimed.get("log", "records")
+    saved = side_file(records / "settings.json", {}).get("name") or claimed.get("log", "records")
+    name = log_name or saved
+    names = {name}
+    if name == "records" and re.match(r"records\.[0-9a-f]{8}", saved):  # The default covers a generated name too.
+        name = saved
+        names.add(saved)
+    stems = {split_name(one)[0] for one in names}
     restores = side_file(records / "restores.json", [])
 
     signed = [anchor for anchor in state.anchors if anchor["node"] == member.node]
     anchors = [anchor for anchor in signed
-               if anchor["log"] == name or restores and split_name(anchor["log"])[0] == split_name(name)[0]]
+               if anchor["log"] in names or restores and split_name(anchor["log"])[0] in stems]
     log = walk(records, anchors, wanted)
     need(log.size or anchors, "records.none", f"{records} holds no records")
 

@@ -13,6 +13,7 @@ pub(crate) mod export;
 pub(crate) mod extent;
 pub(crate) mod log;
 pub(crate) mod marks;
+mod naming;
 pub(crate) mod proof;
 pub(crate) mod restores;
 pub(crate) mod retraction;

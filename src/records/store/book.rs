@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::disk::PrivateDisk;
 use super::draft::{RecordDraft, RecordDrafts, SharedFields};
+use super::naming;
 use crate::chain::line::EncodedBatch;
 use crate::chain::verify::DatedHead;
 use crate::records::privacy::persons::PersonKeys;
@@ -45,6 +46,7 @@ impl RecordBook {
 
         if store.head().seq == 0 {
             PersonKeys::create(ledger)?;
+            naming::copy_to_settings(ledger)?;
         }
         Ok(Self { dir, store, wait })
     }

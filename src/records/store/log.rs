@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::anchors::{self, AnchorMemory};
 use super::book::{RecordBook, records_dir};
+use super::naming;
 use super::restores::Restores;
 use super::settings::Settings;
 use super::verifying::verify_chain;
@@ -18,7 +19,7 @@ use crate::records::{
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
-use crate::side_files::FORMER_ANCHORS;
+use crate::side_files::{FORMER_ANCHORS, RECORD_LOG};
 use crate::storage::{AppendError, LockTimeout};
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
@@ -52,8 +53,8 @@ impl RecordLog {
         }
     }
 
-    /// Returns the log's name: the one that was set, that of its latest anchor, or [`LOG`]. After a restore, it ends
-    /// with the time of the restore.
+    /// Returns the log's name: the one that was set, that of its latest anchor, the one that `althing join` chose, or
+    /// [`LOG`]. After a restore, it ends with the time of the restore.
     ///
     /// # Errors
     /// [`RecordsError`] if the settings cannot be read.
@@ -62,7 +63,10 @@ impl RecordLog {
             let remembered = AnchorMemory::load(&self.ledger).latest(state, &[]).cloned();
             remembered.map(|anchor| anchor.log)
         };
-        let name = Settings::load(&self.ledger)?.name.or_else(anchored);
+        let mut name = Settings::load(&self.ledger)?.name.or_else(anchored);
+        if name.is_none() {
+            name = naming::load(&self.ledger)?;
+        }
         let name = name
             .map_or_else(|| LOG.parse(), Ok)
             .map_err(|error| AppendError::Io(std::io::Error::other(error)))?;
@@ -73,6 +77,10 @@ impl RecordLog {
     #[doc(hidden)]
     pub fn name_or(&self, given: Option<&Slug>, state: &State) -> Result<Slug, RecordsError> {
         match given {
+            // Scripts call a log by the default name if nobody has chosen another.
+            Some(given) if given.as_str() == LOG && naming::is_generated(&self.name(state)?) => {
+                self.name(state)
+            }
             Some(given) => Restores::load(&self.ledger)?.current_name(given),
             None => self.name(state),
         }
@@ -95,6 +103,9 @@ impl RecordLog {
     /// # Errors
     /// [`RecordsError`] if the settings cannot be saved.
     pub fn set_name(&self, name: Slug, wait: LockTimeout) -> Result<(), RecordsError> {
+        RECORD_LOG
+            .store(&self.ledger, &name)
+            .map_err(AppendError::Io)?;
         let _lock = RecordBook::open(&self.ledger, wait)?;
         let mut settings = Settings::load_for_writing(&self.ledger)?;
         settings.name = Some(name);
@@ -192,7 +203,11 @@ impl RecordLog {
     ) -> Result<Vec<RecordsAnchor>, RecordsError> {
         let restores = Restores::load(&self.ledger)?;
         let own = self.name_or(name, state)?;
-        let is_own = |anchor: &&RecordsAnchor| restores.is_same_log(&own, &anchor.log);
+        // The given name always counts too, so that a log can't escape its anchors by taking a generated name.
+        let given = restores.current_name(name.unwrap_or(&own))?;
+        let is_own = |anchor: &&RecordsAnchor| {
+            restores.is_same_log(&own, &anchor.log) || restores.is_same_log(&given, &anchor.log)
+        };
 
         let remembered = AnchorMemory::load(&self.ledger).latest(state, matching);
         let remembered = remembered.filter(|anchor| name.is_none() || is_own(anchor));

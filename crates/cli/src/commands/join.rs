@@ -14,6 +14,7 @@ use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::authorization::{Installation, Role};
+use althing::records::RecordLog;
 use althing::values::id::LedgerId;
 use althing_hosting::internal::codes;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, JoinOptions};
@@ -134,6 +135,13 @@ pub fn run(
         discards_history: join.discard_history,
     };
 
+    let dir = session.ledger_dir();
+    let is_first_join = match Installation::at(dir).role() {
+        Role::Copy => true,
+        // An empty directory has this role too.
+        Role::Host => !dir.join("ledger").exists(),
+        _ => false,
+    };
     let (node, synced) = session
         .builder()
         .group(join.group)
@@ -142,6 +150,10 @@ pub fn run(
             NodeError::Copy(error) => explain(error),
             error => error.into(),
         })?;
+    if is_first_join {
+        let named = RecordLog::at(dir).generate_name();
+        named.map_err(|error| CliError::file(dir, &error))?;
+    }
 
     session.report_sync(&node, &synced);
     let points = EnforcementPoints::of(&node);

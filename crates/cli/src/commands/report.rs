@@ -69,7 +69,8 @@ pub fn run(
     integrity.failure.map_or(Ok(ExitReason::Ok), |failure| {
         Err(
             CliError::new(ExitReason::Mismatch, "report.records", failure)
-                .hint("the report says so too; restore the records from a backup"),
+                .hint("the report says so too. If another machine of this member anchors under the same name, give this \
+                 one its own with `althing serve --record-log NAME`; otherwise restore the records from a backup"),
         )
     })
 }

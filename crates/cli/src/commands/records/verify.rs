@@ -318,7 +318,7 @@ impl From<VerifyLogError> for CliError {
         match error {
             VerifyLogError::Records(error) => error.into(),
             error => Self::new(ExitReason::Mismatch, "records.other", error.to_string())
-                .hint("if this is another machine's log, give it its own name with --log; if the disk was put back from a snapshot, run `althing restore --in-place`; otherwise it was altered"),
+                .hint("if another machine anchors under that name, give this log its own with `althing serve --record-log NAME`, or with --log; if the disk was put back from a snapshot, run `althing restore --in-place`; otherwise it was altered"),
         }
     }
 }
