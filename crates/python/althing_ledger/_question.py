@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 from . import _freshness
 from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
 from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory, timestamp
-from ._spool import log
+from ._spool import EVENTS, log
 
 MAX_CONTEXTS = 1_000
 """The most denied contexts that are remembered for one model. Further denials apply to the whole model."""
@@ -117,7 +117,7 @@ class Question:
         """Records that a running stream was cut."""
         event = {"event": "stopped", "at": timestamp(), "subject": self.subject, "detail": "stream cut"}
         try:
-            send_or_keep("/v1/records/event", json.dumps(event))
+            send_or_keep(EVENTS, json.dumps(event))
         except OSError as error:
             log.error("The stop of %s was not recorded: %s", self.subject, error)
 

@@ -9,6 +9,7 @@ Each is a file of its own, so that processes can share the directory and none is
 A waiting file that is locked is a `Reservation`, and is not delivered.
 """
 
+import errno
 import fcntl
 import logging
 import math
@@ -25,6 +26,11 @@ from ._server import LEASES, Unreachable, ask, ledger_state, state_directory
 log = logging.getLogger("althing_ledger")
 
 QUEUES = ("waiting", "leases")
+
+EVENTS = "/v1/records/event"
+
+MAX_RESERVE = 16 << 20
+"""Records of calls leave this many bytes free, or a twentieth of a smaller disk, as they do at the server."""
 
 
 class Refused(Exception):
@@ -111,10 +117,22 @@ def _waiting(queue: str) -> list[Path]:
     return sorted(_directory(queue).glob("[0-9]*"))
 
 
+def _check_reserve(directory: Path, size: int) -> None:
+    disk = os.statvfs(directory)
+    if disk.f_blocks == 0:  # Some file systems don't report their size.
+        return
+    reserve = min(MAX_RESERVE, disk.f_blocks * disk.f_frsize // 20)
+    if disk.f_bavail * disk.f_frsize < reserve + size:
+        raise OSError(errno.ENOSPC, "the rest of the disk is reserved for stops", str(directory))
+
+
 def _write(target: str, line: str, queue: str, is_synced: bool) -> tuple[TextIO, Path]:
     """Adds a waiting record, which is not delivered until its file is closed."""
     directory = _directory(queue)
     directory.mkdir(0o700, parents=True, exist_ok=True)  # Inputs and persons are in there in clear.
+    if target not in (LEASES, EVENTS):  # These are the evidence of a stop.
+        _check_reserve(directory, len(line))
+
     name = f"{time.time_ns()}-{uuid4().hex}"
     with ExitStack() as on_failure:
         file = on_failure.enter_context(open(directory / f".{name}", "x"))

@@ -7,6 +7,7 @@ import resource
 import shutil
 import subprocess
 import sys
+from contextlib import suppress
 from functools import partial
 from glob import glob
 from hashlib import sha256
@@ -228,6 +229,26 @@ def test_a_record_that_cannot_be_spooled_either_is_reported_as_lost(machine, mon
     # That is how a worker's exception reaches its parent.
     copy = pickle.loads(pickle.dumps(caught.value))
     assert (str(copy), copy.result) == (str(caught.value), 0.93)
+
+
+@pytest.mark.parametrize(
+    ("target", "size_mib", "free_mib", "is_kept"),
+    [
+        ("/v1/records/prediction", 100, 6, True),
+        ("/v1/records/prediction", 100, 5, False),
+        ("/v1/records/prediction", 10_000, 17, True),
+        ("/v1/records/prediction", 10_000, 16, False),
+        ("/v1/records/prediction", 0, 0, True),
+        ("/v1/records/event", 100, 1, True),
+        ("/v1/leases", 100, 1, True),
+    ],
+)
+def test_only_a_stops_evidence_is_spooled_into_the_reserve(machine, monkeypatch, target, size_mib, free_mib, is_kept):
+    disk = SimpleNamespace(f_frsize=1 << 20, f_blocks=size_mib, f_bavail=free_mib)
+    monkeypatch.setattr(os, "statvfs", lambda _: disk)
+    with suppress(OSError):
+        _spool.keep(target, "{}", "waiting")
+    assert _spool.has_files("waiting") == is_kept
 
 
 @pytest.mark.parametrize("length", [10, 600_000])

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use axum::extract::{MatchedPath, Request};
@@ -17,6 +17,7 @@ use uuid::Uuid;
 use crate::api::metrics::RequestLabels;
 use crate::api::records;
 use crate::auth::access::PeerAddress;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::routes::guarded;
 use crate::service::LedgerNews;
@@ -35,6 +36,16 @@ const REPEATED: [&str; 5] = [
     "/v1/gate",
     "/v1/checkpoint",
 ];
+
+/// The codes that ask a caller to wait for the host. Nothing has failed at this server.
+const WAITING: [&str; 3] = [
+    codes::HOST_STARTING,
+    codes::HOST_KEPT,
+    codes::RESTORE_WAITING,
+];
+
+/// How often a full disk is logged. The log may be on that disk, and must not use up the space reserved for stops.
+const FULL_DISK_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Middleware that assigns an id to a request, and times, logs and counts it.
 pub(crate) fn observe(
@@ -88,12 +99,16 @@ pub(crate) fn observe(
 }
 
 fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
+    if request.code == codes::LEDGER_FULL && !claim_full_disk_line() {
+        return;
+    }
+
     let (method, route, status) = (request.method, request.route.as_str(), request.status);
     let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
     let code = problem.map(|it| it.code);
     // The detail is logged as a string, so that it is escaped.
     match problem
-        .filter(|_| status >= 500)
+        .filter(|_| status >= 500 && !WAITING.contains(&request.code))
         .map(|it| it.detail.as_str())
     {
         Some(detail) => tracing::error!(method, route, status, micros, code, detail, "failed"),
@@ -102,6 +117,17 @@ fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
         }
         None => tracing::info!(method, route, status, micros, code, "answered"),
     }
+}
+
+/// Returns true at most once in [`FULL_DISK_INTERVAL`].
+fn claim_full_disk_line() -> bool {
+    static LOGGED_AT: Mutex<Option<Instant>> = Mutex::new(None);
+    let mut logged_at = LOGGED_AT.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_due = logged_at.is_none_or(|at| at.elapsed() >= FULL_DISK_INTERVAL);
+    if is_due {
+        *logged_at = Some(Instant::now());
+    }
+    is_due
 }
 
 /// Returns whether a request only read something, or is one of the many that programs repeat all day.

@@ -750,3 +750,34 @@ fn as_root_a_denial_reaches_a_wrapper_when_no_inode_is_free() {
     shell.args(["-m", "sh", "-c", script, env!("CARGO_BIN_EXE_althing")]);
     assert_eq!(group.start_as(shell, "").exit_code(), Some(3));
 }
+
+#[test]
+#[ignore = "needs root; `.ci/deploy` runs it"]
+fn as_root_a_server_logs_a_full_disk_once() {
+    let group = Group::granting("authorize-model triage");
+    let script = r#"
+        mv althing-ledger original && mkdir althing-ledger
+        mount -t tmpfs -o size=5m,mode=700 none althing-ledger && cp -a original/. althing-ledger || exit 100
+        cat /dev/zero > althing-ledger/filler; truncate -s -200K althing-ledger/filler
+        token=$("$0" token create calls --scope record --json | jq -r .secret)
+        "$0" serve --listen "$1" > log 2>&1 &
+        until curl -s "$1/healthz" >&2; do kill -0 $! || exit 101; sleep 0.1; done
+        for number in 1 2 3; do
+            curl -s --oauth2-bearer "$token" --json '{"score":1}' "$1/v1/records/prediction?subject=urn:model:triage"
+        done > answers
+        kill $!; wait
+        [ "$(jq -r .code answers | grep -c ledger.full)" = 3 ] || exit 102
+        exit "$(grep -c ledger.full log)"
+    "#;
+    let address = format!("127.0.0.1:{}", althing::testing::free_ports(1));
+    let mut shell = Command::new("unshare");
+    shell.args([
+        "-m",
+        "sh",
+        "-c",
+        script,
+        env!("CARGO_BIN_EXE_althing"),
+        &address,
+    ]);
+    assert_eq!(group.start_as(shell, "").exit_code(), Some(1));
+}
