@@ -21,7 +21,7 @@ use althing::model_files::ApprovedFiles;
 use althing::records::{DeniedRequest, EventKind, LogForm, RecordEvent, RecordKind};
 use althing::{Context, DenialLog, Digest, GrantKind, Records, Seconds, Subject, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, WaitingWrapper};
+use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, Replication, WaitingWrapper};
 use althing_views::answer::AnswerView;
 
 /// How a wrapper logs in to the server in `ALTHING_URL`.
@@ -101,6 +101,19 @@ impl Authority {
         };
         let mut worker = worker.lock().unwrap_or_else(PoisonError::into_inner);
         worker.as_mut().is_some_and(BackgroundWorker::tick)
+    }
+
+    /// Reads the pinned head again if the ledger counts as rolled back, because the operator may have given up the
+    /// missing entries since. Call this only while no command runs, since it can wait for the disk.
+    pub fn review_rollback(&self) {
+        if let Self::Local { node, .. } = self
+            && node
+                .authorizer()
+                .is_ok_and(|it| it.health().state() == "rolled-back")
+        {
+            // If the rollback remains, the next decision reports it.
+            let _ = Replication::of(node).pin_unsynced();
+        }
     }
 
     /// Delivers the stops that wrappers could not report to the server.

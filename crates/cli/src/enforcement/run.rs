@@ -261,6 +261,7 @@ impl Wrapper<'_> {
             drop(reporting);
 
             is_waiting = true;
+            self.authority.review_rollback();
             self.authority.tick();
             self.signals.wait(lease::TICK);
         }
