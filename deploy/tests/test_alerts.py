@@ -31,6 +31,8 @@ GAUGES = [
     ("stops_to_sign_again", "", "0x14 1x5", "AlthingStopNeedsSigningAgain"),
     ("stops_to_sign_again", "", "0x15 1x4", None),
     ("stops_to_sign_again", "", "1x19 0", None),
+    ("grants_ending", "", "0x19 1", "AlthingGrantExpiresSoon"),
+    ("grants_ending", "", "1x19 0", None),
     ("tokens_expiring", "", "0x19 2", "AlthingTokenExpiresSoon"),
     ("tokens_expiring", "", "2x19 0", None),
     ("stop_members", 'outcome="still-running"', "0x18 1 1", "AlthingRevokedButStillRunning"),

@@ -36,6 +36,8 @@ spec:
             - run
             - triage
             - --resume
+            # Outlasts a restart of Althing's server. A model that is cut off from it also runs for this long.
+            - --tolerance=120
             - --context=environment=prod
             - --token-file=/var/run/secrets/althing/token
             - --

@@ -73,6 +73,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A stop can't enter the ledger, so other members may allow its subject. `althing status` says what to sign."
+      - alert: AlthingGrantExpiresSoon
+        expr: althing_grants_ending > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} grants expire soon, which stops their models. `althing status` says how to renew them."
       - alert: AlthingTokenExpiresSoon
         expr: althing_tokens_expiring > 0
         labels: {severity: warning}
