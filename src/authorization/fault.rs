@@ -182,7 +182,7 @@ impl Fault {
             }
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",
             Self::Unreachable => {
-                "check the connection to the host; if it stays down, a member can start a failover with `althing host stand`"
+                "check the connection to the host; if the group has elected another, run `althing join` with its address; if it stays down, a member can start a failover with `althing host stand`"
             }
         }
     }

@@ -20,14 +20,14 @@ use crate::mail::{MailFailure, MailLog};
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
-use althing::authorization::{Block, DroppedDecision, Health, Permission, Role, Standings};
+use althing::authorization::{Block, DroppedDecision, Fault, Health, Permission, Role, Standings};
 use althing::records::{
     Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId, Subject};
 use althing_hosting::internal::{
-    ConfirmedStop, EnforcementPoints, OtherMachine, Replication, WaitingWrapper,
+    ConfirmedStop, EnforcementPoints, HostAbsence, OtherMachine, Replication, WaitingWrapper,
 };
 use althing_hosting::{NodeError, NodeReport};
 use althing_views::evidence::{EvidenceSummary, open_conflicts};
@@ -43,7 +43,7 @@ pub use alerts::Alert;
 pub use document::{RefusalView, StatusDocument};
 pub use overdue::OverdueStop;
 pub use pending::PendingStop;
-pub use sentences::cause_of_wait;
+pub use sentences::{advice_on, cause_of_wait};
 pub use subject::SubjectStatus;
 pub use token::ExpiringToken;
 
@@ -77,6 +77,7 @@ pub struct Status<'a> {
     /// True if the pending stops wait for the time to be confirmed.
     awaits_time: bool,
     pub health: Health,
+    pub host_absence: Option<HostAbsence>,
     dropped: Vec<DroppedDecision>,
     pub own: OwnFacts<'a>,
 }
@@ -150,6 +151,12 @@ impl<'a> Status<'a> {
             }
         };
 
+        let health = authorizer.health();
+        let mut host_absence = None;
+        if [Fault::Unreachable.name(), "stale"].contains(&health.state()) {
+            host_absence = Replication::of(node).host_absence(authorizer.state());
+        }
+
         Ok(Self {
             situation,
             member: inquiry.member,
@@ -164,7 +171,8 @@ impl<'a> Status<'a> {
             blocks: blocks::visible(authorizer, inquiry.access),
             overdue_stops: OverdueStop::among(&confirmations, situation),
             confirmations,
-            health: authorizer.health(),
+            health,
+            host_absence,
             dropped: authorizer.dropped(),
             own,
         })

@@ -71,7 +71,6 @@ pub use transport::http::HttpHost;
 pub mod internal {
     pub use crate::changes::Changes;
     pub use crate::driver::worker::BackgroundWorker;
-    pub use crate::node::StopSummary;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
@@ -79,6 +78,7 @@ pub mod internal {
         Serving, SyncOptions, check_address, ledger_dir,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
+    pub use crate::node::{HostAbsence, StopSummary, UnrecordedAnchor};
     pub use crate::node::{Original, OtherMachine, set_original};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;

@@ -46,6 +46,7 @@
 //! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and work out how far it has come |
 //! | `actions/stop_wording.rs` | puts that into words |
 //! | [`submit`] | sends signed statements to this ledger, the host or the cluster |
+//! | [`anchors`] | keeps a closing host's anchor for its next start |
 //! | [`gate`] | checks whether the host may write: its key, its history, its clock and its wait after starting |
 //! | [`record`] | writes to the host's ledger; no other file submits statements to it |
 //!
@@ -90,6 +91,7 @@ mod actions;
 mod submit;
 mod sync;
 
+mod anchors;
 mod builder;
 mod cluster;
 mod confirm;
@@ -142,6 +144,7 @@ use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 pub use actions::{
     AlsoSigned, Committed, OtherStop, Plans, StopOutcome, StopRequest, StopSummary, Submission,
 };
+pub use anchors::UnrecordedAnchor;
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, set_original};
 pub use election::{Election, check_address};
@@ -153,7 +156,7 @@ pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
 pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, ledger_dir};
 pub use receipts::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
-pub use report::{NodeReport, Reach};
+pub use report::{HostAbsence, NodeReport, Reach};
 pub use snapshot::BackgroundReplay;
 pub use sync::{SyncOptions, SyncReport};
 

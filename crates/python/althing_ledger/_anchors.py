@@ -31,7 +31,10 @@ def warn_if_unanchored(program: str, ledger: Path, server_log: Path) -> None:
     elif failure:
         cause = f"The server could not anchor: {failure.get('detail')}."
     else:
-        cause = "The server was killed, ran out of time, or has already signed many anchors today."
+        cause = (
+            "The server was killed, ran out of time, has already signed many anchors today, "
+            "or has kept its anchor until the host can record it."
+        )
 
     records = "1 record" if count == 1 else f"{count} records"
     log.warning(

@@ -16,7 +16,7 @@ use althing::plan::outgrown::is_outgrown;
 use althing::records::RefusedBatches;
 use althing::{NodeId, Subject, Timestamp};
 use althing_hosting::SentStatement;
-use althing_hosting::internal::{ConfirmedStop, OtherMachine, WaitingWrapper};
+use althing_hosting::internal::{ConfirmedStop, HostAbsence, OtherMachine, WaitingWrapper};
 use althing_views::evidence::EvidenceSummary;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
@@ -26,7 +26,7 @@ use althing_views::wording::completeness::RecordGap;
 /// Something that is wrong, stopped or waiting.
 #[derive(Clone, Copy)]
 pub enum Alert<'a> {
-    Unhealthy(&'a Health),
+    Unhealthy(&'a Health, Option<&'a HostAbsence>),
     Blocked(&'a Block),
     DroppedDecision(&'a DroppedDecision),
     PendingStop(&'a PendingStop),
@@ -85,7 +85,7 @@ impl Status<'_> {
 
         // What this installation allows and denies.
         if self.health.warning().is_some() {
-            alerts.push(Alert::Unhealthy(&self.health));
+            alerts.push(Alert::Unhealthy(&self.health, self.host_absence.as_ref()));
         }
         alerts.extend(own.unserved_address.as_deref().map(Alert::ServerDown));
         if own.has_second_server {
@@ -138,7 +138,7 @@ impl Status<'_> {
         }
         let dropped = node.dropped_statements.iter();
         alerts.extend(dropped.map(|it| Alert::DroppedStatement(it)));
-        for sent in &node.outbox {
+        for sent in node.outbox.iter().filter(|sent| !sent.is_anchor()) {
             // A pending stop's own alert already says that it is not in the ledger.
             let mut stops = self.pending_stops.iter();
             let is_of_stop = stops.any(|stop| stop.includes(&sent.command));
@@ -193,7 +193,7 @@ impl Alert<'_> {
     /// The alert's `kind` in JSON.
     const fn kind(self) -> &'static str {
         match self {
-            Self::Unhealthy(_) => "unhealthy",
+            Self::Unhealthy(..) => "unhealthy",
             Self::Blocked(_) => "blocked",
             Self::DroppedDecision(_) => "dropped_decision",
             Self::PendingStop(_) => "pending_stop",
@@ -243,7 +243,7 @@ impl Alert<'_> {
     pub(super) fn concerns(self, subject: &Subject, holders: &[&Subject]) -> bool {
         match self {
             // Any subject may have been stopped without this installation knowing.
-            Self::Unhealthy(_) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
+            Self::Unhealthy(..) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
             // A retired machine starts no subject, and stops are confirmed without counting what runs on it.
             Self::Retired => true,
             // No decision on any subject can be recorded.

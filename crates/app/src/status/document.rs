@@ -115,15 +115,16 @@ impl Status<'_> {
         let Situation { state, names, .. } = self.situation;
         let alerts = self.alerts();
 
-        let outbox = self.node.outbox.iter();
-        let unrecorded = outbox
-            .map(|sent| statement(sent, state, names, self.member))
-            .collect();
-        let (kept, missing) = if self.is_keeping() {
-            (unrecorded, Vec::new())
-        } else {
-            (Vec::new(), unrecorded)
-        };
+        let mut kept = Vec::new();
+        let mut missing = Vec::new();
+        for sent in &self.node.outbox {
+            let described = statement(sent, state, names, self.member);
+            if self.is_keeping() || sent.is_anchor() {
+                kept.push(described);
+            } else {
+                missing.push(described);
+            }
+        }
 
         let mut stops = match self.own.records {
             Some(records) => StopReport::all(state, records),

@@ -3,10 +3,10 @@
 use super::{Alert, OverdueStop};
 use crate::mail::MailFailure;
 use crate::webhook::StuckWebhook;
-use althing::authorization::{Block, Role};
+use althing::authorization::{Block, Health, Role};
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
-use althing_hosting::internal::{OtherMachine, WaitingWrapper};
+use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
 use althing_hosting::{SentStatement, StopProgress, StopState};
 use althing_views::layout::{shell_word, time};
 use althing_views::uses::plural_uses;
@@ -16,7 +16,7 @@ use althing_views::wording::{answers, members, owners, words};
 impl Alert<'_> {
     pub fn label(self) -> &'static str {
         match self {
-            Self::Unhealthy(_) | Self::ExpiringToken(_) => "WARNING:",
+            Self::Unhealthy(..) | Self::ExpiringToken(_) => "WARNING:",
             Self::Blocked(_) => "BLOCKED:",
             Self::DroppedDecision(_) | Self::DroppedStatement(_) => "DROPPED:",
             Self::PendingStop(stop) if stop.progress.state == StopState::Collecting => {
@@ -50,13 +50,7 @@ impl Alert<'_> {
 
     pub fn sentence(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
         match self {
-            Self::Unhealthy(health) => {
-                let warning = health.warning().unwrap_or_default();
-                match health.problem() {
-                    Some(problem) => format!("{warning} What to do: {}.", problem.hint()),
-                    None => warning,
-                }
-            }
+Self::Unhealthy(health, absence) => unhealthy(health, absence),
             Self::Blocked(block) => blocked(block, names),
             Self::LostLease(_) => "a process has gone silent, and may still be running. \
                 `althing leases` names it."
@@ -287,6 +281,27 @@ fn mail_not_sent(latest: &MailFailure, count: usize) -> String {
         time(latest.since),
         latest.error.trim_end_matches('.')
     )
+}
+
+fn unhealthy(health: &Health, absence: Option<&HostAbsence>) -> String {
+    let warning = health.warning().unwrap_or_default();
+    match (absence, health.problem()) {
+        (Some(absence), _) => format!("{warning} {}", advice_on(absence)),
+        (None, Some(problem)) => format!("{warning} What to do: {}.", problem.hint()),
+        (None, None) => warning,
+    }
+}
+
+pub fn advice_on(absence: &HostAbsence) -> String {
+    match absence {
+        HostAbsence::Replaced(url) => format!(
+            "Your member is the host now. To follow its server: althing join {}",
+            shell_word(url)
+        ),
+        HostAbsence::Restored => "The restored server continues once the others have reported. \
+            Its own status names those that are missing."
+            .to_owned(),
+    }
 }
 
 fn blocked(block: &Block, names: &Names<'_>) -> String {

@@ -18,6 +18,7 @@ use althing::records::{Preset, RecordDeletion, RecordLog};
 use althing::rules::Command;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
+use althing_hosting::internal::{Replication, UnrecordedAnchor};
 use althing_views::layout::{self, plural};
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
@@ -186,6 +187,15 @@ fn sign_head(
             "You sign the head of {}.\n",
             plural(verified.tree.size as usize, "record")
         ))?;
+
+        // The ledger takes only one anchor of these records, and a closing server may have signed it already.
+        let unrecorded = Replication::of(session.node()?).unrecorded_anchor(node, &name, state);
+        if let Some(UnrecordedAnchor::Kept(kept)) = unrecorded
+            && kept.content().root == verified.tree.root
+        {
+            return Ok(Command::AnchorRecords(*kept));
+        }
+
         let machine = session.head_key_of(node, state)?;
         let signed = machine.anchor(name, verified.tree, state, now)?;
         log.bind(state, signed.content());

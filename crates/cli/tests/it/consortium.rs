@@ -10,6 +10,7 @@ mod proving;
 mod releasing;
 mod relying;
 mod restoring;
+mod routine;
 mod stopping;
 
 use std::cell::{Cell, RefCell};

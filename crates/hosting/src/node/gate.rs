@@ -18,6 +18,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
 use crate::protocol::situation::Situation;
 use crate::protocol::start::{Phase, Start};
+use crate::protocol::statements::is_anchor;
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::installation::restored::{self, Wait};
 use crate::store::installation::roster::{ReplicaId, Roster, Tokens};
@@ -192,10 +193,7 @@ impl Node {
             }
         }
 
-        let is_anchor = commands
-            .iter()
-            .any(|command| matches!(command, Command::AnchorRecords(_)));
-        Ok(admit(facts, is_anchor))
+        Ok(admit(facts, commands.iter().any(is_anchor)))
     }
 
     /// The error for a request that is refused for `reason`.

@@ -57,6 +57,8 @@ pub(super) struct Peers {
     pub(super) open_polls: OpenPolls,
     pub(super) arrivals: Arrivals,
     has_received: AtomicBool,
+    /// True if the last sync found the followed server waiting after a restore.
+    pub(super) is_host_waiting: AtomicBool,
     /// The head, the tag of the pending stops and the period at the follower's last step.
     pub(super) judged: Mutex<Option<(Digest, Digest, u64)>>,
     /// When this process last got an answer from the host or a peer.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::slice;
+use std::sync::atomic::Ordering::SeqCst;
 
 use serde::Serialize;
 
@@ -61,7 +62,35 @@ pub struct Reach {
     pub problems: Vec<String>,
 }
 
+/// A reason why a replica gets no entries that calls for no election.
+#[derive(Debug)]
+pub enum HostAbsence {
+    /// This member has been elected, and hosts on another machine at this address. A replica with the host's key never
+    /// switches by itself, because it could take itself for the host.
+    Replaced(String),
+    /// The followed server answers, but is waiting after a restore.
+    Restored,
+}
+
 impl Replication<'_> {
+    /// Why this replica's last sync failed, if it knows more than that the server is out of reach.
+    #[must_use]
+    pub fn host_absence(&self, state: &State) -> Option<HostAbsence> {
+        let node = self.node;
+        let followed = node.followed_url()?;
+        if let Some((_, election)) = node.stored_book().elections.range(state.term..).next_back() {
+            let winner = &election.statement.content().host;
+            if let Some(url) = &winner.url
+                && node.speaks_for(winner.node, state)
+                && !place::is_same_url(url.as_str(), &followed)
+            {
+                return Some(HostAbsence::Replaced(url.to_string()));
+            }
+        }
+        let is_waiting = node.peers.is_host_waiting.load(SeqCst);
+        is_waiting.then_some(HostAbsence::Restored)
+    }
+
     /// Compares this replica with the checkpoints that members publish at their domains.
     pub fn compare_published(&self) -> Result<(), NodeError> {
         if self.node.is_host()
@@ -136,6 +165,10 @@ impl Node {
         let sent = sent.filter(|sent| !is_recorded(&sent.command, state));
         let (evidence, outbox): (Vec<_>, _) =
             sent.partition(|sent| matches!(sent.command, Command::Accuse(_)));
+        let own = match self.is_host() {
+            true => Some(state.host.node),
+            false => self.own_member(state),
+        };
 
         Ok(NodeReport {
             outbox,
@@ -150,7 +183,7 @@ impl Node {
             },
             pending_stops: self.pending_stops(Facts::new(state, now)),
             reach: self.reach(state),
-            outdated_replicas: Roster::load(dir).outdated(state, now),
+            outdated_replicas: Roster::load(dir).outdated(state, own, now),
             awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
         })
     }

@@ -11,7 +11,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::situation::Situation;
 use crate::protocol::start::Phase;
-use crate::protocol::statements::{date_after_future_entry, may_be_stop, proposal_of};
+use crate::protocol::statements::{date_after_future_entry, is_anchor, may_be_stop, proposal_of};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
@@ -236,9 +236,18 @@ impl Node {
 
     /// Gives a host that has just started a moment to become ready, and returns what happens to `commands` then.
     fn await_start(&self, first: Admission, commands: &[Command]) -> Result<Admission, NodeError> {
-        let must_wait = |admission| {
-            admission == Admission::Refuse(Reason::Starting)
-                || admission == Admission::Keep && self.server.is_some()
+        let must_wait = |admission| match admission {
+            // After its first seconds, a server refuses only anchors. That can last a day, and holding each request
+            // would make the server look unreachable.
+            Admission::Refuse(Reason::Starting)
+                if self.server.is_some() && commands.iter().any(is_anchor) =>
+            {
+                let view = self.ledger.last_view();
+                view.is_some_and(|view| self.phase(&view.state) == Phase::Grace)
+            }
+            Admission::Refuse(Reason::Starting) => true,
+            Admission::Keep => self.server.is_some(),
+            _ => false,
         };
         if !must_wait(first) {
             return Ok(first);

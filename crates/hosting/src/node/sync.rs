@@ -1,5 +1,6 @@
 //! Catching up with the host, and a server's background duties.
 
+use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use super::submit::BRIEF;
@@ -160,7 +161,11 @@ impl Node {
         // After a move, this key cosigns on another machine, with another journal.
         self.check_not_moved()?;
         Ok(self.with(replica, |replica| {
-            let warning = replica.sync(self.now())?.warning;
+            let synced = replica.sync(self.now());
+            self.peers
+                .is_host_waiting
+                .store(replica.is_host_waiting, SeqCst);
+            let warning = synced?.warning;
             self.note_success();
             Ok(SyncReport {
                 warning,

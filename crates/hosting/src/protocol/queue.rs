@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::statements::{
-    RETENTION, StatementProspect, is_recorded, is_replaced, is_timely_ballot, proposal_of,
-    prospect, stops_first, survives_failover,
+    RETENTION, StatementProspect, is_anchor, is_recorded, is_replaced, is_timely_ballot,
+    proposal_of, prospect, stops_first, survives_failover,
 };
 use super::stops::{Obstacle, Pool};
 use althing::guards::Hazard;
@@ -131,7 +131,7 @@ impl Queue {
     }
 
     /// Gives up on the waiting statements that need a new signature after a failover: the old host may have recorded
-    /// any of them.
+    /// any of them. An anchor stays, because it decides nothing, and a new one would hide records that were cut off.
     pub(crate) fn enter_term(&mut self, term: u64, now: Timestamp) {
         let waiting = self.waiting_commands();
         if waiting.is_empty() {
@@ -140,7 +140,10 @@ impl Queue {
         if self.term.replace(term).is_none_or(|known| known == term) {
             return;
         }
-        for command in waiting.iter().filter(|it| !survives_failover(it)) {
+        for command in waiting
+            .iter()
+            .filter(|it| !survives_failover(it) && !is_anchor(it))
+        {
             self.give_up(command, BY_FAILOVER, now);
         }
     }
@@ -255,12 +258,17 @@ impl Queue {
     }
 
     /// The statements that have to be recorded before `commands`: evidence that was deferred to the next day, the
-    /// complete stops, and the pending stops that `commands` vote on.
+    /// kept anchors that `commands` could supersede or invalidate, the complete stops, and the pending stops that
+    /// `commands` vote on.
     pub(crate) fn prerequisites(&self, commands: &[Command], facts: Facts<'_>) -> Vec<Command> {
+        let affects_anchors = commands
+            .iter()
+            .any(|it| matches!(it, Command::AnchorRecords(_) | Command::RotateKey(_)));
         let mut before = self.waiting_commands();
         before.retain(|command| {
-            matches!(command, Command::Accuse(_))
-                && prospect(command, facts.now, &[], facts) == StatementProspect::Awaited
+            let goes_first =
+                matches!(command, Command::Accuse(_)) || affects_anchors && is_anchor(command);
+            goes_first && prospect(command, facts.now, &[], facts) == StatementProspect::Awaited
         });
 
         let voted: Vec<_> = commands.iter().filter_map(proposal_of).collect();

@@ -203,6 +203,10 @@ pub(crate) fn date_after_future_entry(commands: &[Command], facts: Facts<'_>) ->
     (at <= facts.latest_stop_date()).then_some(at)
 }
 
+pub(crate) const fn is_anchor(command: &Command) -> bool {
+    matches!(command, Command::AnchorRecords(_))
+}
+
 /// Returns whether a statement is safe to send to a new host without asking its signer.
 pub(crate) const fn survives_failover(command: &Command) -> bool {
     match command {

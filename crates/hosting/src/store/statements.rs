@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::queue::{QueueStatus, Queued};
-use crate::protocol::statements::describe;
+use crate::protocol::statements::{describe, is_anchor};
 use althing::side_files::{DROPPED, OUTBOX};
 use althing::{Command, State, Timestamp};
 
@@ -18,6 +18,15 @@ pub struct SentStatement {
     pub command: Command,
     /// When it was first sent.
     pub sent_at: Timestamp,
+}
+
+impl SentStatement {
+    /// Returns whether it is an anchor. Those wait after every restart of the host, and need nobody's attention.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_anchor(&self) -> bool {
+        is_anchor(&self.command)
+    }
 }
 
 /// A signed statement that the ledger does not show.

@@ -193,7 +193,11 @@ impl HttpHost {
             Ok(Problem {
                 code, detail, hint, ..
             }) if matches!(answer.status, 408 | 429 | 500..) => {
-                let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
+                let hint = match hint {
+                    // A restored server's hint is for its own operator, and would advise this member to stand.
+                    Some(hint) if !is_waiting => format!("; {hint}"),
+                    _ => String::new(),
+                };
                 let problem = format!("{detail} [{code}]{hint}");
                 HostError::Unreachable { url, problem }
             }

@@ -85,6 +85,20 @@ fn anchors_from_anyone_wait_for_the_replicas_a_statement_the_operator_or_a_day()
 }
 
 #[test]
+fn a_waiting_anchor_is_no_trouble_and_holds_up_no_later_statement() {
+    let world = restarted(World::new(3));
+    assert!(world.submit(1, &anchor(&world, 1)).unwrap_err().is_kept());
+    assert!(world.node(1).unwrap().step().unwrap().is_none());
+
+    world.cut_off(1, true);
+    let proposal = world.proposal(1, 1, authorize("y")).unwrap();
+    assert!(world.submit(1, &proposal).unwrap_err().is_kept());
+    world.cut_off(1, false);
+    world.settle();
+    assert_eq!(world.view(0).state.proposals.open().count(), 1);
+}
+
+#[test]
 fn a_replica_with_a_token_is_waited_for_too() {
     let founders = [Usage::Announced, Usage::Absent, Usage::Absent];
     let world = restarted(World::with_usage(&founders, &[0]));

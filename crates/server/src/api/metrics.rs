@@ -242,8 +242,8 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
     );
     out += &gauge(
         "outbox_statements",
-        "Signed statements that are not in the ledger yet.",
-        report.outbox.len(),
+        "Signed statements that are not in the ledger yet, except anchors.",
+        report.outbox.iter().filter(|it| !it.is_anchor()).count(),
     );
     out += &gauge(
         "pending_stops",

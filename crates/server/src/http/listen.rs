@@ -167,13 +167,14 @@ impl Listener {
         }
         drop(besides);
 
+        // The watcher may still be recording the end of a model, which the anchor has to cover. A thread that is still
+        // signing during exit can also make the process abort.
+        let _ = watcher.join();
         // Flush the denials first, so that the anchor covers them. Stop the follower only afterwards, because a replica
         // needs it to learn that the host has recorded the anchor.
         service.denials.flush();
         anchors::at_shutdown(&service, grace.max(MIN_ANCHOR_TIME)).await;
         drop(follower);
-        // Wait for the watcher, because a thread that is still signing during exit can make the process abort.
-        let _ = watcher.join();
         service.denials.flush();
         service.ledger.close();
         Ok(())

@@ -61,7 +61,7 @@ fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
         !alert.has_section()
             && !matches!(
                 alert,
-                Alert::Unhealthy(_)
+                Alert::Unhealthy(..)
                     | Alert::PendingStop(_)
                     | Alert::Blocked(_)
                     | Alert::NotSwitchedOff(_)

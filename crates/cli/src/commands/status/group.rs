@@ -13,8 +13,8 @@ use althing::rules::State;
 use althing::values::time::{Timestamp, elapsed};
 use althing::{ProposalId, ProposalKind};
 use althing_app::situation::Situation;
-use althing_app::status::{Alert, Status, StatusDocument};
-use althing_hosting::internal::ClusterStatus;
+use althing_app::status::{Alert, Status, StatusDocument, advice_on};
+use althing_hosting::internal::{ClusterStatus, HostAbsence};
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
 use althing_views::model::notices::{Notice, Topic};
@@ -123,11 +123,16 @@ impl StatusReport<'_> {
                 "{group}. At entry {entry} of this machine's cache; the database can't be read."
             );
         }
+        let host = names.person(state.host.node);
+        let cause = match self.status.host_absence {
+            Some(HostAbsence::Replaced(_)) => "the host has changed".to_owned(),
+            Some(HostAbsence::Restored) => "the server is waiting after a restore".to_owned(),
+            None => format!("the host, {host}, does not answer"),
+        };
         match health.host_age() {
             Some(age) if self.outage().is_some() => format!(
-                "{group}. At entry {entry}, as of {} ago; the host, {}, does not answer.",
-                elapsed(age.get()),
-                names.person(state.host.node)
+                "{group}. At entry {entry}, as of {} ago; {cause}.",
+                elapsed(age.get())
             ),
             _ => format!("{group}. At entry {entry}."),
         }
@@ -158,8 +163,15 @@ impl StatusReport<'_> {
         for alert in alerts.iter().filter(|alert| !alert.has_section()) {
             match (alert, self.outage()) {
                 (Alert::PendingStop(stop), _) if stop.is_in_force() => {}
-                (Alert::Unhealthy(_), Some(cause)) => {
+                (Alert::Unhealthy(_, Some(absence)), Some(_)) => {
+                    let advice = escaped(&advice_on(absence));
+                    text.warning(format!("Recent decisions may be missing. {advice}"));
+                }
+                (Alert::Unhealthy(_, None), Some(cause)) => {
                     text.warning("Recent decisions may be missing. If the host stays down: althing host stand");
+                    text.indented(Text::of(
+                        "If the group has elected another host already: althing join URL",
+                    ));
                     text.indented(Text::of(dim(&escaped(cause))));
                 }
                 _ => {

@@ -124,7 +124,7 @@ pub(super) fn alert(
 
     let mut text = Text::new();
     match alert {
-        Alert::Unhealthy(_) | Alert::ExpiringToken(_) => text.warning(escaped(&sentence)),
+        Alert::Unhealthy(..) | Alert::ExpiringToken(_) => text.warning(escaped(&sentence)),
         _ => text.warning(format!("{} {}", alert.label(), escaped(&sentence))),
     };
     text.indented(reasons);

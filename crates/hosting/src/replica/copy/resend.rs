@@ -4,7 +4,7 @@ use super::{CopyStatus, LedgerCopy, cosign};
 use crate::error::CopyError;
 use crate::machine_key::MachineKey;
 use crate::protocol::facts::Facts;
-use crate::protocol::statements::is_recorded;
+use crate::protocol::statements::{is_anchor, is_recorded};
 use crate::store::place::Lock;
 use crate::store::queue::{StoredQueue, has_stops};
 use crate::store::statements::sent;
@@ -34,7 +34,12 @@ impl LedgerCopy {
         now: Timestamp,
     ) -> Result<bool, CopyError> {
         let (mut was_accepted, mut failure) = (false, None);
+        let mut is_holding_anchors = false;
         for command in self.reconcile(host_time(status, now), now)? {
+            // A later anchor must not overtake an earlier one, which it would supersede.
+            if is_holding_anchors && is_anchor(&command) {
+                continue;
+            }
             if self
                 .view
                 .as_ref()
@@ -52,6 +57,10 @@ impl LedgerCopy {
                 }
                 // A refused statement stays queued, because the host is not trusted, and must not hold up the others.
                 Err(error) if error.is_refusal() && !error.is_login_refused() => {}
+                // A host that has just started may hold anchors back for a day. The status warns after a week.
+                Err(error) if is_anchor(&command) && !error.is_login_refused() => {
+                    is_holding_anchors = true
+                }
                 Err(error) => {
                     failure = Some(error);
                     break;

@@ -203,9 +203,18 @@ impl Roster {
         version.is_some_and(|version| parts(version) < parts(first))
     }
 
-    /// Names the replicas that run an earlier version than this one.
-    pub(crate) fn outdated(&self, state: &State, now: Timestamp) -> Vec<String> {
-        let named = self.current(state).filter_map(|(key, _)| {
+    /// Names the replicas that run an earlier version than this one. The machines of the server's `own` member are left
+    /// out, because it does not note their versions.
+    pub(crate) fn outdated(
+        &self,
+        state: &State,
+        own: Option<NodeId>,
+        now: Timestamp,
+    ) -> Vec<String> {
+        let named = self.current(state).filter_map(|(key, member)| {
+            if member.is_some() && member == own {
+                return None;
+            }
             let RosterEntry {
                 version,
                 unversioned_at,
