@@ -12,6 +12,7 @@ from functools import partial
 from glob import glob
 from hashlib import sha256
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from conftest import MODEL, Ledger

@@ -753,7 +753,7 @@ fn as_root_a_denial_reaches_a_wrapper_when_no_inode_is_free() {
 
 #[test]
 #[ignore = "needs root; `.ci/deploy` runs it"]
-fn as_root_a_server_logs_a_full_disk_once() {
+fn as_root_a_server_logs_only_the_first_record_that_a_full_disk_refuses() {
     let group = Group::granting("authorize-model triage");
     let script = r#"
         mv althing-ledger original && mkdir althing-ledger
@@ -767,7 +767,7 @@ fn as_root_a_server_logs_a_full_disk_once() {
         done > answers
         kill $!; wait
         [ "$(jq -r .code answers | grep -c ledger.full)" = 3 ] || exit 102
-        exit "$(grep -c ledger.full log)"
+        exit "$(grep -c 'v1/records.*ledger.full' log)"
     "#;
     let address = format!("127.0.0.1:{}", althing::testing::free_ports(1));
     let mut shell = Command::new("unshare");
