@@ -233,6 +233,16 @@ mod tests {
             };
             let case = (hours, interval, statements_left, is_shutdown);
             assert_eq!(is_due(facts), expected, "{case:?}");
+
+            let after_loss = Facts {
+                has_lost_anchor: true,
+                ..facts
+            };
+            assert_eq!(
+                is_due(after_loss),
+                expected || statements_left > 50,
+                "{case:?}"
+            );
         }
     }
 }

@@ -47,6 +47,7 @@ fn cut_last_record(group: &Year, name: &str) {
 }
 
 fn shut_down(group: &Year, name: &str) {
+    // A server that answers has finished starting.
     group.get(name, "/healthz", "");
     let mut server = group.one(name).server.take().unwrap();
     kill_process(Pid::from_child(&server), Signal::TERM).unwrap();
@@ -243,6 +244,8 @@ fn a_waiting_wrapper_starts_once_the_history_is_discarded() {
     shut_down(&group, "a");
     restore_host(&group, "--retire-original");
     group.serve("a");
+    // A server that answers has claimed the background work. A wrapper that did that work would reread the pin anyway.
+    group.get("a", "/healthz", "");
 
     let mut command = group.command("a", "run urn:m:x --resume -- /bin/sh -c 'exit 7'");
     // The group ends this process if the test fails.
