@@ -248,7 +248,7 @@ fn resume(session: &CliSession) -> Result<String, CliError> {
 fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError> {
     let view = session.view()?;
     let state = &view.state;
-    let mut key = session.election_key(stand.signer.as_deref(), state)?;
+    let mut key = session.own_head_key(stand.signer.as_deref(), state)?;
     let url = stand.url.clone();
     let count = view.head.seq;
     warn_if_restored(
@@ -289,7 +289,7 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
     })?;
 
     let state = std::sync::Arc::clone(&node.ledger().view().map_err(NodeError::from)?.state);
-    let mut key = session.election_key(sign.signer.as_deref(), &state)?;
+    let mut key = session.own_head_key(sign.signer.as_deref(), &state)?;
 
     let election = Elections::of(node).candidacy_at(&sign.url)?;
     let change = election.statement.content();

@@ -18,7 +18,7 @@ use althing::records::{Preset, RecordDeletion, RecordLog};
 use althing::rules::Command;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
-use althing_hosting::internal::{Replication, UnrecordedAnchor};
+use althing_hosting::internal::{Replication, UnrecordedAnchor, codes};
 use althing_views::layout::{self, plural};
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
@@ -173,14 +173,18 @@ impl CommandReport for PruneReport {
     }
 }
 
+const WHILE_KEPT: &str = "a server here, or `althing status`, sends it again. A restarted host takes anchors once every \
+    member has run `althing status` or a server, or after a day. `althing records verify` shows when it is recorded";
+
 fn sign_head(
     anchor: &AnchorArgs,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    sign(&anchor.signing, session, output, |signer, state, now| {
+    sign(&anchor.signing, session, output, |state, now| {
         let log = RecordLog::at(session.dir()?);
-        let node = signer.member(state)?;
+        let machine = session.own_head_key(anchor.signing.signer.as_deref(), state)?;
+        let node = machine.head_signer(state)?;
         let verified = log.verify(state, &[node], anchor.log.as_ref())?;
         let name = log.name_or(anchor.log.as_ref(), state)?;
         session.confirm(&format!(
@@ -196,9 +200,12 @@ fn sign_head(
             return Ok(Command::AnchorRecords(*kept));
         }
 
-        let machine = session.head_key_of(node, state)?;
         let signed = machine.anchor(name, verified.tree, state, now)?;
         log.bind(state, signed.content());
         Ok(Command::AnchorRecords(signed))
+    })
+    .map_err(|error| match error.code.as_str() {
+        codes::HOST_KEPT => error.hint(WHILE_KEPT),
+        _ => error,
     })
 }

@@ -37,7 +37,8 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let new = session.signer(&rotate.new)?;
-    sign(&rotate.signing, session, output, |signer, state, now| {
+    let signer = session.signer(&rotate.signing.key_name(session)?)?;
+    sign(&rotate.signing, session, output, |state, now| {
         let node = signer.member(state)?;
         let machine_key = session.keys().public(&rotate.new)?.machine_key;
         let keys = claim(&new.key, machine_key, node, state.ledger)?;

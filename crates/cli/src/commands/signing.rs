@@ -14,7 +14,6 @@ use crate::statement_file;
 use althing::chain::entry::Entry;
 use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
-use althing::ledger::signing::JournaledKey;
 use althing::plan::{Plan, Purpose};
 use althing::rules::event::Event;
 use althing::rules::statements::hash_of;
@@ -34,7 +33,7 @@ use althing_views::wording::progress;
 pub struct SigningArgs {
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]
-    signer: Option<String>,
+    pub signer: Option<String>,
     /// Write the signed statement to a file instead of submitting it; standard output for '-'.
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
@@ -241,9 +240,8 @@ pub fn sign(
     signing: &SigningArgs,
     session: &CliSession,
     output: &CliOutput,
-    statement: impl FnOnce(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
+    statement: impl FnOnce(&State, Timestamp) -> Result<Command, CliError>,
 ) -> Result<ExitReason, CliError> {
-    let mut signer = session.signer(&signing.key_name(session)?)?;
     let node = signing.node(session)?;
     let now = match signing.out {
         // Skip the check of the host's clock for a statement that goes to a file. The clock is checked when the file is
@@ -252,7 +250,7 @@ pub fn sign(
         _ => node.signing_time()?,
     };
 
-    let command = statement(&mut signer, &node.signing_state(now)?, now)?;
+    let command = statement(&node.signing_state(now)?, now)?;
     if let Some(path) = &signing.out {
         statement_file::write(path, &command, output)?;
         return Ok(ExitReason::Ok);

@@ -46,8 +46,8 @@ impl CliSession {
         self.head_key_of(node, state)
     }
 
-    /// The key that signs a failover. A member who votes from a laptop has only the machine key on its server.
-    pub fn election_key(
+    /// The key that signs a failover or an anchor. A member who votes from a laptop has only this key on its server.
+    pub fn own_head_key(
         &self,
         name: Option<&str>,
         state: &State,

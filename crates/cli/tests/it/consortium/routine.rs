@@ -171,6 +171,13 @@ fn anchors_wait_quietly_for_a_closed_laptop() {
 fn a_members_second_machine_has_a_log_of_its_own_and_needs_no_upgrade() {
     let group = group();
     add_second_machine(&group, "a");
+    // A second server needs only the machine key.
+    for file in fs::read_dir(group.one("second").home.join(KEYS)).unwrap() {
+        let path = file.unwrap().path();
+        if path.is_file() {
+            fs::remove_file(path).unwrap();
+        }
+    }
     assert_eq!(group.json("a", "status")["outdated_replicas"], json!([]));
     for name in ["a", "second"] {
         record(&group, name);
