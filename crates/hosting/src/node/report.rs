@@ -165,9 +165,12 @@ impl Node {
         let sent = sent.filter(|sent| !is_recorded(&sent.command, state));
         let (evidence, outbox): (Vec<_>, _) =
             sent.partition(|sent| matches!(sent.command, Command::Accuse(_)));
-        let own = match self.is_host() {
-            true => Some(state.host.node),
-            false => self.own_member(state),
+
+        // No server notes its own member's version, and a former host no longer hears of the others' upgrades.
+        let is_tracked = |member| match self.role() {
+            Role::Replica => false,
+            Role::Host => member != state.host.node,
+            _ => !self.speaks_for(member, state),
         };
 
         Ok(NodeReport {
@@ -183,7 +186,7 @@ impl Node {
             },
             pending_stops: self.pending_stops(Facts::new(state, now)),
             reach: self.reach(state),
-            outdated_replicas: Roster::load(dir).outdated(state, own, now),
+            outdated_replicas: Roster::load(dir).outdated(state, is_tracked, now),
             awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
         })
     }

@@ -232,12 +232,23 @@ fn the_winners_other_machine_is_told_to_join_it() {
     group.ok("b", &format!("host stand --url {url}"));
     group.ok("c", &format!("host sign {url}"));
 
+    // The others have upgraded since the former host last heard from them.
+    let roster = path(&group, "a", "replicas.json");
+    let known = fs::read_to_string(&roster).unwrap();
+    fs::write(roster, known.replace(env!("CARGO_PKG_VERSION"), "0.1.6")).unwrap();
+    assert_ne!(
+        group.json("a", "--offline status")["outdated_replicas"],
+        json!([])
+    );
+
     let status = group.ok("second", "status").stdout;
     assert!(status.says(&format!("althing join {url}")), "{status}");
     assert!(!status.says("host stand"), "{status}");
     for name in ["second", "a"] {
         group.ok(name, &format!("join {url}"));
-        assert_eq!(group.json(name, "status")["attention"], json!([]));
+        let status = group.json(name, "status");
+        assert_eq!(status["attention"], json!([]));
+        assert_eq!(status["outdated_replicas"], json!([]));
     }
     // The former host has delivered its kept anchor to the new one.
     assert_eq!(group.json("a", "records verify")["anchored"], 2);

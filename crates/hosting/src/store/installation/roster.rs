@@ -203,16 +203,15 @@ impl Roster {
         version.is_some_and(|version| parts(version) < parts(first))
     }
 
-    /// Names the replicas that run an earlier version than this one. The machines of the server's `own` member are left
-    /// out, because it does not note their versions.
+    /// Names the replicas that run an earlier version than this one. A member counts only if its version `is_tracked`.
     pub(crate) fn outdated(
         &self,
         state: &State,
-        own: Option<NodeId>,
+        is_tracked: impl Fn(NodeId) -> bool,
         now: Timestamp,
     ) -> Vec<String> {
         let named = self.current(state).filter_map(|(key, member)| {
-            if member.is_some() && member == own {
+            if !member.is_none_or(&is_tracked) {
                 return None;
             }
             let RosterEntry {
