@@ -303,7 +303,7 @@ impl CliSession {
                     codes::KEY_NOT_FOUND,
                     "there is no key here to sign with",
                 );
-                Err(error.hint("sign on the machine that has your key; `althing block` needs none, and works on the ledger or server that the model asks. If you have no key, `althing key new NAME` makes one. To replace a lost key, then run `althing key claim NAME --for MEMBER`"))
+                Err(error.hint("sign on the machine that has your key; `althing block` needs none, but has to run beside the model's ledger or at its ALTHING_URL server. If you have no key, `althing key new NAME` makes one. To replace a lost key, then run `althing key claim NAME --for MEMBER`"))
             }
             names => {
                 let message = format!("expected --as with one of your keys: {}", names.join(", "));

@@ -26,6 +26,10 @@ impl RecordLog {
         if records_dir(dir).exists() || FORMER_ANCHORS.exists(dir) || RECORD_LOG.exists(dir) {
             return Ok(());
         }
+        #[allow(
+            clippy::disallowed_methods,
+            reason = "a local name, which no rule or replay chooses"
+        )]
         let (random, ..) = Uuid::new_v4().as_fields();
         RECORD_LOG.store(dir, &format!("{PREFIX}{random:0DIGITS$x}"))
     }

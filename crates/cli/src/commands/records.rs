@@ -15,9 +15,9 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::records::{Preset, RecordDeletion, RecordLog};
-use althing::rules::Command;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
+use althing::{Command, Refusal};
 use althing_hosting::internal::{Replication, UnrecordedAnchor, codes};
 use althing_views::layout::{self, plural};
 use find::{ExportRecordsArgs, FindArgs};
@@ -173,9 +173,6 @@ impl CommandReport for PruneReport {
     }
 }
 
-const WHILE_KEPT: &str = "a server here, or `althing status`, sends it again. A restarted host takes anchors once every \
-    member has run `althing status` or a server, or after a day. `althing records verify` shows when it is recorded";
-
 fn sign_head(
     anchor: &AnchorArgs,
     session: &CliSession,
@@ -204,8 +201,17 @@ fn sign_head(
         log.bind(state, signed.content());
         Ok(Command::AnchorRecords(signed))
     })
-    .map_err(|error| match error.code.as_str() {
-        codes::HOST_KEPT => error.hint(WHILE_KEPT),
-        _ => error,
-    })
+    .map_err(explain_unrecorded)
+}
+
+fn explain_unrecorded(mut error: CliError) -> CliError {
+    if error.code == codes::HOST_KEPT {
+        error.message =
+            "the anchor is signed and kept, but the host has not recorded it yet".to_owned();
+        return error.hint("`althing status` sends it again, and says why it waits");
+    }
+    if error.code == Refusal::RecordsShorter.code() {
+        return error.hint("these records are already anchored, so there is nothing to do");
+    }
+    error
 }

@@ -9,9 +9,10 @@ import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.request import ProxyHandler, Request, build_opener
 
-from group import GroupTest
 from support.ports import wait_for_port
 from support.waiting import wait_until
+
+from group import GroupTest
 
 PROPOSER = 'ada (for token "nightly")'
 PRODUCTION = "fraud --context environment=prod --artifact v2"

@@ -5,9 +5,10 @@ import signal
 import subprocess
 import termios
 
-from group import GroupTest
 from support.processes import background
 from support.waiting import TIMEOUT_SECONDS, wait_until
+
+from group import GroupTest
 
 
 class Wrapper(GroupTest):

@@ -103,8 +103,7 @@ impl ProposalForm {
     }
 
     /// If the form names a known use, fills the terms that it leaves empty from that use's latest approval. A team that
-    /// asks for a renewal can't see its limits, and must not drop them by accident. If the use's approvals differ, the
-    /// form's limits choose which of them it replaces.
+    /// asks for a renewal can't see its limits, and must not drop them by accident.
     pub(super) fn with_known_terms(
         &self,
         state: &State,
@@ -112,26 +111,18 @@ impl ProposalForm {
         now: Timestamp,
     ) -> Result<Self, FormProblem> {
         let mut form = self.clone();
-        let mut approvals = self.known_approvals(state, uses, now).unwrap_or_default();
-        let scopes = approvals.iter().map(|(_, grant)| &grant.terms.scope);
-        if scopes
-            .clone()
-            .zip(scopes.skip(1))
-            .any(|(one, next)| one != next)
-        {
-            // Replacing them all would let a request for staging end production.
-            let scope = self.scope()?;
-            approvals.retain(|(_, grant)| grant.terms.scope.overlaps(&scope));
-            if self.value("scope").is_empty() || approvals.is_empty() {
-                let problem = "this use has several approvals with different limits. Enter the limits of the one that you mean, or have a member renew it on the use's page";
-                return Err(self.problem("scope", problem));
-            }
-            let ids = Vec::from_iter(approvals.iter().map(|(id, _)| id.to_string()));
-            form = form.and("replaces", ids.join("\n"));
-        }
+        let approvals = self.known_approvals(state, uses, now).unwrap_or_default();
         let Some(&(id, grant)) = approvals.last() else {
             return Ok(form);
         };
+        // The proposal would replace them all, so a request for staging would end production.
+        if approvals
+            .iter()
+            .any(|(_, it)| it.terms.scope != grant.terms.scope)
+        {
+            let problem = "this use has several approvals with different limits, and this form would replace them all. A member can renew or change each one on the use's page, under Inventory";
+            return Err(self.problem("scope", problem));
+        }
 
         let mut keep = |name: &str, value: String| {
             if form.value(name).is_empty() && !value.is_empty() {

@@ -485,37 +485,32 @@ fn a_name_that_has_its_identifier_does_not_repeat_it_and_is_found_without_hyphen
 }
 
 #[test]
-fn the_limits_choose_among_live_approvals_that_differ() {
+fn approvals_that_differ_are_renewed_one_at_a_time() {
     let mut group = TestGroup::of(&[1; 2]);
-    let production = scribe(&[("scope", "environment=prod")]);
-    pass(&mut group, &production);
+    let production = scribe(&[("scope", "environment=prod"), ("duration", "90d")]);
+    let id = pass(&mut group, &production);
     add(&mut group, &production);
     assert_eq!(
         draft(&group, &scribe(&[])).action,
         draft(&group, &production).action
     );
 
-    let staging = scribe(&[("scope", "environment=staging")]);
-    let id = add(&mut group, &staging);
-    assert_eq!(
-        draft(&group, &staging).action.grants().unwrap().1.replaces,
-        [id].into()
-    );
-    for unclear in ["", "environment=test"] {
-        let refused = scribe(&[("scope", unclear)]).draft_at(&group.state, group.now);
+    add(&mut group, &scribe(&[("scope", "environment=staging")]));
+    for limits in ["", "environment=staging"] {
+        let refused = scribe(&[("scope", limits)]).draft_at(&group.state, group.now);
         assert_eq!(refused.unwrap_err().label, "Limits");
     }
 
-    let both = scribe(&[("scope", "environment=prod, environment=staging")]);
-    assert_eq!(
-        draft(&group, &both)
-            .action
-            .grants()
-            .unwrap()
-            .1
-            .replaces
-            .len(),
-        3
+    let ProposalDraft {
+        action, parameters, ..
+    } = draft(&group, &renewal(&group, id));
+    assert_eq!(action.grants().unwrap().1.replaces, [id].into());
+    let names = Names::of(&group.state);
+    let rejecting =
+        consequences::of_rejecting(&group.state, &names, &action, &parameters, group.now);
+    assert!(
+        rejecting.contains("stays approved with environment=prod"),
+        "{rejecting}"
     );
 }
 

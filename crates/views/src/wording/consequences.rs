@@ -323,14 +323,22 @@ fn unchanged(
     parameters: &Map<String, Value>,
     now: Timestamp,
 ) -> String {
-    if let Some(((id, newest), older)) =
-        approvals(state, names, action, parameters, now).split_first()
-    {
-        let end = match end_of(state, newest) {
+    // A vote on production is about production's approval, even if staging's is newer.
+    let mut live = approvals(state, names, action, parameters, now);
+    if let Some((_, terms)) = action.grants() {
+        live.sort_by_key(|(id, grant)| {
+            (
+                !terms.replaces.contains(id),
+                layout::limits(&grant.terms.scope) != layout::limits(&terms.scope),
+            )
+        });
+    }
+    if let Some(((id, closest), rest)) = live.split_first() {
+        let end = match end_of(state, closest) {
             Some(end) => format!("until {}", names.moment(end)),
             None => "with no end date".to_owned(),
         };
-        let others = match older.len() {
+        let others = match rest.len() {
             0 => String::new(),
             count => format!(
                 ", and keeps {}",
@@ -340,7 +348,7 @@ fn unchanged(
         let system = names.action(action, parameters, None);
         return format!(
             "{system} stays approved {}, {end}{others}.",
-            names.extent(*id, &newest.terms.scope)
+            names.extent(*id, &closest.terms.scope)
         );
     }
     if action.grants().is_some() {

@@ -14,6 +14,7 @@ use althing::values::time::{Timestamp, elapsed};
 use althing::{ProposalId, ProposalKind};
 use althing_app::situation::Situation;
 use althing_app::status::{Alert, Status, StatusDocument, advice_on};
+use althing_hosting::SentStatement;
 use althing_hosting::internal::{ClusterStatus, HostAbsence};
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
@@ -84,6 +85,12 @@ impl CommandReport for StatusReport<'_> {
             text.gap().heading("Needs attention").indented(attention);
         } else if alerts.is_empty() && !self.has_doubtful_stop() {
             text.line(NOTHING_WAITS);
+        }
+        if self.status.node.outbox.iter().any(SentStatement::is_anchor) {
+            text.gap().line(
+                "An anchor of the records waits for the host. After a restart, the host takes anchors once every \
+                 member's server or `althing status` has reported to it, after the next vote, or after a day.",
+            );
         }
 
         let mut stops = Stops::new(state, names, &self.status.confirmations, &self.unenforced);

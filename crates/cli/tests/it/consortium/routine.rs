@@ -159,6 +159,12 @@ fn anchors_wait_quietly_for_a_closed_laptop() {
             let status = group.json(name, "status");
             status["trouble"].is_null() && status["attention"] == json!([])
         });
+        assert!(
+            group
+                .ok(name, "status")
+                .stdout
+                .says("An anchor of the records waits")
+        );
         let log = fs::read_to_string(group.one(name).home.join("server.log")).unwrap();
         assert!(!log.contains("host.starting"), "{name}: {log}");
     }
