@@ -115,3 +115,10 @@ class Release(GroupTest):
         with self.host.background(f"run {PRODUCTION} --resume -- true", stderr=subprocess.DEVNULL) as wrapper:
             alerts = wait_until(lambda: self.host.run("status --as ada")["attention"], "the alert", process=wrapper)
         self.assertIn(self.limits[-8:], str(alerts))
+
+    def test_a_ballot_does_not_fold_an_outage_away(self):
+        without_files = f"authorize-model fraud --scope environment=prod --replaces {self.running} --title Test --as cy"
+        vote = self.host.run("propose", without_files)["proposal_id"]
+        shown, _, folded = self.page(f"/proposals/{vote}").partition("more warning")
+        self.assertIn("stops at the deciding vote", shown)
+        self.assertIn("allows more", folded)

@@ -120,7 +120,7 @@ impl ProposalForm {
             .iter()
             .any(|(_, it)| it.terms.scope != grant.terms.scope)
         {
-            let problem = "this use has several approvals with different limits, and this form would replace them all. A member can renew or change each one on the use's page, under Inventory";
+            let problem = "this use has several approvals with different limits, and this form would replace them all. A member can renew or change them one after another on the use's page, under Inventory";
             return Err(self.problem("scope", problem));
         }
 

@@ -10,6 +10,7 @@ use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, FactChange};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
+use crate::model::standing::covers;
 use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
 use crate::text::escaped_lines;
@@ -29,7 +30,7 @@ use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::plan::outgrown;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
-use althing::{Decision, NodeId, Timestamp};
+use althing::{Action, Decision, NodeId, Timestamp};
 pub use warnings::Warning;
 pub(crate) use warnings::{Concern, Emphasis};
 
@@ -75,6 +76,8 @@ pub struct Card {
     status: Option<String>,
     /// Whether `status` says that the reader's vote can decide the proposal.
     is_up_to_reader: bool,
+    /// The rank of `consequences` among the warnings.
+    gravity: Concern,
     reasons: Vec<Reason>,
     now: Timestamp,
     link: String,
@@ -148,6 +151,7 @@ impl Card {
         Self {
             heading: view.summary.title.clone(),
             has_suggested_title: words::has_suggested_title(names, &proposal.content),
+            gravity: gravity(state, action),
             effect: words::effect(state, names, proposal),
             overlaps: overlaps(state, names, proposal, outline.verb),
             added_warnings: Vec::new(),
@@ -194,7 +198,7 @@ impl Card {
         if !self.has_notes_in_head() {
             found.extend(Concern::Reach.warnings(self.outline.notes.clone()));
         }
-        found.extend(Concern::Consequence.warnings(self.consequences.clone()));
+        found.extend(self.gravity.warnings(self.consequences.clone()));
         found.extend(Concern::Mistake.warnings(self.view.summary.preview.warnings.clone()));
         found.extend(Concern::Overlap.warnings(self.overlaps.clone()));
         found
@@ -382,4 +386,16 @@ fn overlaps(
             .flatten()
             .map(|text| text.trim().to_owned()),
     )
+}
+
+fn gravity(state: &SettledState<'_>, action: &Action) -> Concern {
+    let Some((_, terms)) = action.grants() else {
+        return Concern::Consequence;
+    };
+    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    if replaced.all(|old| covers(&terms.scope, &old.terms.scope)) {
+        Concern::Consequence
+    } else {
+        Concern::Outage
+    }
 }

@@ -17,6 +17,8 @@ pub(crate) enum Concern {
     NotInEffect,
     /// An approving vote signs something else as well.
     ExtraSignature,
+    /// The proposal ends an approval without taking over all that it allows.
+    Outage,
     /// The proposal applies to more than the use in its heading, or allows more than the approval that it replaces.
     Reach,
     /// What stops or keeps running as a result, and what the group has decided about the system before.
