@@ -4,7 +4,9 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Place, Says as _};
+use crate::harness::{KEYS, Place, Says as _};
+use althing::keys::SigningKey;
+use althing::{KeyAlgorithm, KeyStore, NodeId};
 
 fn three_equals() -> Place {
     let place = Place::empty();
@@ -137,6 +139,22 @@ fn a_name_that_was_reused_selects_nobody() {
         assert!(first.as_str().unwrap().contains(id), "{error}");
         place.ok(&format!("{command} {id}"));
     }
+}
+
+#[test]
+fn a_members_short_id_is_not_taken_for_an_entry() {
+    let place = Place::founded();
+    let keys = (0..=u8::MAX).map(|seed| SigningKey::from_seed(KeyAlgorithm::MlDsa44, &[seed; 32]));
+    let short_id = |key: &SigningKey| NodeId::of_first_key(key.public_key()).short();
+    let key = keys
+        .flatten()
+        .find(|key| short_id(key).parse::<u64>().is_ok())
+        .unwrap();
+    KeyStore::new(place.path(KEYS))
+        .import("eve", &key, None)
+        .unwrap();
+    place.pass("add-member eve");
+    place.ok(&format!("replay --without {}", short_id(&key)));
 }
 
 #[test]
