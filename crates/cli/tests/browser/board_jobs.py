@@ -122,7 +122,7 @@ def stop_at_night(site, operator, member):
 
     operator.goto(site.url + "/authorizations")
     operator.click("text=Bed planner")
-    says(operator, "environment is prod", "#where")
+    says(operator, "environment=prod", "#where")
     check("may not" not in operator.inner_text("main"), "a running agent is not shown as denied")
     site.inspect(operator, "system")
     operator.click("a.stop")

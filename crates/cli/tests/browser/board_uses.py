@@ -96,7 +96,7 @@ def approve_both(board: Board, kitchen: Page, applicant: Page) -> None:
     board.vote(["ben", "wang", "olga"], sign_request(board, "Menu translator"))
 
     for app in "scribe", "menu":
-        board.mail.await_mail([app], f"is approved where app is {app}", "not enforced by software")
+        board.mail.await_mail([app], f"is approved with app={app}", "not enforced by software")
     board.inspect_wide(board.open("ben", "/authorizations"), "two-uses")
     board.site.inspect(board.open("ben", "/authorizations?subject=gpt-4o"), "shared-model")
     board.site.inspect(board.open("sam", "/requests"), "requests")

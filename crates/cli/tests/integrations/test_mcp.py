@@ -45,8 +45,8 @@ def test_the_filesystem_server_does_only_what_is_granted(clinic, tmp_path):
 
             assert "write_file" in [tool.name for tool in (await client.list_tools()).tools]
             assert await denial("write_file", notes, "first") is None
-            assert "Expected path" in await denial("write_file", other, "second")
-            assert "Expected tool" in await denial("read_text_file", notes, "")
+            assert "needs path=" in await denial("write_file", other, "second")
+            assert "needs tool=" in await denial("read_text_file", notes, "")
             clinic.propose("emergency-freeze", "scribe")
             assert "frozen" in await denial("write_file", notes, "third")
 

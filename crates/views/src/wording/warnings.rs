@@ -151,12 +151,19 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
         is_wider && (terms.replaces.contains(id) || old.is_within(&terms.scope))
     });
     let (id, old) = narrower.last()?;
-    Some(format!(
+    let mut warning = format!(
         "This allows more than the {} {}, which holds only {}.",
         names.grant_noun(),
         id.short(),
         words::limits(old)
-    ))
+    );
+
+    // A changed limit is deliberate, and may well come from a renewal. Only one that is left out needs advice.
+    let is_stated = |key| terms.scope.dimensions().any(|(stated, _)| stated == key);
+    if !old.dimensions().all(|(key, _)| is_stated(key)) {
+        warning += &format!(" To keep its limits, {}", renew_instead(names, id));
+    }
+    Some(warning)
 }
 
 /// Warns if a grant without an end date replaces one that has an end date. A replacement inherits no terms.
@@ -167,11 +174,23 @@ fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<S
     let mut replaced = terms.replaces.iter();
     let (id, end) = replaced.find_map(|id| Some((*id, state.grants.get(*id)?.expires_at?)))?;
     Some(format!(
-        "This has no end date, but the {} {} that it replaces ends on {}. A renewal would keep its term.",
+        "This has no end date, but the {} {} that it replaces ends on {}. To keep its term, {}",
         names.grant_noun(),
         id.short(),
-        names.moment(end)
+        names.moment(end),
+        renew_instead(names, id)
     ))
+}
+
+fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
+    if names.is_for_terminal() {
+        let id = grant.short();
+        format!(
+            "repeat the old options here, or run `althing propose renew {id}` instead, which ends that grant at the deciding vote."
+        )
+    } else {
+        "renew it instead.".to_owned()
+    }
 }
 
 /// Warns that removing a member stops the systems on their machines. A former member's machines can't learn of a stop,
