@@ -85,7 +85,7 @@ def test_what_is_not_allowed_does_not_run(ledger):
         althing.allowed(AGENT, tool="order"),
     ):
         pytest.fail("it ran")
-    with pytest.raises(althing.NotAllowed, match="at most 20"), althing.allowed(AGENT, tool="refill", max_amount=21):
+    with pytest.raises(althing.NotAllowed, match="max_amount=20"), althing.allowed(AGENT, tool="refill", max_amount=21):
         pytest.fail("it ran")
     with pytest.raises(PermissionError, match=r"version=5\.0.* needs version=4\.0"):
         althing.audited(MODEL, version="5.0", environment="prod")(pytest.fail)("it ran")
