@@ -145,7 +145,10 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
         await_database(session, &mut log);
     }
     Authority::with(session, &args.token, |authority| {
-        let signals = Signals::listen().map_err(not_started)?;
+        let mut signals = Signals::listen().map_err(not_started)?;
+        if args.resume {
+            signals.detect_nohup();
+        }
         drop(starting);
 
         let mut wrapper = Wrapper {

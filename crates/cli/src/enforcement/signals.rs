@@ -76,7 +76,7 @@ impl Signals {
     pub fn listen() -> io::Result<Self> {
         let (alarm, waker) = UnixStream::pair()?;
         waker.set_nonblocking(true)?;
-        let mut signals = Self {
+        let signals = Self {
             received: RefCell::default(),
             alarm,
             waker: Waker(Arc::new(waker)),
@@ -88,13 +88,16 @@ impl Signals {
             .chain(FOR_LEADER)
             .chain([Signal::CHILD]);
         all.into_iter().try_for_each(|signal| signals.add(signal))?;
+        Ok(signals)
+    }
 
+    /// A wrapper that may restart its command must call this before the first start.
+    pub fn detect_nohup(&mut self) {
         // Safe Rust can neither ask whether a signal is ignored nor ignore it, but a shell can.
         let probe = Command::new("/bin/sh")
             .args(["-c", "kill -HUP $$"])
             .status();
-        signals.is_under_nohup = probe.is_ok_and(|status| status.success());
-        Ok(signals)
+        self.is_under_nohup = probe.is_ok_and(|status| status.success());
     }
 
     /// The command line that starts `command` as `nohup` would. Once SIGHUP has a handler, children no longer inherit
