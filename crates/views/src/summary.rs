@@ -40,17 +40,37 @@ impl fmt::Display for EventSummary {
 /// A summary being built, with the state in which to look up names and proposals.
 struct Draft<'a> {
     state: &'a State,
+    /// See [`EventSummary::brief`].
+    is_brief: bool,
     parts: Vec<SummaryPart>,
 }
 
 impl Draft<'_> {
+    fn summarize(event: &Event, state: &State, is_brief: bool) -> EventSummary {
+        let says = Draft {
+            state,
+            is_brief,
+            parts: Vec::new(),
+        };
+        let says = match event.is_cause() {
+            true => says.cause(event),
+            false => says.consequence(event),
+        };
+        EventSummary(says.parts)
+    }
+
     fn text(mut self, text: impl Into<String>) -> Self {
         self.parts.push(SummaryPart::Text(text.into()));
         self
     }
 
-    fn node(mut self, node: NodeId) -> Self {
-        let name = self.state.members.name_of(node);
+    fn node(mut self, node: NodeId, event: &Event) -> Self {
+        let mut name = self.state.members.name_of(node);
+        if let Event::ProposalCreated(signed) = event
+            && self.is_brief
+        {
+            name = with_token(&name, &signed.content().parameters);
+        }
         self.parts.push(SummaryPart::Node(node, name));
         self
     }
@@ -58,9 +78,11 @@ impl Draft<'_> {
     /// Adds the proposal that `event` is about, labelled with the sentence that says what it does.
     fn proposal(mut self, event: &Event) -> Self {
         if let Some(id) = event.proposal() {
-            let known = self.state.proposals.get(id);
-            let sentence = known.map(|vote| self.state.preview_of(vote).sentence);
-            let sentence = sentence.unwrap_or_else(|| id.short());
+            let sentence = match self.state.proposals.get(id) {
+                Some(vote) if self.is_brief => effect_of(self.state, vote, Detail::Brief),
+                Some(vote) => self.state.preview_of(vote).sentence,
+                None => id.short(),
+            };
             self.parts.push(SummaryPart::Proposal(id, sentence));
         }
         self
@@ -69,7 +91,7 @@ impl Draft<'_> {
     /// Describes an event that is a cause, such as a proposal or a ballot.
     fn cause(self, event: &Event) -> Self {
         let says = match event.actor() {
-            Some(node) => self.node(node),
+            Some(node) => self.node(node, event),
             None => self,
         };
 
@@ -116,7 +138,7 @@ impl Draft<'_> {
             }
             Event::HostChanged(election) => {
                 let host = election.statement.content().host.node;
-                says.node(host).text(" becomes the host")
+                says.node(host, event).text(" becomes the host")
             }
             Event::StateRecorded(_) => says.text("for receipts"),
             _ => says,
@@ -158,35 +180,14 @@ impl EventSummary {
     /// Summarizes an event. `state` may be from a later point in the history.
     #[must_use]
     pub fn of(event: &Event, state: &State) -> Self {
-        let says = Draft {
-            state,
-            parts: Vec::new(),
-        };
-        let says = match event.is_cause() {
-            true => says.cause(event),
-            false => says.consequence(event),
-        };
-        Self(says.parts)
+        Draft::summarize(event, state, false)
     }
 
     /// Like [`of`](Self::of), but with a terminal's short terms, and the token that asked for a proposal.
     #[doc(hidden)]
     #[must_use]
     pub fn brief(event: &Event, state: &State) -> Self {
-        let mut summary = Self::of(event, state);
-        let Some(vote) = event.proposal().and_then(|id| state.proposals.get(id)) else {
-            return summary;
-        };
-        for part in &mut summary.0 {
-            match part {
-                SummaryPart::Proposal(_, text) => *text = effect_of(state, vote, Detail::Brief),
-                SummaryPart::Node(_, name) if matches!(event, Event::ProposalCreated(_)) => {
-                    *name = with_token(name, &vote.content.parameters);
-                }
-                _ => {}
-            }
-        }
-        summary
+        Draft::summarize(event, state, true)
     }
 
     pub(crate) fn worded(event: &Event, state: &State, vocabulary: Vocabulary<'_>) -> Self {
