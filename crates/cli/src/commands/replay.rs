@@ -60,9 +60,10 @@ pub fn run(
 fn without(what: &str, session: &CliSession) -> Result<WithoutReport, CliError> {
     let member = || resolve::member(&session.view()?.state, &actor::id_of(what, session)?);
     let without = match what.parse() {
+        Ok(seq) if what.len() < 8 => OmittedCause::Entry(seq),
         // A member's short id has eight digits, and they can all be decimal.
-        Ok(seq) if what.len() < 8 || member().is_err() => OmittedCause::Entry(seq),
-        _ => OmittedCause::Node(member()?),
+        Ok(seq) => member().map_or(OmittedCause::Entry(seq), OmittedCause::Node),
+        Err(_) => OmittedCause::Node(member()?),
     };
 
     let reader = session.reader()?;
