@@ -4,10 +4,15 @@ import os
 import shlex
 import tempfile
 import unittest
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from support.ports import free_port
 from support.program import Runner, places
+
+
+def in_days(days):
+    return f"--now {datetime.now(UTC) + timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
 
 
 class Machine(Runner):

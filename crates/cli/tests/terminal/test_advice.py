@@ -1,12 +1,6 @@
 """Commands give advice that works, and leave out what no longer matters. ALTHING names the program."""
 
-from datetime import UTC, datetime, timedelta
-
-from group import GroupTest
-
-
-def in_days(days):
-    return f"--now {datetime.now(UTC) + timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
+from group import GroupTest, in_days
 
 
 class Advice(GroupTest):
@@ -32,6 +26,26 @@ class Advice(GroupTest):
         plan = self.host.output("propose renew porter --scope max_beds=9 --as ada --dry-run")
         self.assertIn("This allows more", plan)
         self.assertNotIn("propose renew", plan)
+
+    def test_a_narrower_renewal_warns_if_it_ends_earlier(self):
+        self.decide("authorize-model fraud --duration 90d")
+        for days, is_shorter in ((30, True), (120, False)):
+            plan = self.host.output(f"propose renew fraud --scope region=eu --duration {days}d --as ada --dry-run")
+            self.assertEqual("This shortens" in plan, is_shorter, plan)
+
+    def test_an_imported_change_of_facts_keeps_staging_and_production(self):
+        def decide_import(purpose):
+            (self.home / "systems.csv").write_text(f"Name,Owner,Purpose\nfraud,Risk,{purpose}\n")
+            self.host.run("inventory import systems.csv --scope env=prod --as cy")
+            self.vote("fraud")
+
+        decide_import("Scores payments")
+        self.decide("authorize-model fraud --scope env=staging")
+        decide_import("Scores refunds")
+        change = self.host.run("proposal show fraud")
+        self.assertEqual((change["status"], len(change["action"]["replaces"])), ("passed", 1))
+        for environment in ("prod", "staging"):
+            self.assertTrue(self.host.run(f"check fraud --context env={environment}")["allowed"])
 
     def test_only_a_new_key_has_to_be_stated_by_programs(self):
         self.decide("authorize-model fraud")

@@ -236,7 +236,7 @@ pub(super) fn warnings(
             found
                 .changes
                 .iter()
-                .filter_map(|old| shortening(names, new, old)),
+                .filter_map(|old| shortening(state, names, new, old)),
         );
         sentences.extend(overlap(state, names, action, parameters, new, found));
     } else if action.revokes().is_some() {
@@ -401,13 +401,21 @@ fn interruption(
 
 /// Warns if a renewal ends earlier than the old grant. A renewal sounds like more time, but its duration counts from
 /// the decision, which also ends the old grant.
-fn shortening(names: &Names<'_>, new: &GrantChange, old: &GrantChange) -> Option<String> {
+fn shortening(
+    state: &State,
+    names: &Names<'_>,
+    new: &GrantChange,
+    old: &GrantChange,
+) -> Option<String> {
+    // Whoever narrows a grant and names its end has chosen that date.
+    let is_deliberate =
+        new.terms.expires_at.is_some() && !covers(&new.terms.scope, &old.terms.scope);
     let is_renewed = new.terms.replaces.contains(&old.grant?)
         && new.terms.subject == old.terms.subject
-        && covers(&new.terms.scope, &old.terms.scope);
+        && !only_retires(state, &new.terms, old.grant?);
     let new_end = last_end(&new.after)?;
     let old_end = old.before.last()?.until;
-    if !is_renewed || old_end.is_some_and(|old_end| old_end <= new_end) {
+    if !is_renewed || is_deliberate || old_end.is_some_and(|old_end| old_end <= new_end) {
         return None;
     }
 
