@@ -128,7 +128,7 @@ impl<'a> Verdict<'a> {
 
         if let Some(state) = self.state
             && !self.shortfalls.is_empty()
-            && let Some(vote) = answers::awaited_vote(state, self.question())
+            && let Some(vote) = answers::vote_on(state, self.question(), self.decision.reason)
         {
             text.line(vote);
         }

@@ -5,7 +5,6 @@ use serde::Serialize;
 use super::SettledState;
 use super::authorizations::{CheckView, FreezeView, GrantView};
 use super::proposals::ProposalView;
-use crate::model::standing::open_grant_votes;
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject};
 
 /// The answer to a check, with everything that it is based on.
@@ -69,7 +68,10 @@ impl WhyView {
         let grants = state.grants.of(check.kind, subject).iter();
         Self {
             freezes: FreezeView::all(state, Some(subject)),
-            open_vote: open_grant_votes(state, subject).first().copied(),
+            open_vote: state.proposals.open().find_map(|vote| {
+                let (_, terms) = vote.content.action.grants()?;
+                (terms.subject == *subject).then_some(vote.id)
+            }),
             grants: grants
                 .filter_map(|id| GrantOrigin::of(state, *id))
                 .collect(),

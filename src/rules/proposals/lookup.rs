@@ -96,6 +96,12 @@ impl Proposals {
         self.tagged_about("subject", subject)
     }
 
+    /// Like [`about`](Self::about), but newest first.
+    #[doc(hidden)]
+    pub fn latest_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        self.newest_about("subject", subject)
+    }
+
     /// Like [`tagged_about`](Self::tagged_about), but newest first, so that a caller can stop before it has read a
     /// subject's whole history.
     fn newest_about(

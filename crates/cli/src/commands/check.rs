@@ -32,6 +32,7 @@ use althing::values::time::Seconds;
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
 use althing_views::layout::{self, Text, bold, escaped, fields};
+use althing_views::model::standing::vote_to_allow;
 use althing_views::moment::MomentViews as _;
 use althing_views::terminal::{self, Detail};
 use althing_views::why::WhyView;
@@ -294,6 +295,10 @@ pub fn run(
     let mut text = verdict.text(hint.unwrap_or_default());
 
     if asked.why {
+        let answered = Question::new(answer.kind, &subject, &context);
+        if let Some(vote) = vote_to_allow(&state, answered, answer.reason) {
+            text.gap().append(decided("Asked for in", &state, vote.id));
+        }
         let why = answer.why(&state);
         text.append(origins(&why, &state));
         report(why, &decision, &denial, text, output);

@@ -12,7 +12,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 from support.ports import wait_for_port
 from support.waiting import wait_until
 
-from group import GroupTest
+from group import GroupTest, in_days
 
 PROPOSER = 'ada (for token "nightly")'
 PRODUCTION = "fraud --context environment=prod --artifact v2"
@@ -108,8 +108,24 @@ class Release(GroupTest):
 
         elsewhere = self.pipeline.run("check fraud --context environment=test --artifact v2", code=3)
         self.assertNotIn(self.release[:8], elsewhere["sentence"])
-        self.vote(self.release, "reject")
-        self.assertNotIn(self.release[:8], self.pipeline.run(f"check {PRODUCTION}", code=3)["sentence"])
+
+    def test_a_denial_names_a_rejected_release_until_it_is_proposed_again(self):
+        self.vote(self.release, "reject --reason Untested")
+        for machine in (self.host, self.pipeline):
+            denial = machine.output(f"check {PRODUCTION}", code=3)
+            self.assertIn(f"{self.release[:8]}, can't pass", " ".join(denial.split()))
+            self.assertNotIn("Untested", denial)
+        self.assertIn("Untested", self.host.output(f"check {PRODUCTION} --why", code=3))
+
+        after_deadline = self.host.run(f"check {PRODUCTION}", in_days(8), code=3)
+        self.assertIn(f"{self.release[:8]}, was rejected", after_deadline["sentence"])
+
+        request = "propose authorize-model fraud --scope environment=prod --artifact v2 --title Again --as cy"
+        again = self.host.run(request)["proposal_id"]
+        self.assertIn(f"{again[:8]}, is still open", self.host.run(f"check {PRODUCTION}", code=3)["sentence"])
+        self.vote(again)
+        self.decide("revoke-model fraud")
+        self.assertNotIn("The vote to allow", self.host.run(f"check {PRODUCTION}", code=3)["sentence"])
 
     def test_the_status_names_the_files_that_a_wrapper_waits_with(self):
         with self.host.background(f"run {PRODUCTION} --resume -- true", stderr=subprocess.DEVNULL) as wrapper:

@@ -2,11 +2,14 @@
 
 use super::system_uses::was_live;
 use althing::authorization::{
-    Block, DenialCause, GrantStanding, LocalDenial, Permission, Standings,
+    Block, DenialCause, GrantStanding, LocalDenial, Permission, Question, Standings,
 };
+use althing::guards::gives_way;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
+use althing::{
+    Action, Grant, GrantId, GrantKind, ProposalStatus, Scope, State, Subject, Timestamp,
+};
 
 /// A system's status. If it has several grants, the status that comes first in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -185,11 +188,34 @@ pub(crate) fn charted(grants: impl IntoIterator<Item = GrantStanding>) -> DaySta
     }
 }
 
-/// The open votes that would give a subject a grant.
-pub(crate) fn open_grant_votes(state: &State, subject: &Subject) -> Vec<ProposalId> {
-    let votes = state.proposals.open().filter(|it| {
-        let grants = it.content.action.grants();
-        grants.is_some_and(|(_, terms)| terms.subject == *subject)
-    });
-    votes.map(|it| it.id).collect()
+/// The vote that a denied check waits for, or else the last one that failed to allow it.
+pub fn vote_to_allow<'a>(
+    state: &'a State,
+    question: Question<'_>,
+    reason: CheckReason,
+) -> Option<&'a ProposalState> {
+    use CheckReason::{Expired, NoGrant, OutOfScope, Revoked};
+    // A denial must not cost more as the subject's history grows.
+    const RECENT_VOTES: usize = 20;
+
+    if !matches!(reason, NoGrant | OutOfScope | Revoked | Expired) {
+        return None;
+    }
+    let would_allow = |vote: &&ProposalState| match vote.content.action.grants() {
+        // Before the first grant, a caller can't know which limits to state.
+        Some((_, terms)) if reason == NoGrant => {
+            let mut unmet = terms.scope.keys_outside(question.context);
+            unmet.all(|key| question.context.about(key).is_none())
+        }
+        Some((kind, terms)) => kind == question.kind && terms.scope.admits(question.context),
+        None => false,
+    };
+
+    state
+        .proposals
+        .latest_about(question.subject.as_str())
+        .take(RECENT_VOTES)
+        .filter(would_allow)
+        .max_by_key(|vote| (vote.ended.is_none() && !gives_way(state, vote), vote.entry))
+        .filter(|vote| matches!(vote.status, ProposalStatus::Open | ProposalStatus::Rejected))
 }

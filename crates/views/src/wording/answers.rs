@@ -2,9 +2,9 @@
 
 use super::shortfall::GrantShortfall;
 use super::vocabulary::Vocabulary;
-use super::words::listed;
 use crate::SettledState;
-use crate::model::standing::open_grant_votes;
+use crate::model::outcome::Outcome;
+use crate::model::standing::vote_to_allow;
 use crate::{layout, text};
 use althing::authorization::{Answer, LocalDenial, Question};
 use althing::guards::gives_way;
@@ -71,7 +71,7 @@ pub fn with_advice(
         ));
     } else if shortfalls.is_empty() {
         sentences.push(verdict(vocabulary, question.kind, subject, found));
-        sentences.extend(advice(state, vocabulary, subject, question.context, found));
+        sentences.extend(advice(state, vocabulary, question, found));
     } else {
         let act = text::act(question.kind);
         sentences.push(format!(
@@ -85,12 +85,7 @@ pub fn with_advice(
         sentences.push(format!("Its closest {grant}, {id}, {}.", closest.needs()));
         sentences.extend(closest.remark.map(str::to_owned));
     }
-    if matches!(
-        found.reason,
-        CheckReason::OutOfScope | CheckReason::Revoked | CheckReason::Expired
-    ) {
-        sentences.extend(awaited_vote(state, question));
-    }
+    sentences.extend(vote_on(state, question, found.reason));
     if found.reason != CheckReason::Frozen && state.grants.is_frozen(subject, state.at) {
         sentences.push(frozen(state, vocabulary, subject));
     }
@@ -105,20 +100,21 @@ pub fn with_context(context: &Context) -> String {
     }
 }
 
-/// Names an open vote that can still pass, and whose grant would cover a denied check.
-pub fn awaited_vote(state: &SettledState<'_>, question: Question<'_>) -> Option<String> {
-    let vote = state.proposals.open().find(|vote| {
-        vote.content.action.grants().is_some_and(|(kind, terms)| {
-            kind == question.kind
-                && terms.subject == *question.subject
-                && terms.scope.admits(question.context)
-                && !gives_way(state, vote)
-        })
-    })?;
-    Some(format!(
-        "The vote to allow this, {}, is still open.",
-        layout::id(state, vote.id)
-    ))
+/// Says how the vote to allow a denied check stands.
+pub fn vote_on(
+    state: &SettledState<'_>,
+    question: Question<'_>,
+    reason: CheckReason,
+) -> Option<String> {
+    let vote = vote_to_allow(state, question, reason)?;
+    let standing = match Outcome::of(vote) {
+        Outcome::Rejected => "was rejected",
+        Outcome::Lapsed => "lapsed, because too few members voted",
+        _ if gives_way(state, vote) => "can't pass as it is",
+        _ => "is still open",
+    };
+    let id = layout::id(state, vote.id);
+    Some(format!("The vote to allow this, {id}, {standing}."))
 }
 
 /// The grant that explains a denial better than the verdict's own.
@@ -196,8 +192,7 @@ const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
 fn advice(
     state: &SettledState<'_>,
     vocabulary: Vocabulary<'_>,
-    subject: &Subject,
-    context: &Context,
+    question: Question<'_>,
     found: &Verdict,
 ) -> Option<String> {
     let grant = || state.grants.get(found.grant?);
@@ -211,15 +206,15 @@ fn advice(
 
     Some(match found.reason {
         CheckReason::ParentNotLive | CheckReason::OutOfScope => return None,
-        CheckReason::Granted => return unnamed(state, vocabulary, found.grant?, context),
-        CheckReason::NoGrant => ungranted(state, vocabulary, subject, context),
+        CheckReason::Granted => return unnamed(state, vocabulary, found.grant?, question.context),
+        CheckReason::NoGrant => return ungranted(state, vocabulary, question),
         CheckReason::Revoked => renew(grant()?.ended?.1),
         CheckReason::Expired => renew(grant()?.expires_at?),
         CheckReason::NotYetValid => {
             let start = grant()?.terms.not_before?;
             format!("It begins {}.", vocabulary.time(start))
         }
-        CheckReason::Frozen => frozen(state, vocabulary, subject),
+        CheckReason::Frozen => frozen(state, vocabulary, question.subject),
     })
 }
 
@@ -244,45 +239,29 @@ pub fn unnamed(
     (!unnamed.is_empty()).then_some(said)
 }
 
-/// Advice for a subject without a grant: check another kind, wait for an open vote, fix the name or start a vote.
+/// Advice for a subject without a grant: check another kind, fix the name or start a vote.
 fn ungranted(
     state: &SettledState<'_>,
     vocabulary: Vocabulary<'_>,
-    subject: &Subject,
-    context: &Context,
-) -> String {
+    question: Question<'_>,
+) -> Option<String> {
     use GrantKind::{Agent, Delegation, Model};
+    let subject = question.subject;
     let mut kinds = [Model, Agent, Delegation].into_iter();
     if let Some(kind) = kinds.find(|kind| state.grants.standing(*kind, subject).next().is_some()) {
-        return format!(
+        return Some(format!(
             "Its {} is of the kind {}: check that kind instead.",
             vocabulary.grant(),
             kind.name()
-        );
+        ));
     }
-
-    // A vote for staging is not the one that production waits for.
-    let mut votes = open_grant_votes(state, subject);
-    votes.retain(|id| {
-        let proposed = state
-            .proposals
-            .get(*id)
-            .and_then(|it| it.content.action.grants());
-        proposed.is_some_and(|(_, terms)| {
-            terms
-                .scope
-                .keys_outside(context)
-                .all(|key| context.about(key).is_none())
-        })
-    });
-    match listed(votes.iter().map(|vote| vote.short())) {
-        Some(vote) if votes.len() == 1 => format!("The vote on it, {vote}, is open."),
-        Some(votes) => format!("The votes on it, {votes}, are open."),
-        None => match althing::names::suggestion(state, subject) {
-            Some(near) => format!("Did you mean {}?", vocabulary.system(near.as_str())),
-            None => "A vote can allow it.".to_owned(),
-        },
+    if vote_to_allow(state, question, CheckReason::NoGrant).is_some() {
+        return None;
     }
+    Some(match althing::names::suggestion(state, subject) {
+        Some(near) => format!("Did you mean {}?", vocabulary.system(near.as_str())),
+        None => "A vote can allow it.".to_owned(),
+    })
 }
 
 fn frozen(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subject) -> String {
