@@ -32,7 +32,7 @@ use althing::values::time::Seconds;
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
 use althing_views::layout::{self, Text, bold, escaped, fields};
-use althing_views::model::standing::vote_to_allow;
+use althing_views::model::standing::votes_to_allow;
 use althing_views::moment::MomentViews as _;
 use althing_views::terminal::{self, Detail};
 use althing_views::why::WhyView;
@@ -296,7 +296,7 @@ pub fn run(
 
     if asked.why {
         let answered = Question::new(answer.kind, &subject, &context);
-        if let Some(vote) = vote_to_allow(&state, answered, answer.reason) {
+        for vote in votes_to_allow(&state, answered, answer.reason) {
             text.gap().append(decided("Asked for in", &state, vote.id));
         }
         let why = answer.why(&state);

@@ -188,18 +188,18 @@ pub(crate) fn charted(grants: impl IntoIterator<Item = GrantStanding>) -> DaySta
     }
 }
 
-/// The vote that a denied check waits for, or else the last one that failed to allow it.
-pub fn vote_to_allow<'a>(
+/// The votes that a denied check waits for, or else the last one that failed to allow it.
+pub fn votes_to_allow<'a>(
     state: &'a State,
     question: Question<'_>,
     reason: CheckReason,
-) -> Option<&'a ProposalState> {
+) -> Vec<&'a ProposalState> {
     use CheckReason::{Expired, NoGrant, OutOfScope, Revoked};
     // A denial must not cost more as the subject's history grows.
     const RECENT_VOTES: usize = 20;
 
     if !matches!(reason, NoGrant | OutOfScope | Revoked | Expired) {
-        return None;
+        return Vec::new();
     }
     let would_allow = |vote: &&ProposalState| match vote.content.action.grants() {
         // Before the first grant, a caller can't know which limits to state.
@@ -211,11 +211,15 @@ pub fn vote_to_allow<'a>(
         None => false,
     };
 
-    state
-        .proposals
-        .latest_about(question.subject.as_str())
+    let latest = state.proposals.latest_about(question.subject.as_str());
+    let (awaited, mut others): (Vec<_>, Vec<_>) = latest
         .take(RECENT_VOTES)
         .filter(would_allow)
-        .max_by_key(|vote| (vote.ended.is_none() && !gives_way(state, vote), vote.entry))
-        .filter(|vote| matches!(vote.status, ProposalStatus::Open | ProposalStatus::Rejected))
+        .partition(|vote| vote.ended.is_none() && !gives_way(state, vote));
+    if !awaited.is_empty() {
+        return awaited;
+    }
+    others.truncate(1);
+    others.retain(|vote| matches!(vote.status, ProposalStatus::Open | ProposalStatus::Rejected));
+    others
 }

@@ -2,9 +2,10 @@
 
 use super::shortfall::GrantShortfall;
 use super::vocabulary::Vocabulary;
+use super::words::listed;
 use crate::SettledState;
 use crate::model::outcome::Outcome;
-use crate::model::standing::vote_to_allow;
+use crate::model::standing::votes_to_allow;
 use crate::{layout, text};
 use althing::authorization::{Answer, LocalDenial, Question};
 use althing::guards::gives_way;
@@ -106,15 +107,18 @@ pub fn vote_on(
     question: Question<'_>,
     reason: CheckReason,
 ) -> Option<String> {
-    let vote = vote_to_allow(state, question, reason)?;
+    let votes = votes_to_allow(state, question, reason);
+    let ids = listed(votes.iter().map(|vote| layout::id(state, vote.id)))?;
+    let [vote] = votes[..] else {
+        return Some(format!("The votes to allow this, {ids}, are still open."));
+    };
     let standing = match Outcome::of(vote) {
         Outcome::Rejected => "was rejected",
         Outcome::Lapsed => "lapsed, because too few members voted",
         _ if gives_way(state, vote) => "can't pass as it is",
         _ => "is still open",
     };
-    let id = layout::id(state, vote.id);
-    Some(format!("The vote to allow this, {id}, {standing}."))
+    Some(format!("The vote to allow this, {ids}, {standing}."))
 }
 
 /// The grant that explains a denial better than the verdict's own.
@@ -255,7 +259,7 @@ fn ungranted(
             kind.name()
         ));
     }
-    if vote_to_allow(state, question, CheckReason::NoGrant).is_some() {
+    if !votes_to_allow(state, question, CheckReason::NoGrant).is_empty() {
         return None;
     }
     Some(match althing::names::suggestion(state, subject) {
