@@ -1,6 +1,7 @@
 //! Anchors that wait in the outbox.
 
 use std::slice;
+use std::sync::atomic::Ordering::SeqCst;
 
 use super::{NodeError, Replication};
 use crate::protocol::queue::QueueStatus;
@@ -36,6 +37,10 @@ impl Replication<'_> {
             return Ok(false);
         };
 
+        // The follower is still running, and would record the anchor in its next step.
+        if let Some(server) = &node.server {
+            server.is_closing.store(true, SeqCst);
+        }
         let term = node.latest_view()?.state.term;
         queue::change(node.dir(), |queue| queue.accept(anchor, term, node.now()))?;
         Ok(true)

@@ -1,6 +1,7 @@
 //! Opening an installation, or joining a group.
 
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -84,6 +85,8 @@ pub(super) struct Server {
     /// The followed address, once it is known not to be this server's own.
     pub(super) other_url: Mutex<Option<String>>,
     pub(super) started_at: Timestamp,
+    /// True once the server has kept an anchor for its next start.
+    pub(super) is_closing: AtomicBool,
     pub(super) second_server: Mutex<SecondServer>,
     pub(super) on_news: Option<Box<dyn Fn() + Send + Sync>>,
 }
@@ -477,6 +480,7 @@ impl NodeBuilder {
             url: serving.url,
             other_url: Mutex::default(),
             started_at: node.now(),
+            is_closing: AtomicBool::new(false),
             second_server: Mutex::default(),
             on_news: serving.on_news,
         });

@@ -2,6 +2,7 @@
 //! it and decides what has to be recorded first.
 
 use std::slice;
+use std::sync::atomic::Ordering::SeqCst;
 
 use super::gate::is_overdue;
 use super::submit::SubmitResult;
@@ -13,8 +14,8 @@ use crate::protocol::queue::Queue;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
 use crate::protocol::statements::{
-    StatementProspect, date_after_future_entry, is_recorded, is_timely_ballot, proposal_of,
-    prospect,
+    StatementProspect, date_after_future_entry, is_anchor, is_recorded, is_timely_ballot,
+    proposal_of, prospect,
 };
 use crate::replica::Replica;
 use crate::store::installation::guards;
@@ -236,6 +237,10 @@ impl Node {
         }
 
         let view = self.ledger.view()?;
+        let is_closing = self
+            .server
+            .as_ref()
+            .is_some_and(|it| it.is_closing.load(SeqCst));
         for command in outgoing
             .into_iter()
             .filter(|it| !is_recorded(it, &view.state))
@@ -246,7 +251,8 @@ impl Node {
                 Some(hash) if !is_own && pending.contains(&command) => {
                     is_running && queue.stops.complete().any(|complete| *complete == hash)
                 }
-                _ => is_running || !matches!(command, Command::AnchorRecords(_)),
+                _ if is_anchor(&command) => is_running && !is_closing,
+                _ => true,
             };
             if is_due && command.dated() <= Some(facts.latest_stop_date()) {
                 // The next step reports what the rules refuse.

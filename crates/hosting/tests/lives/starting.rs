@@ -4,6 +4,7 @@ use althing::testing::actions::{authorize, revoke};
 use althing::values::merkle::TreeRoot;
 use althing::{Command, Decision, Digest, ProposalStatus};
 use althing_hosting::Node;
+use althing_hosting::internal::Replication;
 
 use crate::network::Usage;
 use crate::stops::sign_stop;
@@ -82,6 +83,22 @@ fn anchors_from_anyone_wait_for_the_replicas_a_statement_the_operator_or_a_day()
         world.submit(0, &own).unwrap();
         assert_eq!(world.view(0).state.records.len(), 2);
     }
+}
+
+#[test]
+fn a_closing_host_records_its_last_anchor_only_after_its_next_start() {
+    let world = World::new(3);
+    world.settle();
+    let last = anchor(&world, 0);
+    let is_kept = Replication::of(&world.node(0).unwrap()).keep_for_next_start(&last);
+    assert!(is_kept.unwrap());
+    world.settle();
+    assert_eq!(world.view(0).state.records.len(), 0);
+
+    world.start(0);
+    world.wait(3);
+    world.settle();
+    assert_eq!(world.view(0).state.records.len(), 1);
 }
 
 #[test]
