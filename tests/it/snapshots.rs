@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::is_full_sweep;
+#[cfg(target_os = "linux")]
 use althing::chain::line::encode_batch;
 use althing::ledger::proofs::leaves;
 use althing::ledger::{LedgerView, LedgerWriter, ViewLoader};

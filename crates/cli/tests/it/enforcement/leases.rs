@@ -751,6 +751,7 @@ fn as_root_a_denial_reaches_a_wrapper_when_no_inode_is_free() {
     assert_eq!(group.start_as(shell, "").exit_code(), Some(3));
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 #[ignore = "needs root; `.ci/deploy` runs it"]
 fn as_root_a_server_logs_only_the_first_record_that_a_full_disk_refuses() {
