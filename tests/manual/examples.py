@@ -8,10 +8,12 @@ rewrites output that no longer matches.
 Each page gets one shell in an empty directory, with its own home directory and free ports.
 
 - In a `console` block, a line that starts with `$ ` is a command, and the lines after it are its output.
-- In output, `…` stands for any text, or on a line of its own for any lines. Ids, times and durations may differ.
-- An id that a page copies from earlier output into a command is replaced by the id of this run.
+- In output, `…` stands for any text, or on a line of its own for any lines. Times and durations may differ.
+- Each id on a page stands for one id of the run, in output and in commands.
 - A block marked `file=NAME` is saved under that name.
 - `<!-- continues PAGE -->` first runs that page, in the same shell.
+
+The stories in tests/screens are compared more strictly, as its README says.
 """
 
 import argparse
@@ -21,8 +23,11 @@ import subprocess
 import sys
 import tempfile
 import time
+from datetime import datetime, timedelta
 from pathlib import Path
 
+import output
+from support.clock import libfaketime
 from support.ports import free_port, wait_for_port
 from support.program import ALTHING, ROOT
 
@@ -34,16 +39,6 @@ BLOCK = re.compile(r"^```(?P<info>[^\n]*)\n(?P<body>.*?)^```$", re.M | re.S)
 STEP = re.compile(r"^\$ (?P<command>(?:.*\\\n)*.*)\n(?P<output>(?:(?!\$ ).*\n)*)", re.M)
 PORT = re.compile(r"(?:(?<=localhost:)|(?<=127\.0\.0\.1[: ])|(?<=--port ))\d{4}\b")
 JOB_NOTICE = re.compile(r"^\[\d+\][+-]? +(Done|Exit|Terminated).*\n", re.M)
-
-ID = r"\b[0-9a-f]{8,}(?:-[0-9a-f]{4,12})*\b"
-VARYING = [
-    r"\b\d\d? [A-Z][a-z]+ \d{4}(?: at \d\d:\d\d UTC)?",
-    r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?",
-    r"\d\d:\d\d:\d\d",
-    r"\b\d+(?:\.\d+)? m?s\b",
-    r"(?:\b\d+ seconds? ago|just now)",
-    r"\bpid \d+",
-]
 
 # These only look at what a background process does, so they are repeated until it has done it.
 OBSERVES = re.compile(r"(on \S+ |kubectl .* -- )?((althing|at \d) (status|leases$|cluster status)|cat |tail )")
@@ -64,52 +59,14 @@ class Mismatch(AssertionError):
     pass
 
 
-def line_pattern(line, ids):
-    """A regular expression for one line of shown output. Appends the line's ids to `ids`, one for each group."""
-    pattern = ""
-    for part in re.split("(" + "|".join([*VARYING, ID, "…", " +"]) + ")", line.rstrip()):
-        varying = [kind for kind in VARYING if re.fullmatch(kind, part)]
-        if varying:
-            pattern += varying[0]
-        elif re.fullmatch(ID, part):
-            ids.append(part)
-            pattern += f"([0-9a-f-]{{{len(part)}}})"
-        elif part == "…":
-            pattern += ".*"
-        elif part.isspace():
-            pattern += " +"
-        else:
-            pattern += re.escape(part)
-    return pattern + " *\n"
-
-
-def match(shown, printed):
-    """Maps the ids in `shown` to those in `printed`, or returns None if the two differ in anything else."""
-    ids = []
-    lines = shown.splitlines()
-    pattern = "".join("(?:.*\n)*?" if line == "…" else line_pattern(line, ids) for line in lines)
-    found = re.fullmatch(pattern, printed)
-    return dict(zip(ids, found.groups(), strict=True)) if found else None
-
-
-def translate_ids(text, ids):
-    """Replaces each id in the text that `ids` knows, whole or by its start."""
-
-    def translated(found):
-        for old, new in ids.items():
-            if old.startswith(found[0]):
-                return new[: len(found[0])]
-        return found[0]
-
-    return re.sub(ID, translated, text)
-
-
 class Reader:
     """Follows pages in one shell."""
 
+    wildcards = output.IN_GUIDES
+
     def __init__(self, directory, program):
         self.output = directory / "output"
-        self.ids = {}
+        self.ids = output.Ids()
         self.ports = {}
         # What stands in for the machines that a page names. Output gets the page's names back.
         self.stand_ins = {}
@@ -140,7 +97,7 @@ class Reader:
 
     def localized(self, text):
         """The text with the ids, ports and machines of this run."""
-        text = PORT.sub(lambda port: self.ports.setdefault(port[0], str(free_port())), translate_ids(text, self.ids))
+        text = PORT.sub(lambda port: self.ports.setdefault(port[0], str(free_port())), self.ids.for_run(text))
         for shown, actual in self.stand_ins.items():
             text = text.replace(shown, actual)
         return text
@@ -160,7 +117,17 @@ class Reader:
             printed = printed.replace(actual, shown)
         if printed and not printed.endswith("\n"):
             printed += "\n"
-        return int(status), printed
+        return int(status), re.sub(" +\n", "\n", printed)
+
+    def screen(self, command):
+        """Runs a command of the page. Returns its exit status, and all that the page can show of it."""
+        return self.execute(command)
+
+    def observes(self, command):
+        return OBSERVES.match(command)
+
+    def match(self, shown, printed):
+        return output.match(shown, printed, self.ids, self.wildcards)
 
     def run(self, command):
         """Runs a command that is not on the page, and must succeed."""
@@ -173,30 +140,30 @@ class Reader:
         """Runs one command. Returns its exit status, and the output that the page should show."""
         local = self.localized(command).replace("$?", str(previous_status))
         deadline = time.monotonic() + (3 if update else TIMEOUT_SECONDS)
-        status, printed = self.execute(local)
-        while match(shown, printed) is None and OBSERVES.match(command) and time.monotonic() < deadline:
+        status, printed = self.screen(local)
+        while self.match(shown, printed) is None and self.observes(command) and time.monotonic() < deadline:
             time.sleep(0.5)
-            status, printed = self.execute(local)
+            status, printed = self.screen(local)
         if command.endswith("&"):
             # The last port is the one that the job listens on.
             for port in PORT.findall(command)[-1:]:
                 wait_for_port(int(self.ports[port]), timeout=START_TIMEOUT_SECONDS)
 
-        if match(shown, printed) is None and update:
-            shown = translate_ids(printed, {actual: known for known, actual in self.ids.items()})
-            shown = re.sub(" +\n", "\n", shown)
-        ids = match(shown, printed)
+        if self.match(shown, printed) is None and update:
+            shown = output.updated(shown, printed, self.ids, self.wildcards)
+        ids = self.match(shown, printed)
         if ids is None:
+            printed = self.ids.for_page(printed)
             raise Mismatch(f"$ {command}\n--- the page shows\n{shown}--- it printed\n{printed}")
         if status != 0 and not shown.replace("…", "").strip():
             raise Mismatch(f"$ {command}\nexited with {status}, which the page hides:\n{printed}")
-        self.ids.update(ids)
+        self.ids = ids
         return status, shown
 
-    def console(self, body, update):
+    def console(self, block, update):
         text = ""
         status = 0
-        for step in STEP.finditer(body):
+        for step in STEP.finditer(block["body"]):
             status, shown = self.step(step["command"], step["output"], update, status)
             text += f"$ {step['command']}\n{shown}"
         return text
@@ -208,13 +175,44 @@ class Reader:
             self.follow(page.parent / earlier)
 
         def block(found):
-            if found["info"] == "console":
-                return f"```console\n{self.console(found['body'], update)}```"
+            if found["info"].partition(" ")[0] == "console":
+                return f"```{found['info']}\n{self.console(found, update)}```"
             for name in re.findall(r"file=(\S+)", found["info"]):
                 self.execute(f"cat > {name} <<'END_OF_FILE'\n{self.localized(found['body'])}END_OF_FILE")
             return found[0]
 
         return BLOCK.sub(block, text)
+
+
+class StoryReader(Reader):
+    """Follows a story: a page that shows whole screens, on a clock that moves by one second for each command."""
+
+    wildcards = output.IN_STORIES
+
+    def __init__(self, directory, program):
+        super().__init__(directory, program)
+        self.clock = directory / "clock"
+        self.now = None
+        self.stand_ins = {str(directory / "work"): "/srv/althing"}
+        self.run(
+            f"export LD_PRELOAD={libfaketime()} FAKETIME_TIMESTAMP_FILE={self.clock} FAKETIME_NO_CACHE=1"
+            " FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 USER=mira; unset COLUMNS SUDO_USER"
+        )
+
+    def console(self, block, update):
+        for moment in re.findall(r"clock=(\S+)", block["info"]):
+            self.now = datetime.fromisoformat(moment)
+        return super().console(block, update)
+
+    def screen(self, command):
+        self.clock.write_text(f"{self.now}\n")
+        self.now += timedelta(seconds=1)
+        status, printed = self.execute(command)
+        return status, printed + (f"[exit {status}]\n" if status else "")
+
+    def observes(self, command):
+        # Nothing runs in the background, and a second `status` would show no news.
+        return False
 
 
 def program():
@@ -233,7 +231,8 @@ def main():
 
     failures = 0
     for page in arguments.pages or sorted(guides):
-        with tempfile.TemporaryDirectory() as directory, Reader(Path(directory), program()) as reader:
+        kind = StoryReader if page.resolve().parent == ROOT / "tests/screens" else Reader
+        with tempfile.TemporaryDirectory() as directory, kind(Path(directory), program()) as reader:
             try:
                 text = reader.follow(page, arguments.update)
                 if arguments.update:
