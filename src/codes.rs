@@ -14,6 +14,7 @@ pub const FILE_UNEXPECTED: &str = "file.unexpected";
 pub const FREEZE_NONE: &str = "freeze.none";
 pub const GRANT_LIMIT: &str = "grant.limit";
 pub const GRANT_PARENT: &str = "grant.parent";
+pub const GRANT_SCOPE: &str = "grant.scope";
 pub const HOST_BEHIND: &str = "host.behind";
 pub const HOST_SILENT: &str = "host.silent";
 pub const KEY_EXISTS: &str = "key.exists";

@@ -443,7 +443,12 @@ impl GroupOutcome {
         let members = if all == 1 { "member" } else { "members" };
         let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
         if self.is_idle() {
-            return format!("no process was known at {confirmed} of {all} {members}");
+            if confirmed == all && all > 1 {
+                return "no process was known at any member".to_owned();
+            }
+            // "At 1 of 3 members" would suggest that the other two knew of a process.
+            let idle = self.clause("no process was known at", MemberOutcome::is_confirmed);
+            return idle.unwrap_or_default();
         }
 
         let when = match self.within_ms() {
@@ -673,10 +678,7 @@ mod tests {
         declared.stop.as_mut().unwrap().mark_declared();
         for (other, expected) in [
             (seen, "stopped at 1 of 2 members"),
-            (
-                counts(1, 1, [0; 4], &[]),
-                "no process was known at 1 of 2 members",
-            ),
+            (counts(1, 1, [0; 4], &[]), "no process was known at a"),
         ] {
             let group = GroupOutcome(vec![
                 member("a", &[other]),

@@ -52,7 +52,7 @@ pub enum Refusal {
     #[error("the vote is over")]
     VoteOver,
     /// The voter was not a member when the vote was opened.
-    #[error("{} was not a member when the vote opened", node.short())]
+    #[error("the voter, {}, was not a member when the vote opened", node.short())]
     NotInElectorate {
         /// The voter.
         node: NodeId,
@@ -189,7 +189,7 @@ impl Refusal {
             Self::NothingChanges => "proposal.nothing",
             Self::UnknownGrant => "grant.unknown",
             Self::ParentNotLive => codes::GRANT_PARENT,
-            Self::WiderThanParent => "grant.scope",
+            Self::WiderThanParent => codes::GRANT_SCOPE,
             Self::TooManyDelegations => "grant.depth",
             Self::TooManyGrants => codes::GRANT_LIMIT,
             Self::GrantEnds { .. } => "grant.end",

@@ -198,6 +198,18 @@ impl Scope {
             })
     }
 
+    /// The limits of this scope that `narrower` leaves out or exceeds.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exceeded_by(&self, narrower: &Self) -> Self {
+        let mut exceeded = self.clone();
+        exceeded.0.retain(|key, dimension| {
+            let limit = Self([(key.clone(), dimension.clone())].into());
+            !narrower.is_within(&limit)
+        });
+        exceeded
+    }
+
     /// Returns whether every set-valued key of this scope is in `context` with an allowed value.
     #[must_use]
     pub fn admits(&self, context: &Context) -> bool {
@@ -292,7 +304,9 @@ impl Scope {
     }
 
     /// This scope without its files and version: the limits that one deployment's releases share.
-    pub(crate) fn without_version(&self) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_version(&self) -> Self {
         let mut limits = self.clone();
         limits
             .0

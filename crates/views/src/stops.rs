@@ -139,8 +139,12 @@ impl StopReport {
             1 => text += ", no stop recorded for 1 process",
             count => text += &format!(", no stop recorded for {count} processes"),
         }
-        let calls = if self.denied == 1 { "call" } else { "calls" };
-        format!("{text}, {} {calls} denied since", self.denied)
+        // Checks leave no record, so "0 calls denied" could be false.
+        match self.denied {
+            0 => text,
+            1 => text + ", 1 call denied since",
+            count => format!("{text}, {count} calls denied since"),
+        }
     }
 }
 

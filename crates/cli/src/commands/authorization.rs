@@ -133,7 +133,10 @@ pub fn tables(state: &SettledState<'_>, subject: Option<&Subject>, times: Times)
     }
     text.table(models).gap().table(agents).gap();
     if let Some(footer) = ended_footer(state, &ended) {
-        text.line(footer);
+        text.line(match times {
+            Times::From(_) => footer,
+            Times::Dated => format!("{footer} --at '{}'", layout::time(state.at)),
+        });
     }
     text
 }

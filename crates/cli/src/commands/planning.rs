@@ -11,14 +11,14 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
 use althing::ledger::signing::JournaledKey;
-use althing::plan::{Intent, Plan};
+use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
-use althing::{Command, State};
+use althing::{Action, Command, NodeId, State};
 use althing_app::invitations::Invitations;
 use althing_hosting::Committed;
 use althing_hosting::internal::Plans;
 use althing_hosting::internal::codes;
-use althing_views::layout::{Text, escaped};
+use althing_views::layout::{self, Text, escaped};
 use althing_views::terminal::{self, Needs};
 use althing_views::wording::plan::WordedPlan;
 
@@ -88,6 +88,28 @@ impl PlanArgs {
     }
 }
 
+fn prepare(member: NodeId, intent: &Intent, session: &CliSession) -> Result<Plan, CliError> {
+    let mut error = match session.node()?.prepare(member, intent) {
+        Ok(plan) => return Ok(plan),
+        Err(error) => CliError::from(error),
+    };
+
+    // The rules' refusal does not say which limit is at fault.
+    if error.code == codes::GRANT_SCOPE
+        && let Wish::Propose { draft, .. } = &intent.wish
+        && let Action::Delegation { parent, terms } = &draft.action
+        && let Some(grant) = present_state(session)?.grants.get(*parent)
+    {
+        error.message = format!(
+            "the delegation is wider than grant {}, which is limited to {}",
+            parent.short(),
+            layout::scope(&grant.terms.scope.exceeded_by(&terms.scope))
+        );
+        error = error.hint("repeat or narrow those limits with --scope");
+    }
+    Err(error)
+}
+
 /// Shows a plan. It needs no passphrase.
 pub fn dry_run(
     key_name: &str,
@@ -104,7 +126,7 @@ pub fn dry_run(
     };
 
     output.show(&ShownPlan::of(
-        &node.prepare(member, intent)?,
+        &prepare(member, intent, session)?,
         session,
         Needs::Shown,
     )?)?;
@@ -119,7 +141,7 @@ pub fn agree(
 ) -> Result<WordedPlan, CliError> {
     let node = session.node()?;
     let asks = session.confirms();
-    let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
+    let plan = prepare(Plans::of(node).member_of(key)?, intent, session)?;
     let shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
     let signs_something = plan.all_steps().any(|step| step.draft.is_some());
     if !session.has_shown() || !signs_something {

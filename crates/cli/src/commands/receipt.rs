@@ -261,8 +261,12 @@ fn create(
     if let Some(grant) = verified.grant() {
         lines.push(("as of", layout::time(grant.as_of)));
     }
+    let file = match options.out.to_str() {
+        Some("-") | None => "FILE".to_owned(),
+        Some(path) => layout::shell_word(path),
+    };
     output.note(&format!(
-        "{}{}An auditor verifies it with: althing receipt show FILE --group {}",
+        "{}{}An auditor verifies it with: althing receipt show {file} --group {}",
         fields(&lines),
         trust.caveats(),
         receipt.ledger()

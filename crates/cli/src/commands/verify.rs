@@ -61,6 +61,8 @@ struct VerifyReport {
     head: Option<Digest>,
     merkle_root: Option<Digest>,
     problems: Vec<VerifyFinding>,
+    #[serde(skip)]
+    has_records: bool,
 }
 
 impl CommandReport for VerifyReport {
@@ -96,9 +98,11 @@ impl CommandReport for VerifyReport {
         {
             text.hint(escaped(hint));
         }
-        text.line(dim(
-            "Records have their own check: `althing records verify`.",
-        ));
+        if self.has_records {
+            text.line(dim(
+                "Records have their own check: `althing records verify`.",
+            ));
+        }
         text.to_string()
     }
 }
@@ -214,6 +218,7 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
         head: Some(view.head.hash),
         merkle_root: Some(view.merkle.root()),
         problems,
+        has_records: session.ledger_dir().join("records").exists(),
     })
 }
 
@@ -264,6 +269,7 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
         head: None,
         merkle_root: None,
         problems,
+        has_records: session.ledger_dir().join("records").exists(),
     })
 }
 

@@ -153,21 +153,6 @@ fn a_long_list_is_cut_short_in_a_plan_and_appears_only_with_its_proposal() {
 }
 
 #[test]
-fn a_plan_explains_the_layout_if_it_shows_one() {
-    for (path, has_layout) in [("model", true), ("model/config.json", false)] {
-        let place = with_model();
-        place.propose(&format!("authorize-model triage --artifact {path}"));
-        let plan = place.ok("vote triage approve --as bea --dry-run").stdout;
-        assert_eq!(plan.contains("layout:"), has_layout, "{plan}");
-        assert_eq!(
-            plan.says("the layout also their names"),
-            has_layout,
-            "{plan}"
-        );
-    }
-}
-
-#[test]
 fn a_folder_without_a_list_is_approved_and_its_denial_blames_no_file() {
     for (count, option, warns) in [(700, "", true), (2, "--no-file-list", false)] {
         let place = Place::founded();

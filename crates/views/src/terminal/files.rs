@@ -38,43 +38,42 @@ fn listed(
 
     for digest in terms.scope.artifact_digests() {
         let model = known.iter().find(|it| it.digest.to_string() == digest);
-        let contents = model.map(|model| &model.contents);
         let short = shell_word(digest.get(..8).unwrap_or(digest));
-        let mut heading = match contents {
-            Some(ModelContents::Folder { files }) => {
-                format!("Folder {short} has {}.", plural(files.iter().len(), "file"))
-            }
-            Some(ModelContents::UnlistedFolder) => {
-                format!("The files of folder {short} are not listed.")
-            }
-            Some(ModelContents::File { .. }) => format!("{short} is a single file."),
-            _ => format!("The files behind {short} are not known."),
+        text.gap();
+        match model.and_then(&changes_of) {
+            Some(changes) => text.line(escaped(&changes)),
+            None => text.append(contents(model, &short, most)),
         };
 
-        let layouts = layouts(&terms.scope, &short);
-        if !layouts.is_empty() {
-            heading += " The digest covers their contents, and the layout also their names.";
-        }
-
-        text.gap().line(format!(
-            "{heading} To compare your own copy, run `althing artifact PATH`."
-        ));
-        for value in [digest].into_iter().chain(layouts) {
+        text.line("To compare your own copy: althing artifact PATH");
+        for value in [digest].into_iter().chain(layouts(&terms.scope, &short)) {
             text.verbatim(format!("  {}", shell_word(value)));
         }
-        if let Some(changes) = model.and_then(&changes_of) {
-            text.line(escaped(&changes));
-        } else if let Some(ModelContents::Folder { files }) = contents {
-            for (name, hash) in files.iter().take(most) {
-                let name = escaped(&shortened(name, NAME_CHARS));
-                text.hanging(format!("    {}  ", hash.short()), Text::of(name));
-            }
-            if let more @ 1.. = files.iter().len().saturating_sub(most) {
-                let rest = format!("and {more} more, which `althing proposal show` lists");
-                text.hanging("    ", Text::of(rest));
-            }
-        }
         text.gap();
+    }
+    text
+}
+
+/// What is known of the files behind the digest `short`, with up to `most` of their names.
+fn contents(model: Option<&ModelFiles>, short: &str, most: usize) -> Text {
+    let files = match model.map(|model| &model.contents) {
+        Some(ModelContents::Folder { files }) => files,
+        Some(ModelContents::UnlistedFolder) => {
+            return Text::of(format!("The files of folder {short} are not listed."));
+        }
+        Some(ModelContents::File { .. }) => return Text::of(format!("{short} is a single file.")),
+        _ => return Text::of(format!("The files behind {short} are not known.")),
+    };
+
+    let count = files.iter().len();
+    let mut text = Text::of(format!("Folder {short} has {}.", plural(count, "file")));
+    for (name, hash) in files.iter().take(most) {
+        let name = escaped(&shortened(name, NAME_CHARS));
+        text.hanging(format!("  {}  ", hash.short()), Text::of(name));
+    }
+    if let more @ 1.. = count.saturating_sub(most) {
+        let rest = format!("and {more} more, which `althing proposal show` lists");
+        text.indented(Text::of(rest));
     }
     text
 }

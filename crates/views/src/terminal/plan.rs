@@ -118,14 +118,13 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
     let steps = Vec::from_iter(plan.steps.iter().map(|step| plan.effective(step)));
     let decides = steps.iter().all(|it| it.prospect == Prospect::DecidesNow);
     let is_enough = matches!(steps[..], [step] if tips_the_vote(step, state));
-    let only_lacks_approvals = steps.iter().all(|step| {
-        step.consequences.is_some() && matches!(step.prospect, Prospect::NeedsMore { .. })
-    });
+    let is_left_to_result =
+        needs == Needs::LeftToResult && steps.iter().all(|step| can_wait_for_result(step));
 
     let mut sentences = Vec::new();
     if is_enough {
         sentences.push("Your vote is enough to pass it at the deadline, but not now.");
-    } else if needs == Needs::Shown || !only_lacks_approvals {
+    } else if !is_left_to_result {
         sentences.extend(worded.verdict.iter().map(String::as_str));
     }
 
@@ -150,6 +149,14 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
         text.line(escaped(&sentences.join(" "))).indented(list);
     }
     text
+}
+
+/// Whether a step's prospect can be left to the command's result, which states it anyway. Only somebody who is about to
+/// approve needs to know beforehand that the vote won't pass.
+fn can_wait_for_result(step: &PlanStep) -> bool {
+    let lacks_approvals = matches!(step.prospect, Prospect::NeedsMore { .. });
+    let is_objection = matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
+    step.consequences.is_some() && (lacks_approvals || is_objection)
 }
 
 /// What holds after a decision, as a table.

@@ -2,7 +2,7 @@
 
 use althing::ledger::signing::ProposalDraft;
 use althing::testing::{TestGroup, actions};
-use althing::{Decision, GrantKind, ProposalId, ProposalKind, Seconds, Timestamp};
+use althing::{Action, Decision, GrantKind, ProposalId, ProposalKind, Seconds, Timestamp};
 
 use super::cards::{propose, vote};
 use super::{approve, settled};
@@ -538,4 +538,27 @@ fn the_name_and_owner_are_read_only_when_a_use_is_proposed_again() {
             assert_eq!(page.contains(field), is_fixed, "{field}");
         }
     }
+}
+
+#[test]
+fn the_subject_of_a_revocation_says_if_it_is_for_one_version() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let grant = pass(&mut group, &form(&[("scope", "version=2")]));
+    let mut one = actions::revoke("gpt");
+    if let Action::RevokeModel(terms) = &mut one {
+        terms.grant_id = Some(grant);
+    }
+    group.propose(0, one);
+    group.propose(0, actions::revoke("gpt"));
+
+    let (state, names) = (settled(&group), Names::of(&group.state));
+    let mut notices = Timeline::for_notices(&state).notices(&names);
+    notices.retain(|it| it.topic == Topic::Vote);
+    let subjects = notices
+        .iter()
+        .map(|it| mail_subjects::of_notice(&state, &names, it));
+    assert_eq!(
+        Vec::from_iter(subjects),
+        ["Vote on revoking gpt, version=2", "Vote on revoking gpt"]
+    );
 }

@@ -57,6 +57,7 @@ pub fn with_advice(
     let subject = question.subject;
     let name = vocabulary.system(subject.as_str());
     let grant = vocabulary.grant();
+    let act = text::act(question.kind);
     let shortfalls = match found.reason {
         CheckReason::OutOfScope => GrantShortfall::all(state, question, found.grant),
         _ => Vec::new(),
@@ -65,7 +66,7 @@ pub fn with_advice(
     let mut sentences = Vec::new();
     if let Some(ended) = ended_grant(state, question, found) {
         sentences.push(format!(
-            "{name} is denied: {grant} {}, which covered this, {} on {}.",
+            "{name} may not {act}: {grant} {}, which covered this, {} on {}.",
             ended.grant.short(),
             how_it_ended(&ended),
             vocabulary.time(ended.at)
@@ -74,7 +75,6 @@ pub fn with_advice(
         sentences.push(verdict(vocabulary, question.kind, subject, found));
         sentences.extend(advice(state, vocabulary, question, found));
     } else {
-        let act = text::act(question.kind);
         sentences.push(format!(
             "{name} may not {act} {}.",
             with_context(question.context)

@@ -64,8 +64,8 @@ impl RecordGap {
                 counted(count, "record")
             ),
             Self::Unanchored { count, since } => format!(
-                "{} not anchored, the oldest since {}. A change would leave no trace. To anchor \
-                 them: althing records anchor",
+                "{} not anchored, the oldest since {}. They log what ran or was denied here, and could be \
+                 changed without a trace. To anchor them: althing records anchor",
                 counted(count, "record"),
                 time(since)
             ),

@@ -29,8 +29,7 @@ pub fn of_notice(state: &State, names: &Names<'_>, notice: &Notice) -> String {
         Some(_) => names.vote(vote),
         None => "everything".to_owned(),
     };
-    let granted = vote.content.action.grants();
-    let limits = granted.map_or_else(String::new, |(_, it)| words::appended_limits(&it.scope));
+    let limits = limits(state, &vote.content.action);
     match (notice.topic, matter(state, vote, &name)) {
         (Topic::Decided, Some(_)) => decision(state, vote, &name) + &limits,
         (_, Some(matter)) => format!("{lead} {matter}{limits}"),
@@ -44,6 +43,17 @@ pub fn of_notice(state: &State, names: &Names<'_>, notice: &Notice) -> String {
             }
         }
     }
+}
+
+/// The limits of the grant that an action issues or revokes, as they follow its subject's name. Without them, the
+/// revocation of one version would read as that of the whole model.
+pub fn limits(state: &State, action: &Action) -> String {
+    let revoked = action.revokes().and_then(|(_, terms)| terms.grant_id);
+    let terms = match revoked.and_then(|id| state.grants.get(id)) {
+        Some(grant) => Some(&grant.terms),
+        None => action.grants().map(|(_, terms)| terms),
+    };
+    terms.map_or_else(String::new, |terms| words::appended_limits(&terms.scope))
 }
 
 /// How a vote on the system or use called `name` has ended.

@@ -90,17 +90,14 @@ pub fn changes(
     model: &ModelFiles,
 ) -> Option<String> {
     let found = Differences::from_previous(state, action, vote, model)?;
-    let (_, terms) = action.grants()?;
     let new = model.digest.short();
     let old = found.digest.short();
-    let comparison = if terms.replaces.contains(&found.grant) {
-        format!("Folder {new} replaces {old}")
-    } else {
-        format!("Compared with {old}, approved last")
-    };
     Some(match lists(&found, "removed").as_str() {
         "" => format!("Folder {new} has the same files as before."),
-        lists => format!("{comparison}; {lists}. Any other files are the same."),
+        lists => format!(
+            "Compared with {old} (grant {}); {lists}.",
+            found.grant.short()
+        ),
     })
 }
 

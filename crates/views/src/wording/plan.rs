@@ -17,7 +17,7 @@ use althing::authorization::{Standings, VoteBrief};
 use althing::plan::{
     Caution, Consequences, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft,
 };
-use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
+use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State, Timestamp};
 
 /// A plan's data, with its sentences.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -251,15 +251,7 @@ impl WordedPlan {
             self.warnings
                 .extend(warnings::similar_name(state, names, action));
         }
-        // Rejecting the grant of a system that has none leaves nothing running.
-        let runs_today = action.grants().is_some_and(|(kind, terms)| {
-            let standings = Standings::of(state);
-            standings.live_grants(kind, &terms.subject, now).count() > 0
-        });
-        let is_first_grant = !runs_today
-            && found.unchanged.is_empty()
-            && found.changes.iter().all(|change| change.grant.is_none());
-        if step.decision() == Some(Decision::Reject) && !is_first_grant {
+        if step.decision() == Some(Decision::Reject) && !is_first_grant(state, action, now) {
             self.warnings.extend(vote.map(|vote| {
                 consequences::of_rejecting(state, names, action, &vote.content.parameters, now)
             }));
@@ -387,6 +379,21 @@ impl WordedPlan {
         }
         self.warnings.push(warning);
     }
+}
+
+/// Whether an action would allow something where no version of it may run yet. Rejecting that leaves nothing running.
+fn is_first_grant(state: &State, action: &Action, now: Timestamp) -> bool {
+    let Some((kind, terms)) = action.grants() else {
+        return false;
+    };
+    let limits = terms.scope.without_version();
+    let standings = Standings::of(state);
+    let mut live = standings.live_grants(kind, &terms.subject, now);
+    terms.replaces.is_empty()
+        && !live.any(|it| {
+            let grant = state.grants.get(it.id);
+            grant.is_some_and(|grant| grant.terms.scope.overlaps(&limits))
+        })
 }
 
 /// The other vote on the same subject that a caution is about.

@@ -8,7 +8,7 @@ use super::files::NamedFiles;
 use super::remote::whole_id;
 use super::terms::{name_error, scope_of, typed_scope};
 use crate::commands::planning::PlanArgs;
-use crate::error::CliError;
+use crate::error::{CliError, ErrorLayout};
 use crate::exit::ExitReason;
 use crate::resolve;
 use crate::session::CliSession;
@@ -18,8 +18,10 @@ use althing::plan::request::{GrantRequest, RequestedAction};
 use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantId, State, Subject, SubjectName};
+use althing_views::input;
+use althing_views::layout::{self, Text, dim};
+use althing_views::model::standing::end_of;
 use althing_views::wording::renewals::default_title;
-use althing_views::{input, layout};
 
 /// Arguments of `propose renew`.
 #[derive(Debug, Args)]
@@ -149,24 +151,43 @@ impl RenewalArgs {
 
 fn explain(error: RenewalError, renewal: &Renewal, state: &State) -> CliError {
     let name = layout::name(state, &renewal.subject);
-    let (code, message, hint) = match error {
-        RenewalError::Scope(error) => return CliError::usage("proposal.scope", error.to_string()),
-        RenewalError::NoGrant => (
-            "grant.unknown",
-            format!("{name} has {error}"),
-            "`althing grants` lists them; `althing propose authorize-model` or `authorize-agent` makes a new one",
-        ),
-        RenewalError::SeveralGrants(ids) => {
-            let grants = Vec::from_iter(ids.iter().filter_map(|id| {
-                let terms = &state.grants.get(*id)?.terms;
-                Some(format!("{} ({})", id.short(), layout::grant(state, terms)))
-            }));
-            (
-                "grant.ambiguous",
-                format!("{name} has several grants: {}", grants.join(", ")),
-                "choose one with --where KEY=VALUE or --grant ID",
+    match error {
+        RenewalError::Scope(error) => CliError::usage("proposal.scope", error.to_string()),
+        RenewalError::NoGrant => {
+            CliError::new(ExitReason::Refused, "grant.unknown", format!("{name} has {error}")).hint(
+                "`althing grants` lists them; `althing propose authorize-model` or `authorize-agent` makes a new one",
             )
         }
-    };
-    CliError::new(ExitReason::Refused, code, message).hint(hint)
+        RenewalError::SeveralGrants(ids) => several_grants(&name, &ids, state),
+    }
+}
+
+fn several_grants(name: &str, ids: &[GrantId], state: &State) -> CliError {
+    const HINT: &str = "renew one by its id: althing propose renew ID";
+
+    let mut grants = Vec::new();
+    let mut details = Text::new();
+    for (id, grant) in ids
+        .iter()
+        .filter_map(|id| Some((*id, state.grants.get(*id)?)))
+    {
+        let id = layout::id(state, id);
+        let terms = layout::grant(state, &grant.terms);
+        let end = match end_of(state, grant) {
+            Some(end) => format!("until {}", layout::time(end)),
+            None => "with no end date".to_owned(),
+        };
+        details.hanging(
+            format!("  {}  ", dim(&id)),
+            Text::of(format!("{terms}, {end}")),
+        );
+        grants.push(format!("{id} ({terms})"));
+    }
+    details.hint(HINT);
+
+    let headline = format!("{name} has several grants");
+    let message = format!("{headline}: {}", grants.join(", "));
+    let mut error = CliError::new(ExitReason::Refused, "grant.ambiguous", message).hint(HINT);
+    error.layout = Some(ErrorLayout { headline, details });
+    error
 }

@@ -379,13 +379,14 @@ impl StatusReport<'_> {
         let state = &self.status.situation.state;
         let mut lines = Text::new();
         for stop in &self.document.stops {
-            // Skip a stop that is over, and an uneventful one that the members' confirmations already show.
+            // Skip a stop that is over, one that did nothing here, and one that the members' confirmations show in full.
             let mut confirmations = self.status.confirmations.iter();
             let confirmed = confirmations
                 .find(|it| it.subject.covers(&stop.subject) && it.cause.name() == stop.cause);
             let is_uneventful = stop.denied == 0 && stop.declared_at.is_none();
             let is_known = confirmed.is_some_and(|it| is_uneventful || items::is_over(it, state));
-            if stop.unstopped > 0 || !is_known {
+            let has_news = !is_uneventful || stop.stopped_at.is_some();
+            if stop.unstopped > 0 || (has_news && !is_known) {
                 let name = layout::name(state, &stop.subject);
                 lines.line(format!("{name}: {stop}"));
             }

@@ -138,7 +138,7 @@ fn blocked(block: &Block, state: &State) -> String {
     };
     match &block.subject {
         Some(subject) => format!(
-            "{}{since}. To allow it again: althing unblock {}",
+            "{}{since}. To lift the block: althing unblock {}",
             layout::name(state, subject),
             layout::argument(state, subject)
         ),

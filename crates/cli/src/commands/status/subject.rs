@@ -231,7 +231,7 @@ impl SubjectReport<'_> {
         }
 
         let mut text = Text::new();
-        if standing.has_ended() {
+        if standing.is_over() {
             return text;
         }
         if let Some(cause) = standing

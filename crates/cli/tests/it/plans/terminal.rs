@@ -57,19 +57,6 @@ fn the_deciding_voter_sees_the_objection_the_past_and_the_freeze_in_text_and_in_
 }
 
 #[test]
-fn a_stop_names_the_open_revocation_and_does_not_sign_it() {
-    let place = Place::founded();
-    place.pass("authorize-model fraud");
-    let revocation = place.propose("revoke-model fraud --approve");
-    let shown = place.ok("stop fraud --reason Incident --as dan").stderr;
-    assert!(
-        shown.contains(&format!("althing vote {revocation:.8} approve")),
-        "{shown}"
-    );
-    assert_eq!(place.status(&revocation), "open");
-}
-
-#[test]
 fn a_stop_says_when_ballots_signed_elsewhere_would_bring_the_model_back() {
     let place = Place::founded();
     place.pass("authorize-model fraud");
@@ -198,20 +185,6 @@ fn nobody_is_asked_for_an_approval_that_would_be_refused() {
     assert!(
         result.says("With the approval of bea or cid it passes on"),
         "{result}"
-    );
-}
-
-#[test]
-fn a_lapsed_vote_is_not_worded_as_a_fact() {
-    let place = Place::founded();
-    place.pass("authorize-model fraud");
-    place.propose("revoke-model fraud --approve");
-    place.ok("status");
-    place.wait_days(2);
-    let status = place.ok("status").stdout;
-    assert!(
-        status.contains("lapsed  Revoke all grants of fraud."),
-        "{status}"
     );
 }
 

@@ -1,7 +1,5 @@
 //! Sentences that must be true, and text that must not pass for something else.
 
-use std::fs;
-
 use super::draft;
 use crate::harness::{Place, Says as _};
 use althing::ledger::clock::system_time;
@@ -128,22 +126,6 @@ fn a_delegation_that_ended_with_its_parent_is_not_about_to_expire() {
 }
 
 #[test]
-fn a_plan_says_whether_an_earlier_freeze_has_ended() {
-    let place = Place::founded();
-    place.pass("authorize-model triage");
-    place.pass("emergency-freeze triage");
-    let plan = || {
-        place
-            .ok("propose renew triage --duration 9d --dry-run --as ada")
-            .stdout
-    };
-    assert!(plan().contains("The group froze triage"), "{}", plan());
-
-    place.pass("lift-freeze triage");
-    assert!(plan().contains("has ended."), "{}", plan());
-}
-
-#[test]
 fn a_name_selects_its_grants_and_entries_and_brings_back_those_that_ended() {
     let place = Place::founded();
     let old = place.pass("authorize-model fraud --version 1");
@@ -174,31 +156,6 @@ fn a_name_selects_its_grants_and_entries_and_brings_back_those_that_ended() {
     );
     place.run("grants fruad").exits(2);
     place.run("log fruad").exits(2);
-}
-
-#[test]
-fn a_plan_has_the_whole_digest_and_layout_and_lists_have_neither() {
-    let place = Place::founded();
-    fs::create_dir(place.path("v1")).unwrap();
-    place.file("v1/model.safetensors", "weights");
-    let grant = place.pass("authorize-model fraud --artifact v1 --scope environment=prod");
-
-    let shown = place.json(&format!("proposal show {grant}"));
-    let values = shown["action"].to_string();
-    let values = Vec::from_iter(values.split('"').filter(|value| value.len() >= 64));
-    assert_eq!(values.len(), 2, "{shown}");
-    let plan = place.ok("propose renew fraud --as ada --dry-run").stdout;
-    for value in &values {
-        assert!(plan.lines().any(|line| line.trim() == *value), "{plan}");
-    }
-    for command in ["grants", "status fraud", "proposal list", "log"] {
-        let list = place.ok(command).stdout;
-        assert!(list.contains(&values[0][..8]), "{list}");
-        assert!(
-            !list.contains(values[0]) && !list.contains("urn:"),
-            "{list}"
-        );
-    }
 }
 
 #[test]

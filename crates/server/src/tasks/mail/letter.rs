@@ -348,7 +348,8 @@ impl News<'_> {
                 Some(format!("vote on freezing {name}"))
             }
             Topic::Vote | Topic::Reminder if action.revokes().is_some() => {
-                Some(format!("vote on revoking {name}"))
+                let limits = mail_subjects::limits(self.state, action);
+                Some(format!("vote on revoking {name}{limits}"))
             }
             topic => topic.is_alarm().then(|| notice.headline.clone()),
         }
