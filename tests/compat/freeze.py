@@ -1,4 +1,7 @@
-"""Writes the fixtures and the surface snapshot of a release, using that release's programs. Never overwrites."""
+"""Writes the fixtures and the surface snapshot of a release, using that release's programs. Never overwrites.
+
+Archives are kept for good, so name only the parts whose stored form has changed since the previous release.
+"""
 
 import argparse
 import json
@@ -10,6 +13,7 @@ from pathlib import Path
 
 import releases
 import surface
+import test_anchor_files
 import test_attention_files
 import test_backup_files
 import test_board_files
@@ -21,6 +25,7 @@ import test_import_files
 import test_installation_files
 import test_lease_files
 import test_local_files
+import test_offer_files
 import test_pipeline_files
 import test_process_files
 import test_receipt_files
@@ -40,6 +45,9 @@ from machine import RESUMED, WRITTEN, Machine, clock_at
 from support.ports import free_port
 from support.postgres import database, tool
 from support.waiting import wait_until
+
+# The part that fills the directories `replica`, `candidate` and `successor`.
+REPLICATION = "replication"
 
 # The parts that need only the program, by the directory that they fill.
 SCENARIOS = {
@@ -63,6 +71,7 @@ SCENARIOS = {
     "imports": [test_import_files.imports],
     "in-use": [test_use_files.rejected_imports],
     "installations": [test_installation_files.returning, test_installation_files.reinstalled],
+    "kept-anchors": [test_anchor_files.kept_anchor],
     "leases": [
         test_lease_files.killed,
         test_lease_files.outlasted,
@@ -71,10 +80,13 @@ SCENARIOS = {
         test_lease_files.successors,
     ],
     "models": [test_folder_files.file_list],
+    "named-logs": [test_anchor_files.named_logs],
+    "offers": [test_offer_files.open_revocation],
     "pipelines": [test_pipeline_files.pipeline],
     "processes": [test_process_files.waiting_wrapper, test_process_files.poller],
     "receipts": [test_receipt_files.changed_group],
     "requests": [test_request_files.requests],
+    "retirements": [test_pipeline_files.retirement],
     "secretary": [test_secretary_files.secretary],
     "signer": [test_signer_files.signer],
     "stops": [test_stop_files.pending, test_stop_files.omission, test_stop_files.leases],
@@ -108,8 +120,14 @@ def write(path, lines):
 
 
 def files(args, work, out):
+    """Writes what every release has: the installation `host`, the answers about it, and the surface."""
     transcript = tour.run(args.althing, args.source, work)
-    shutil.copytree(work / "saved", out)
+    # The tour's other machines belong to this host's group, so they can't be written by a run of their own.
+    if REPLICATION in args.parts:
+        shutil.copytree(work / "saved", out)
+    else:
+        shutil.copytree(work / "saved/host", out / "host")
+
     write(out / "surface.txt", sorted(surface.of(args.althing, args.source, transcript)))
     host = Machine(args.althing, releases.make_private(shutil.copytree(out / "host", work / "restored")))
     answers = [
@@ -186,14 +204,20 @@ def authorize_in_cluster(node, member, model):
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (files, local, python, postgres, cluster)}
+    parts = {part.__name__: part for part in (local, python, postgres, cluster)}
     parts |= {part: partial(scenarios, part=part) for part in SCENARIOS}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")
-    parser.add_argument("--parts", nargs="+", choices=parts, default=list(parts), help="all by default")
+    parser.add_argument(
+        "--parts",
+        nargs="+",
+        choices=[REPLICATION, *parts],
+        default=[],
+        help="what to freeze besides the installation `host`, its answers and the surface",
+    )
     for option, meaning in [("source", "source tree"), ("althing", "program"), ("cluster", "althing-cluster")]:
         parser.add_argument(f"--{option}", type=lambda path: Path(path).absolute(), help=f"the release's {meaning}")
     arguments = parser.parse_args()
-    for part in arguments.parts:
+    for freeze in [files, *(parts[part] for part in arguments.parts if part != REPLICATION)]:
         with tempfile.TemporaryDirectory() as directory:
-            parts[part](arguments, Path(directory), releases.DIRECTORY / arguments.commit)
+            freeze(arguments, Path(directory), releases.DIRECTORY / arguments.commit)

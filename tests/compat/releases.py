@@ -33,7 +33,12 @@ def files_in(release: str, part: str) -> dict[str, bytes]:
     return {name.removeprefix(prefix): data for name, data in _unpacked(release).items() if name.startswith(prefix)}
 
 
+def parts(release: str) -> set[str]:
+    return {name.partition("/")[0] for name in _unpacked(release)}
+
+
 def having(part: str) -> list[str]:
+    """A release has only the parts whose stored form it changed. Up to 0bc1024, each has all that existed."""
     return [release for release in names() if files_in(release, part)]
 
 

@@ -33,6 +33,7 @@ def on_its_database(release, target):
         yield Machine(ALTHING, home, clock_at(RESUMED) | {"ALTHING_LEDGER": url})
 
 
+@pytest.mark.parametrize("release", releases.having("postgres"))
 def test_a_postgres_dump_opens_and_grows(release, tmp_path):
     with on_its_database(release, tmp_path / "home") as machine:
         newcomer = Machine(ALTHING, tmp_path / "newcomer", machine.env)
@@ -56,6 +57,7 @@ def test_a_second_server_on_postgres_is_reported_only_while_the_one_that_found_i
         assert "second_server" not in attention(machine)
 
 
+@pytest.mark.parametrize("release", releases.having("cluster"))
 def test_a_cluster_node_resumes(release, tmp_path):
     home, clock = restore(release, "cluster", tmp_path / "home"), clock_at(RESUMED)
     config = home / "nodes/node1/cluster.toml"

@@ -8,7 +8,7 @@ from urllib.parse import quote
 import pytest
 import tour
 from machine import RESUMED, Machine, clock_at
-from releases import restore
+from releases import having, restore
 from support.program import ALTHING, ROOT
 from support.waiting import wait_until
 
@@ -50,6 +50,7 @@ def test_the_spool_is_delivered(restored):
     assert json.loads(record["output"]) == 0.5
 
 
+@pytest.mark.parametrize("release", having("replica"))
 def test_a_replica_sends_its_outbox_and_keeps_following(restored):
     host, replica = restored("host"), restored("replica")
     with host.serve(port=replica.port_in("host.json")):
@@ -61,6 +62,7 @@ def test_a_replica_sends_its_outbox_and_keeps_following(restored):
         assert replica.run(tour.CHECK, 3)["reason"] == "revoked"
 
 
+@pytest.mark.parametrize("release", having("candidate"))
 def test_a_failover_begun_before_the_upgrade_completes(restored):
     host, candidate = restored("host"), restored("candidate")
     with candidate.serve(port=candidate.port_in("candidacy.json")) as server:
@@ -69,6 +71,7 @@ def test_a_failover_begun_before_the_upgrade_completes(restored):
     assert candidate.run(tour.CHECK, 3)["reason"] == "revoked"
 
 
+@pytest.mark.parametrize("release", having("successor"))
 def test_an_elected_host_tells_its_predecessor_and_keeps_writing(restored):
     former, successor, candidate = restored("host"), restored("successor"), restored("candidate")
     with former.serve(port=candidate.port_in("host.json")), successor.serve(port=candidate.port_in("candidacy.json")):

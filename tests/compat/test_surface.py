@@ -1,3 +1,6 @@
+import re
+from pathlib import Path
+
 import pytest
 import releases
 import surface
@@ -11,7 +14,13 @@ def current(tmp_path_factory):
 
 
 def test_every_release_has_its_archive():
-    assert len(releases.names()) == 8
+    assert len(releases.names()) == 9
+
+
+def test_every_release_has_a_host_and_no_part_that_the_tests_leave_out(release):
+    tests = "".join(path.read_text() for path in Path(__file__).parent.glob("test_*.py"))
+    opened = set(re.findall(r'(?:having|fixtures_named)\("([\w-]+)"\)', tests))
+    assert releases.parts(release) - opened == {"host"}
 
 
 def test_nothing_released_is_removed(release, current):

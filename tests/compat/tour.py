@@ -131,6 +131,7 @@ def run(program, source, work):
         refusals(host, server)
         second_import(host)
         pipeline(host, server.url)
+        other_stops(host, server)
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
@@ -346,6 +347,16 @@ def request_release(server: Server, model: str, status: int = 200) -> dict:
     return server.ask("/v1/proposal-requests", body, status)
 
 
+def version(number: int) -> str:
+    """The digest of one version of the released model."""
+    return hashlib.sha256(str(number).encode()).hexdigest()
+
+
+def release_version(job: Machine, number: int, keep: list[int]) -> dict:
+    kept = " ".join(f"--keep {version(old)}" for old in keep)
+    return job.run(f"propose authorize-model {RELEASED_MODEL} --artifact {version(number)} {kept} --title T --remote")
+
+
 def pipeline(host: Machine, url: str) -> None:
     """A job without a key asks for a model through the route, and then for its renewal with the command."""
     server = Server(url, host.transcript)
@@ -360,6 +371,25 @@ def pipeline(host: Machine, url: str) -> None:
     job = Machine(host.program, host.home, host.env | {"ALTHING_URL": url, "ALTHING_TOKEN": server.token})
     job.transcript = host.transcript
     assert job.run(f"propose renew {RELEASED_MODEL} --artifact model --duration 10d --remote")["outcome"] == "waiting"
+    assert release_version(job, 2, keep=[1])["unknown_keep"]
+    terms = {"subject": RELEASED_MODEL, "scope": {"artifact": [version(3)]}}
+    request = {"title": "Title", "action": {"authorize-model": terms}, "keep": [version(1)]}
+    assert server.ask("/v1/proposal-requests", request)["unknown_keep"]
+
+
+def other_stops(host: Machine, server: Server) -> None:
+    """Ada asks for a freeze, with the command and through the server, after bea has voted for a revocation."""
+    by_command, by_server = models = ("did:example:disputed", "did:example:contested")
+    for model in models:
+        decide(host, f"authorize-model {model}")
+        host.run(f"propose revoke-model {model} --title Unsafe --approve --as bea")
+    assert host.run(f"stop {by_command} --reason Incident --as ada", 3)["other_stops"]
+
+    freeze = host.run(f"propose emergency-freeze {by_server} --duration 2d --title Incident --as ada")["proposal_id"]
+    signer = Server(server.url, host.transcript)
+    signer.token = host.run("token create voter --scope read --scope sign --member ada")["secret"]
+    assert signer.ask(f"/v1/proposals/{freeze}/votes", {"decision": "approve"})["other_stops"]
+    host.run("token revoke voter")
 
 
 def second_import(host: Machine) -> None:
@@ -486,6 +516,7 @@ def tools(host, source):
         f"diff {LEDGER} imported",
         f"record older-log '{source}/tests/vectors/older-log.jsonl'",
         f"simulate run '{source}/examples/scenarios/one-liar.toml'",
+        f"simulate run '{source}/examples/scenarios/close-vote.toml'",
         f"simulate sweep '{source}/examples/scenarios/one-liar.toml'",
         "simulate search --runs 1",
         f"simulate search '{source}/examples/scenarios/one-liar.toml' --runs 1",

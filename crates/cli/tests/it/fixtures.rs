@@ -12,8 +12,10 @@ use xz4rust::XzReader;
 
 use crate::harness::{Place, Ran};
 
-pub const RELEASES: [&str; 8] = [
+/// Each has the installation `host`. From `ad2de4c` on, it has others only if their stored form changed.
+pub const RELEASES: [&str; 9] = [
     "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01", "f074793", "0bc1024",
+    "ad2de4c",
 ];
 
 pub const ARCHIVE: &str = "fixtures.tar.xz";
@@ -42,6 +44,9 @@ pub fn releases_dir() -> PathBuf {
 
 /// Unpacks one directory of an archive. It is made private, because secrets that others can read are refused.
 pub fn restored(fixture: &str) -> Place {
+    let is_archived = FIXTURES.keys().any(|path| path.starts_with(fixture));
+    assert!(is_archived, "no archive has {fixture}");
+
     let place = Place::empty();
     fs::set_permissions(place.dir.path(), Permissions::from_mode(0o700)).unwrap();
     let mut private_dirs = DirBuilder::new();
