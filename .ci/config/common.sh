@@ -16,7 +16,7 @@ fail() {
     exit 1
 }
 
-# Whether to leave nothing out, however long it takes. CONTRIBUTING.md lists the differences.
+# Whether to leave nothing out, however long it takes. .ci/README.md lists the differences.
 is_full() {
     [ "${ALTHING_CI_FULL:-}" = 1 ]
 }
