@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 import releases
+from support.clock import libfaketime
 from support.program import ALTHING, Runner
 from support.terminal import typed
 from support.waiting import TIMEOUT_SECONDS
@@ -26,12 +27,9 @@ RESUMED = "2025-02-01T03:00:00Z"
 
 def clock_at(moment):
     """Returns the environment for processes whose wall clock runs on from `moment`."""
-    # The `faketime` command fails if a killed process with the same id has left its semaphore behind.
-    libraries = sorted(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"))
-    assert libraries, "libfaketime is not installed"
     offset = datetime.fromisoformat(moment).timestamp() - time.time()
     return {
-        "LD_PRELOAD": str(libraries[0]),
+        "LD_PRELOAD": str(libfaketime()),
         "FAKETIME": f"{offset:+.0f}",
         "DONT_FAKE_MONOTONIC": "1",
         "NO_FAKE_STAT": "1",
