@@ -12,6 +12,7 @@ mod committed;
 mod dating;
 mod follow_up;
 mod prepare;
+mod stop_assessment;
 mod stop_outcome;
 mod stop_wording;
 

@@ -1,0 +1,241 @@
+//! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies.
+
+use super::stop_wording::{Headline, Warning};
+use super::{AlsoSigned, Committed, StopOutcome, StopSummary};
+use crate::node::report::{NodeReport, remaining_grants};
+use crate::node::{Node, NodeError, Replication};
+use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
+use althing::authorization::{Authorizer, NextChange, Standing};
+use althing::rules::action::{FreezeTarget, Matter};
+use althing::rules::grants::CheckReason;
+use althing::{Action, GrantKind, Seconds, Subject, Timestamp};
+
+/// What this installation knows about the stop of one subject.
+struct Assessment<'a> {
+    authorizer: &'a Authorizer,
+    kind: GrantKind,
+    subject: &'a Subject,
+    revokes: bool,
+    standing: Standing,
+    /// What the ledger still lacks for the subject to be stopped.
+    left: Vec<Action>,
+    /// The member's votes that are recorded or still needed.
+    stops: Vec<StopProgress>,
+}
+
+impl Assessment<'_> {
+    fn is_stopped(&self) -> bool {
+        let is_complete = |action: &Action| {
+            let mut own = self.stops.iter().filter(|stop| stop.kind == action.kind());
+            own.any(|stop| stop.state != StopState::Collecting)
+        };
+        self.left.iter().all(is_complete)
+            && remaining_grants(self.subject, self.authorizer).is_empty()
+    }
+
+    fn headline(&self) -> Headline<'_> {
+        let is_stopped = self.is_stopped();
+        match self.stops.iter().min_by_key(|stop| stop.state) {
+            None if is_stopped && !self.is_healthy() => Headline::AsOfLastSync,
+            _ if is_stopped && self.left.is_empty() => Headline::Recorded,
+            Some(least) if least.state == StopState::Collecting => self.incomplete(least),
+            Some(least) if is_stopped => Headline::Progress(least),
+            _ => Headline::Ended,
+        }
+    }
+
+    /// The headline for a stop that lacks approvals. Something else may deny the subject meanwhile.
+    fn incomplete<'s>(&self, stop: &'s StopProgress) -> Headline<'s> {
+        let mut open = self.standing.open_votes.iter();
+        let has_only_votes =
+            self.standing.grants.is_empty() && open.any(|vote| vote.kind.matter() == Matter::Grant);
+        let state = &self.authorizer.view().state;
+        let revocations =
+            stops_to_sign(self.kind, self.subject, true, state, self.authorizer.now());
+
+        if self.revokes && frozen_until(&self.standing).is_some() {
+            Headline::OnlyFrozen(stop)
+        } else if self.revokes && has_only_votes {
+            Headline::OnlyProposed(stop)
+        } else if !self.revokes && revocations.is_empty() && self.is_healthy() {
+            Headline::OnlyRevoked(stop)
+        } else {
+            Headline::Progress(stop)
+        }
+    }
+
+    fn is_healthy(&self) -> bool {
+        self.authorizer.health().problem().is_none()
+    }
+
+    /// When a revoked subject is allowed again unless members act.
+    fn returns(&self) -> Option<NextChange> {
+        if !self.revokes || !self.is_stopped() {
+            return None;
+        }
+        self.standing.next_change.filter(|change| change.allows)
+    }
+
+    fn warnings(&self) -> Vec<Warning<'_>> {
+        let mut warnings = Vec::new();
+        if let Some(change) = self.returns() {
+            warnings.push(Warning::Returns(self.subject, change));
+        }
+
+        let mut freezes = self.standing.freezes.iter();
+        let has_own_freeze = freezes.any(|freeze| freeze.target != FreezeTarget::Everything);
+        if !self.revokes && self.left.is_empty() && !has_own_freeze {
+            warnings.push(Warning::FrozenWithEverything(self.subject));
+        }
+        warnings
+    }
+}
+
+impl Node {
+    /// Works out what to tell a member who has just approved the votes in `stops`.
+    pub(super) fn stop_outcome(
+        &self,
+        kind: GrantKind,
+        subject: Subject,
+        revokes: bool,
+        mut stops: Vec<StopProgress>,
+        committed: &Committed,
+    ) -> Result<StopOutcome, NodeError> {
+        let report = self.report()?;
+        let authorizer = self.authorizer()?;
+        let now = authorizer.now();
+        let left = stops_to_sign(kind, &subject, revokes, &authorizer.view().state, now);
+
+        for stop in &mut stops {
+            if stop.state == StopState::Collecting
+                && let Some(twin) = complete_twin(stop, &report, now)
+            {
+                *stop = twin.clone();
+            }
+        }
+        stops.retain(|stop| {
+            stop.state == StopState::Recorded
+                || left.iter().any(|action| action.kind() == stop.kind)
+        });
+
+        let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
+        let assessment = Assessment {
+            authorizer: &authorizer,
+            kind,
+            subject: &subject,
+            revokes,
+            standing: authorizer.live_standing(kind, &subject),
+            left,
+            stops,
+        };
+        let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
+        warnings.extend(assessment.warnings());
+
+        let summary = StopSummary {
+            subject: FreezeTarget::Subject(subject.clone()),
+            stopped: assessment.is_stopped(),
+            sentence: assessment.headline().to_string(),
+            frozen_until: if revokes {
+                None
+            } else {
+                frozen_until(&assessment.standing)
+            },
+            returns: assessment.returns(),
+            also_signed: committed.also_signed.clone(),
+            other_stops: committed.other_stops.clone(),
+            not_reached: self.not_reached(&report, &assessment.stops, is_unrecorded),
+            warnings: warnings.iter().map(ToString::to_string).collect(),
+            stops: assessment.stops,
+        };
+        Ok(StopOutcome { subject, summary })
+    }
+
+    /// Works out what to tell a member who has just approved `stop`, a vote to freeze everything.
+    pub(super) fn freeze_of_everything(
+        &self,
+        stop: Option<StopProgress>,
+        committed: &Committed,
+    ) -> Result<StopSummary, NodeError> {
+        let report = self.report()?;
+        let authorizer = self.authorizer()?;
+        let state = &authorizer.view().state;
+        let now = authorizer.now();
+
+        let stop = stop.map(|stop| match complete_twin(&stop, &report, now) {
+            Some(twin) if stop.state == StopState::Collecting => twin.clone(),
+            _ => stop,
+        });
+        let is_recorded = freeze_to_sign(FreezeTarget::Everything, state, now).is_none();
+        let is_complete = (stop.as_ref()).is_some_and(|stop| stop.state != StopState::Collecting);
+        let headline = match &stop {
+            None if is_recorded && authorizer.health().problem().is_some() => {
+                Headline::AsOfLastSync
+            }
+            _ if is_recorded => Headline::Recorded,
+            Some(stop) => Headline::Progress(stop),
+            None => Headline::Ended,
+        };
+
+        let mut freezes = state.grants.freezes(now.max(state.now));
+        let recorded = freezes.find(|(target, _)| **target == FreezeTarget::Everything);
+        let recorded_until = recorded.map(|(_, freeze)| freeze.until);
+        let pending_until = stop.as_ref().and_then(|stop| stop.denies_until);
+
+        let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
+        let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
+        let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
+        Ok(StopSummary {
+            subject: FreezeTarget::Everything,
+            stopped: is_recorded || is_complete,
+            sentence: headline.to_string(),
+            frozen_until: recorded_until.max(pending_until),
+            stops: Vec::from_iter(stop),
+            returns: None,
+            also_signed: committed.also_signed.clone(),
+            other_stops: committed.other_stops.clone(),
+            not_reached,
+            warnings: warnings.iter().map(ToString::to_string).collect(),
+        })
+    }
+
+    /// The warnings that any kind of stop can have.
+    fn stop_warnings<'a>(
+        &self,
+        also_signed: &'a [AlsoSigned],
+        is_unrecorded: bool,
+    ) -> Vec<Warning<'a>> {
+        let mut warnings = Vec::from_iter(also_signed.iter().map(Warning::AlsoSigned));
+        if is_unrecorded && Replication::of(self).doubts_clock() {
+            warnings.push(Warning::ClockInDoubt);
+        }
+        warnings
+    }
+}
+
+/// Finds a complete pending stop that does the same as `stop`, and lasts for at least another day.
+fn complete_twin<'a>(
+    stop: &StopProgress,
+    report: &'a NodeReport,
+    now: Timestamp,
+) -> Option<&'a StopProgress> {
+    report.pending_stops.iter().find(|other| {
+        other.state == StopState::Pending
+            && other.kind == stop.kind
+            && other.subject == stop.subject
+            && other.remaining_grants.is_empty()
+            && other
+                .denies_until
+                .is_none_or(|until| until > now.saturating_add(Seconds::DAY))
+    })
+}
+
+fn frozen_until(standing: &Standing) -> Option<Timestamp> {
+    let recorded = standing.freezes.iter().map(|freeze| freeze.until);
+    let unrecorded = standing
+        .unrecorded_stops
+        .iter()
+        .filter(|stop| stop.reason == CheckReason::Frozen);
+    recorded
+        .chain(unrecorded.filter_map(|stop| stop.until))
+        .max()
+}
