@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use super::dormant::is_lost;
 use super::planner::imagined;
 use crate::authorization::{Authorizer, DenialCause, Period, Standings};
 use crate::ledger::signing::ProposalDraft;
@@ -51,6 +52,8 @@ pub struct VoteForecast {
     pub proposal: ProposalId,
     /// When it passes; `None` if it does not.
     pub passes_at: Option<Timestamp>,
+    /// Whether it can't take effect after the decision, even if all who have not rejected it approve.
+    pub is_lost: bool,
 }
 
 /// When one grant allows, with and without a decision.
@@ -167,12 +170,20 @@ impl Consequences {
             .proposals
             .get(vote.id)
             .and_then(|vote| vote.ended.as_ref());
+        let is_lost_afterwards = |id| {
+            // A vote that ends while the decision waits is judged as it is today.
+            let later = decided.proposals.get(id).filter(|it| it.ended.is_none());
+            match (later, state.proposals.get(id)) {
+                (Some(later), _) => is_lost(&decided, later, decided.now),
+                (None, today) => today.is_some_and(|today| is_lost(state, today, now)),
+            }
+        };
         let mut found = Self {
             decided_at: decided.now,
             waits: waits_until.is_some(),
             changes: Vec::new(),
             unchanged: Vec::new(),
-            open_votes: forecasts(&with, action, &others),
+            open_votes: forecasts(&with, action, &others, is_lost_afterwards),
             superseded: superseded.map(|other| other.id).collect(),
             failure: end.and_then(|end| end.failure.clone()),
         };
@@ -219,7 +230,12 @@ impl Consequences {
 }
 
 /// How those of `votes` that share a subject with `action` have ended in `future`.
-fn forecasts(future: &State, action: &Action, votes: &BTreeSet<ProposalId>) -> Vec<VoteForecast> {
+fn forecasts(
+    future: &State,
+    action: &Action,
+    votes: &BTreeSet<ProposalId>,
+    is_lost: impl Fn(ProposalId) -> bool,
+) -> Vec<VoteForecast> {
     if action.matter() == Matter::Order {
         return Vec::new();
     }
@@ -241,6 +257,7 @@ fn forecasts(future: &State, action: &Action, votes: &BTreeSet<ProposalId>) -> V
             (ProposalStatus::Passed, Some(end)) => Some(end.at),
             _ => None,
         },
+        is_lost: is_lost(vote.id),
     };
     votes.into_iter().map(forecast).collect()
 }

@@ -60,6 +60,8 @@ pub use past::past_of;
 pub use planner::{PlanError, Planner, StopCounter, add_kept};
 pub use prospect::Prospect;
 #[doc(hidden)]
+pub use prospect::check_approval;
+#[doc(hidden)]
 pub use releases::only_retires;
 #[doc(hidden)]
 pub use reversal::{outlasting_grants, reversals};

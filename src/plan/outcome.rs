@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::dormant::is_lost;
 use super::renewal::last_renewal;
 use crate::authorization::Standings;
-use crate::guards::{is_defeated, is_outgrown};
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::time::Timestamp;
@@ -18,7 +18,7 @@ pub enum ProposalOutcome {
     Waiting,
     /// It has passed. If it gave a grant, that grant or its renewal has not ended.
     Approved,
-    /// It ended without passing, or the remaining voters can't make it pass.
+    /// It ended without passing, or the remaining voters can't make it take effect.
     Refused,
     /// Its grant has expired, or was revoked or replaced by one with another scope.
     Ended,
@@ -28,9 +28,7 @@ impl ProposalOutcome {
     #[must_use]
     pub fn of(state: &State, vote: &ProposalState, now: Timestamp) -> Self {
         match vote.status {
-            ProposalStatus::Open if !is_defeated(state, vote) && !is_outgrown(state, vote) => {
-                Self::Waiting
-            }
+            ProposalStatus::Open if !is_lost(state, vote, now) => Self::Waiting,
             ProposalStatus::Passed => {
                 let grant = last_renewal(state, vote.id);
                 match Standings::of(state).grant(grant, now.max(state.now)) {

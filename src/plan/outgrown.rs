@@ -1,14 +1,15 @@
 //! Votes that can't pass because other members were admitted after they opened, and proposing them again.
 
+use super::dormant::is_lost;
 use crate::guards;
 use crate::ledger::signing::ProposalDraft;
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::kind::ProposalKind;
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};
-use crate::rules::tally::OtherVotes;
 use crate::values::id::ProposalId;
 use crate::values::key::PublicKey;
+use crate::values::time::Timestamp;
 
 /// Whether those who may vote on a proposal are too few to pass it, or were at its end.
 pub fn lacks_voters(state: &State, proposal: &ProposalState) -> bool {
@@ -94,10 +95,9 @@ pub(super) fn is_stranded_admission(state: &State, proposal: &ProposalState) -> 
 }
 
 /// An open admission that can still pass.
-pub(super) fn admission_under_way(state: &State) -> Option<ProposalId> {
+pub(super) fn admission_under_way(state: &State, now: Timestamp) -> Option<ProposalId> {
     let found = state.proposals.open().find(|vote| {
-        vote.content.action.kind() == ProposalKind::AddNode
-            && state.shortfalls(vote, OtherVotes::Approve).is_empty()
+        vote.content.action.kind() == ProposalKind::AddNode && !is_lost(state, vote, now)
     });
     found.map(|vote| vote.id)
 }

@@ -61,7 +61,7 @@ pub enum Prospect {
 }
 
 /// The guards on anyone's approval. Signing and prospects share them, so nobody is asked for what would be refused.
-pub(super) fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
+pub fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
     Hazard::check_approval(state, vote)?;
     // The host does not apply this guard: an earlier release may sign such a ballot, and a complete stop is final.
     if let Some(target) = stop_target(&vote.content.action)

@@ -181,7 +181,7 @@ impl Renewal {
 }
 
 /// A grant, and then each grant of the same subject that replaced the one before.
-pub(super) fn successors(state: &State, grant: GrantId) -> impl Iterator<Item = GrantId> {
+pub fn successors(state: &State, grant: GrantId) -> impl Iterator<Item = GrantId> {
     std::iter::successors(Some(grant), |id| {
         let old = state.grants.get(*id)?;
         let (by, _) = old.ended?;

@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 
 use super::action::{Action, Matter};
 use super::kind::GrantKind;
-use super::state::State;
+use super::machine::effect::effect;
+use super::refusal::Refusal;
+use super::state::{ProposalState, State};
 use crate::values::id::{ProposalId, Subject};
 use crate::values::time::Timestamp;
 
@@ -20,6 +22,18 @@ impl State {
         self.with_open_votes(related)
             .settled(Timestamp::MAX)
             .into_owned()
+    }
+
+    /// Why the rules could not carry out an open vote if it passed at `at`. A stop is exempt, because it may count among
+    /// the peers although this ledger lacks the grant that it names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn failure_of(&self, vote: &ProposalState, at: Timestamp) -> Option<Refusal> {
+        let action = &vote.content.action;
+        if vote.ended.is_some() || action.is_stop() {
+            return None;
+        }
+        effect(self, vote.id, action, at.max(self.now)).err()
     }
 
     /// Returns a clone in which only `votes` are ever decided.

@@ -176,7 +176,11 @@ fn a_vote_that_singles_out_a_model_during_a_freeze_of_everything_outlasts_the_li
     let (mut group, _) = approved(&[1; 3]);
     let leftover = say(&mut group, 0, freeze("x", 3));
     group.pass(&[0, 1], freeze_everything());
-    assert!(is_dormant(&group.state, group.proposal(leftover)));
+    assert!(is_dormant(
+        &group.state,
+        group.proposal(leftover),
+        group.now
+    ));
 
     let deliberate = say(&mut group, 0, revoke("x"));
     let target = FreezeTarget::Everything;

@@ -6,6 +6,7 @@
 mod crossing_votes;
 mod freezes;
 mod grants;
+mod lost_votes;
 mod reversals;
 mod revocations;
 mod split_stops;
@@ -31,7 +32,7 @@ use althing::plan::offers::OpenStops;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{GrantId, ProposalId, State, Subject, Timestamp};
+use althing::{GrantId, ProposalId, Subject, Timestamp};
 
 impl Timeline<'_> {
     /// Everything that people should know now, the most urgent first.
@@ -75,6 +76,7 @@ impl Timeline<'_> {
                         notices.extend(notifier.outlasted(event));
                     } else {
                         notices.extend(notifier.open_vote(event));
+                        notices.extend(notifier.lost_vote(event));
                         notices.extend(notifier.returning(event));
                         notices.extend(notifier.freeze_instead(event));
                         notices.extend(notifier.lapsed_revocations(event));
@@ -103,11 +105,12 @@ impl Timeline<'_> {
 
 /// For each grant, the first open vote that would take its place. A thousand reviews can be due at once, so the open
 /// votes are read only once.
-fn successors(state: &State) -> BTreeMap<GrantId, ProposalId> {
+fn successors(state: &SettledState<'_>) -> BTreeMap<GrantId, ProposalId> {
     let mut successors = BTreeMap::new();
     for vote in state.proposals.open() {
         if let Some((_, terms)) = vote.content.action.grants()
-            && !is_dormant(state, vote)
+            && !terms.replaces.is_empty()
+            && !is_dormant(state, vote, state.at)
         {
             for replaced in &terms.replaces {
                 successors.entry(*replaced).or_insert(vote.id);

@@ -234,7 +234,7 @@ impl Planner<'_> {
             // The member's ballot may have superseded the other vote.
             let matters = self.find(other.id).is_ok_and(|(state, other)| {
                 matches!(other.status, ProposalStatus::Open | ProposalStatus::Passed)
-                    && !is_dormant(state, other)
+                    && !is_dormant(state, other, self.now)
             });
             if matters && !self.imagined.contains(&other.id) {
                 plan.cautions.push(caution);
@@ -287,7 +287,7 @@ impl Planner<'_> {
             return;
         }
         // One at a time, or the new votes would strand each other as the first ones did.
-        if let Some(other) = outgrown::admission_under_way(&self.signed) {
+        if let Some(other) = outgrown::admission_under_way(&self.signed, self.now) {
             plan.cautions.push(Caution::AdmissionUnderWay(other));
         } else if let Ok((_, step)) =
             self.proposal_step(&outgrown::again(vote), Some(&Prose::default()), false)

@@ -257,7 +257,7 @@ impl Planner<'_> {
         let refusal = Refusal::OthersVoted;
         let hint = if !is_disowned(vote) {
             refusal.hint().unwrap_or_default()
-        } else if is_dormant(state, vote) {
+        } else if is_dormant(state, vote, self.now) {
             "you have rejected it, so it waits for nobody and ends at its deadline; nothing more is needed"
         } else {
             "you have rejected it, but it can still pass; ask those who approve it to reject it too"

@@ -12,7 +12,6 @@ use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::plan::dormant::is_dormant;
-use althing::plan::outgrown::is_outgrown;
 use althing::records::RefusedBatches;
 use althing::{NodeId, Subject, Timestamp};
 use althing_hosting::SentStatement;
@@ -172,8 +171,7 @@ impl Status<'_> {
         let Situation { state, names, .. } = self.situation;
         match (notice.topic, state.proposals.get(notice.proposal_id)) {
             (_, Some(vote)) if self.revokes_nothing(vote) => true,
-            (Topic::Vote, Some(vote)) => is_outgrown(state, vote),
-            (Topic::Objection, Some(vote)) => is_dormant(state, vote),
+            (Topic::Objection, Some(vote)) => is_dormant(state, vote, state.at),
             (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
             _ => notice.is_early,
         }

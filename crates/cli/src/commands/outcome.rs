@@ -2,6 +2,7 @@
 
 use althing::authorization::{Permission, Standings};
 use althing::plan::Prospect;
+use althing::plan::dormant::is_lost;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, GrantTerms, ProposalStatus, State};
@@ -80,6 +81,9 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
         let mut text = Text::of(format!("Proposed. {needs}"));
         if let Some(sooner) = sooner {
             text.line(sooner);
+        }
+        if is_lost(state, vote, state.at) {
+            return text;
         }
         let id = layout::id(state, vote.id);
         let until = match state.has_approved(vote, vote.content.proposer) {

@@ -11,9 +11,8 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
-use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::{Intent, Plan, PlanStep, StatementDraft, Wish};
+use althing::plan::{Intent, Plan, PlanStep, StatementDraft, Wish, check_approval};
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
 use althing::values::label::Prose;
@@ -222,7 +221,7 @@ impl PageSource<'_> {
     /// What the reader's approval of an open vote would do, or why a guard refuses it.
     pub(super) fn if_approved(&self, vote: &ProposalState) -> IfApproved {
         // The proposal's card already shows a refusal that applies to every voter.
-        if vote.ended.is_some() || Hazard::check_approval(&self.state, vote).is_err() {
+        if vote.ended.is_some() || check_approval(&self.state, vote).is_err() {
             return IfApproved::default();
         }
         match self.plan(&Intent::vote(vote.id, Decision::Approve, Prose::default())) {

@@ -19,7 +19,7 @@ impl Settlement {
     /// When the vote ended; `None` while it can pass. A lost vote is described as of its opening, because its
     /// correction may change the use before it closes.
     pub(crate) fn of(state: &State, vote: &ProposalState) -> Option<Self> {
-        if is_lost(state, vote) {
+        if is_voted_down(state, vote) {
             return Some(Self {
                 at: vote.opened_at,
                 entry: vote.entry,
@@ -33,7 +33,7 @@ impl Settlement {
     }
 }
 
-fn is_lost(state: &State, vote: &ProposalState) -> bool {
+fn is_voted_down(state: &State, vote: &ProposalState) -> bool {
     match Outcome::of(vote) {
         Outcome::Open => is_defeated(state, vote),
         outcome => outcome == Outcome::Rejected,
@@ -48,7 +48,7 @@ pub(crate) fn correction<'a>(
 ) -> Option<&'a ProposalState> {
     let (_, terms) = lost.content.action.grants()?;
     // A failed review rejects the use itself, so no later proposal counts as a corrected version of it.
-    if !is_lost(state, lost) || has_failed(state, lost) {
+    if !is_voted_down(state, lost) || has_failed(state, lost) {
         return None;
     }
     let own = index.use_of_vote(lost)?;

@@ -188,7 +188,10 @@ impl Notice {
 
     /// Whether a list shows it to this reader. Advice for some members is left out for the others.
     pub fn is_shown_to(&self, member: Option<NodeId>) -> bool {
-        let is_advice = matches!(self.topic, Topic::FreezeInstead | Topic::RevocationLapsed);
+        let is_advice = matches!(
+            self.topic,
+            Topic::FreezeInstead | Topic::ProposeAgain | Topic::RevocationLapsed
+        );
         !is_advice || member.is_none_or(|member| self.concerns(member))
     }
 }

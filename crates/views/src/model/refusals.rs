@@ -158,7 +158,10 @@ fn new_grant(state: &State, kind: GrantKind, subject: &Subject, context: &Contex
         && !subject.as_str().starts_with("urn:agent:")
         && kinds.all(|kind| state.grants.of(*kind, subject).is_empty());
 
-    match admitting.iter().find(|vote| !is_dormant(state, vote)) {
+    match admitting
+        .iter()
+        .find(|vote| !is_dormant(state, vote, state.now))
+    {
         Some(vote) => Remedy::Vote(vote.id),
         None if !admitting.is_empty() => Remedy::Rejected,
         None if is_new_model => limits_for(context).map_or(Remedy::Unknown, Remedy::Propose),

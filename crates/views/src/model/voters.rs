@@ -1,5 +1,6 @@
 //! Whose votes count, and whom a proposal still waits for.
 
+use crate::SettledState;
 use althing::plan::dormant::is_dormant;
 use althing::rules::state::{CastVote, Elector, ProposalState};
 use althing::rules::tally::Tally;
@@ -63,8 +64,8 @@ impl Count {
 }
 
 /// The members whose votes an open proposal waits for.
-pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
-    if proposal.ended.is_some() || is_dormant(state, proposal) {
+pub fn awaited(state: &SettledState<'_>, proposal: &ProposalState) -> Vec<NodeId> {
+    if proposal.ended.is_some() || is_dormant(state, proposal, state.at) {
         return Vec::new();
     }
 

@@ -8,7 +8,7 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
 use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
-use althing::plan::dormant::is_dormant;
+use althing::plan::dormant::{is_dormant, is_lost};
 use althing::plan::renewal::overtaking_grant;
 use althing::plan::{Prospect, outlasting_grants, reversals};
 use althing::rules::state::ProposalState;
@@ -51,9 +51,8 @@ pub(super) fn outlasting(
 
 fn can_pass(state: &SettledState<'_>, vote: &ProposalState) -> bool {
     match state.prospect(vote) {
-        Prospect::CannotPass { .. } | Prospect::Refused { .. } => false,
         Prospect::PassesAtDeadline { .. } => true,
-        _ => !is_dormant(state, vote),
+        _ => !is_lost(state, vote, state.at) && !is_dormant(state, vote, state.at),
     }
 }
 

@@ -23,9 +23,11 @@ impl Notifier<'_> {
             is_running(state, &content.action, &content.parameters)
                 && correction_deadline(state, proposal).is_none()
         };
+        let awaited = awaited(state, proposal);
         // A dormant vote is still open, but is not going to pass. Only the members who still approve it are notified,
         // and only of the objections to it. It stays in view, though, while a running use awaits its correction.
-        let is_dormant = is_dormant(state, proposal) && !awaits_correction();
+        let is_dormant =
+            awaited.is_empty() && is_dormant(state, proposal, self.now) && !awaits_correction();
         if outgrown::can_be_proposed_again(state, proposal)
             || is_dormant && state.tally(proposal).approving.is_empty()
         {
@@ -34,13 +36,7 @@ impl Notifier<'_> {
 
         let mut vote = Notice::new(Topic::Vote, "until", event, self.proposed(proposal));
         vote.at = proposal.deadline;
-        if outgrown::is_outgrown(state, proposal) {
-            vote.detail = OUTGROWN.to_owned();
-            vote.audience = Some(Vec::new());
-            return vec![vote];
-        }
 
-        let awaited = awaited(state, proposal);
         let name_of = |node: NodeId| self.names.person(node);
         let waiting = match listed(awaited.iter().copied().map(name_of)) {
             Some(names) => format!("Waiting for {names}."),
@@ -118,7 +114,7 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    fn proposed(&self, vote: &ProposalState) -> String {
+    pub(super) fn proposed(&self, vote: &ProposalState) -> String {
         format!(
             "Proposed: {}",
             words::headline(self.state, self.names, vote)

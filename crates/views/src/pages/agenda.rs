@@ -24,7 +24,6 @@ use crate::wording::endings;
 use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::words::{capitalized, shortened};
-use althing::plan::outgrown::is_outgrown;
 use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -134,12 +133,7 @@ impl Today<'_> {
                 votes.disputed.push(id);
             } else if is_for_reader(notice) {
                 votes.awaiting_reader.push(id);
-            } else if self
-                .state
-                .proposals
-                .get(id)
-                .is_some_and(|vote| !is_outgrown(self.state, vote))
-            {
+            } else {
                 votes.others.push(id);
             }
         }
@@ -213,7 +207,7 @@ impl Today<'_> {
         }
     }
 
-    /// Votes that can no longer pass, because the members have changed.
+    /// Votes that can no longer pass, although nobody has rejected them.
     fn to_propose_again(&self) -> Markup {
         let notices = Vec::from_iter(self.notices.iter().filter(|notice| {
             let proposal = self.state.proposals.get(notice.proposal_id);

@@ -24,10 +24,12 @@ impl Notice {
     #[must_use]
     pub fn with_warnings(&self, state: &SettledState<'_>, names: &Names<'_>) -> Self {
         let mut notice = self.clone();
-        let is_about_vote = matches!(
-            self.topic,
-            Topic::Objection | Topic::Reminder | Topic::Vote | Topic::ProposeAgain
-        );
+        let is_about_vote = match self.topic {
+            Topic::Objection | Topic::Reminder | Topic::Vote => true,
+            // Only its button leads to a signature.
+            Topic::ProposeAgain => !self.remedies.is_empty(),
+            _ => false,
+        };
         if is_about_vote && let Some(vote) = state.proposals.get(self.proposal_id) {
             for warning in
                 consequences::of_passing(state, names, state.denials.as_ref(), vote, state.at)

@@ -46,11 +46,13 @@ pub fn open_vote(
         let id = layout::id(state, revocation.id);
         warnings.push(format!("It would undo the revocation {id}."));
     }
+    let refusal = progress::refusal(state, vote);
     let is_doubtful = (vote.content.action.grants().is_some() && !warnings.is_empty())
+        || refusal.is_some()
         || notices
             .iter()
             .any(|it| it.topic == Topic::Returning && it.proposal_id == vote.id);
-    for warning in warnings {
+    for warning in warnings.into_iter().chain(refusal) {
         text.warning(escaped(warning.trim_start()));
     }
 
@@ -138,7 +140,11 @@ fn mix_ups(state: &State, names: &Names<'_>, vote: &ProposalState) -> Vec<String
 }
 
 /// For a vote that will pass at its deadline, says whose approval would pass it immediately.
-pub fn passes_now(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
+pub fn passes_now(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    vote: &ProposalState,
+) -> Option<String> {
     if !matches!(Prospect::of(state, vote), Prospect::PassesAtDeadline { .. }) {
         return None;
     }

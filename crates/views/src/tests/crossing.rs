@@ -42,15 +42,17 @@ fn everyone_is_told_while_a_revoked_model_would_return() {
     approve(&mut group, &[2, 3, 4], revocation);
     assert_eq!(told(&group, Topic::Returning), [0, 1, 2, 3, 4]);
     assert!(today(&group).contains("fraud was revoked, but an open vote"));
-
-    group.vote(2, renewal, Decision::Abstain).unwrap();
-    assert!(notice(&group, Topic::Returning).is_none());
     assert!(
         notice(&group, Topic::Vote)
             .unwrap()
             .detail
             .contains("would undo the revocation")
     );
+
+    group.vote(2, renewal, Decision::Abstain).unwrap();
+    assert!(notice(&group, Topic::Returning).is_none());
+    assert!(notice(&group, Topic::Vote).is_none());
+    assert_eq!(told(&group, Topic::ProposeAgain), [0, 1]);
 }
 
 #[test]

@@ -30,7 +30,8 @@ fn a_bare_need_of_one_approval_names_exactly_those_who_pass_it_at_once() {
                     let (state, vote) = (&group.state, group.proposal(id));
                     let said = needs(&super::settled(&group), &Names::of(state), vote);
                     let name = state.members.name_of(group.id(member));
-                    let decides = deciders(state, vote).contains(&group.id(member));
+                    let decides =
+                        deciders(&super::settled(&group), vote).contains(&group.id(member));
 
                     let (first, rest) = said.split_once('.').unwrap();
                     let is_bare =

@@ -10,6 +10,7 @@ mod effects;
 mod endings;
 mod forms;
 mod history;
+mod lost_votes;
 mod margins;
 mod mistakes;
 mod pages;

@@ -7,7 +7,7 @@ use super::names::Names;
 use super::words::{self, allows_any_tool};
 use crate::layout;
 use althing::plan::dormant::is_dormant;
-use althing::plan::{Consequences, GrantChange, Prospect, VoteForecast};
+use althing::plan::{Consequences, GrantChange, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
 
 /// The most rows that show neither a change nor a vote that passes.
@@ -67,10 +67,8 @@ impl Afterwards {
         let mut votes = Vec::from_iter(&found.open_votes);
         // The list is cut short, so a lost vote must not hide a live one.
         votes.sort_by_cached_key(|it| {
-            state
-                .proposals
-                .get(it.proposal)
-                .is_some_and(|vote| is_dormant(state, vote))
+            let vote = state.proposals.get(it.proposal);
+            it.is_lost || vote.is_some_and(|vote| is_dormant(state, vote, now))
         });
         let votes = votes
             .into_iter()
@@ -170,12 +168,8 @@ fn open_vote(
             layout::distance(now, at)
         ),
         (Some(at), None) => format!("the open vote {id} passes {}", layout::distance(now, at)),
-        (None, _) => match Prospect::of(state, vote) {
-            Prospect::CannotPass { .. } | Prospect::Refused { .. } => {
-                format!("the open vote {id} can't pass as it is")
-            }
-            _ => format!("the open vote {id} passes only if more members approve"),
-        },
+        (None, _) if forecast.is_lost => format!("the open vote {id} can't pass as it is"),
+        (None, _) => format!("the open vote {id} passes only if more members approve"),
     };
     Some(AfterwardsRow {
         mark: forecast.passes_at.map(|_| '!'),

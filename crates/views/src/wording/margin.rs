@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::progress::{awaited, least_weight, refusal, rules_of};
+use crate::SettledState;
+use althing::plan::dormant::is_dormant;
 use althing::plan::{Plan, PlanStep, Prospect, crossing};
 use althing::rules::policy::Rule;
 use althing::rules::state::ProposalState;
@@ -114,8 +116,11 @@ impl Margin {
     }
 }
 
-/// The members whose single approval would pass an open vote at once.
-pub fn deciders(state: &State, vote: &ProposalState) -> Vec<NodeId> {
+/// The members whose single approval would pass an open vote at once, unless it waits for nobody.
+pub fn deciders(state: &SettledState<'_>, vote: &ProposalState) -> Vec<NodeId> {
+    if is_dormant(state, vote, state.at) {
+        return Vec::new();
+    }
     let mut members = match Prospect::of(state, vote) {
         Prospect::NeedsMore {
             approvals: Some(1),

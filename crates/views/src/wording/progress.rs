@@ -8,16 +8,16 @@ use crate::model::outcome::Outcome;
 use crate::model::switch_off::passed_stops;
 pub use crate::model::voters::awaited;
 use crate::text;
-use althing::guards::{Hazard, is_defeated};
-use althing::plan::Prospect;
+use althing::guards::is_defeated;
 use althing::plan::dormant::{is_abandoned, is_dormant};
 use althing::plan::stale::is_stale;
+use althing::plan::{Prospect, check_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::policy::Rule;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::{OtherVotes, Shortfall};
 use althing::values::share::Share;
-use althing::{Action, Decision, NodeId, ProposalStatus, State, Timestamp};
+use althing::{Action, Decision, NodeId, ProposalStatus, Refusal, State, Timestamp};
 
 /// The smallest weight from 1 to `total` that satisfies `is_enough`, or `total` if none does.
 pub(super) fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
@@ -195,7 +195,7 @@ fn by_count(state: &State, proposal: &ProposalState) -> String {
 
 /// For an open freeze: "Not frozen yet. Needs one more approval, from bea or cid."
 pub fn freeze_status(
-    state: &State,
+    state: &SettledState<'_>,
     proposal: &ProposalState,
     at: Timestamp,
     names: &Names<'_>,
@@ -243,8 +243,36 @@ pub const OUTGROWN: &str =
 
 /// Why approvals of an open vote are refused, if they are.
 pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {
-    let hazard = Hazard::check_approval(state, proposal).err()?;
+    let hazard = check_approval(state, proposal).err()?;
     Some(format!("Further approving votes are refused: {hazard}."))
+}
+
+/// Why the rules could not carry out an open vote, if they could not.
+fn failure(state: &SettledState<'_>, vote: &ProposalState) -> Option<String> {
+    let cause = match state.failure_of(vote, state.at)? {
+        Refusal::ParentNotLive => "the grant that it delegates from has ended".to_owned(),
+        Refusal::NotFrozen => "the freeze has ended".to_owned(),
+        Refusal::UnknownMember { .. } => "the member has left".to_owned(),
+        other => other.to_string(),
+    };
+    Some(format!("It can't take effect: {cause}."))
+}
+
+/// Why an open vote is lost, if no member's change of mind could save it.
+pub(crate) fn obstacle(state: &SettledState<'_>, vote: &ProposalState) -> Option<String> {
+    if vote.ended.is_some() {
+        return None;
+    }
+    let shortage = || {
+        let unmet = state.shortfalls(vote, OtherVotes::Approve);
+        Some(format!(
+            "It can no longer pass. At best, {}.",
+            unmet.first()?
+        ))
+    };
+    refusal(state, vote)
+        .or_else(|| failure(state, vote))
+        .or_else(shortage)
 }
 
 /// Says so if an open vote on an approval has too many rejections, and members can still take them back.
@@ -260,13 +288,17 @@ pub(crate) fn defeat(state: &State, names: &Names<'_>, vote: &ProposalState) -> 
 }
 
 /// Why an open vote would not do what its terms suggest.
-pub(crate) fn caveat(state: &State, names: &Names<'_>, proposal: &ProposalState) -> Option<String> {
+pub(crate) fn caveat(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+) -> Option<String> {
     let terms = proposal
         .content
         .action
         .grants()
         .filter(|_| proposal.ended.is_none());
-    refusal(state, proposal)
+    obstacle(state, proposal)
         .or_else(|| defeat(state, names, proposal))
         .or_else(|| super::warnings::revived(state, names, terms?.1))
 }
@@ -276,14 +308,24 @@ pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) 
     worded(state, names, vote, &state.prospect(vote))
 }
 
-fn worded(state: &State, names: &Names<'_>, vote: &ProposalState, expected: &Prospect) -> String {
+fn worded(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    vote: &ProposalState,
+    expected: &Prospect,
+) -> String {
     if vote.ended.is_none() && is_stale(state, &vote.content) {
         return "The group has decided on this since, so this vote waits for nobody and ends at its deadline.".to_owned();
     }
     let is_promised = matches!(expected, Prospect::PassesAtDeadline { .. });
-    if !is_promised && is_dormant(state, vote) && is_abandoned(state, vote) {
+    if !is_promised && is_abandoned(state, vote) && is_dormant(state, vote, state.at) {
         return "Its proposer rejects it, so it waits for nobody and ends at its deadline."
             .to_owned();
+    }
+    if matches!(expected, Prospect::NeedsMore { .. })
+        && let Some(failure) = failure(state, vote)
+    {
+        return failure;
     }
     prospect(expected, &Margin::of(state, vote), names)
 }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::protocol::statements::open_stops;
+use althing::plan::check_approval;
 use althing::plan::stale::{grants_since, has_grant_since, is_dated_ahead, is_stale};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
@@ -148,6 +149,7 @@ pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> V
             && !is_dated_ahead(vote, state, now)
             && elector.is_some_and(|elector| elector.vote.is_none())
             && !is_stale(state, &vote.content)
+            && check_approval(state, vote).is_ok()
     };
     let open = state.proposals.open();
     open.filter(|vote| is_awaited(vote) && is_covered(vote, member, state))
