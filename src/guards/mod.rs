@@ -153,7 +153,7 @@ impl Hazard {
         }
     }
 
-    /// The approval of a stop whose other approvals may no longer be meant.
+    /// The acceptance of an offered stop whose other approvals may no longer be meant.
     pub(crate) fn stale_stop() -> Self {
         Self::contested(
             "this vote is left over from before the group's latest decision on its subject"

@@ -199,7 +199,7 @@ pub enum Caution {
     OtherGrant(ProposalId),
     /// This vote revokes the subject, and the member has not approved it.
     OpenRevocation(ProposalId),
-    /// This vote would freeze or revoke the subject of the grant.
+    /// This vote would freeze or revoke the subject of the grant, or something that the lift frees.
     OpenStop(ProposalId),
     /// The proposal lists files that do not reproduce its digest.
     WrongFileList,
@@ -225,6 +225,10 @@ pub enum Caution {
     VotedOtherwise(ProposalId),
     /// The plan leaves out the approval, because this grant for the same terms or version has been ended.
     GrantEnded(ProposalId),
+    /// This lift has passed since the stop was proposed, and the stop would undo it.
+    Lifted(ProposalId),
+    /// This stop stays open after a lift. It can still pass, but nobody is asked to approve it.
+    Leftover(ProposalId),
 }
 
 impl PlanStep {
@@ -255,18 +259,32 @@ impl PlanStep {
 
 impl Plan {
     /// Returns whether a member who agreed to `shown` need not be asked about this plan: it has the same drafts,
-    /// affects the same grants, and has no new objection. Nobody is asked twice about approving a stop.
+    /// affects the same grants, and has no new objection. Nobody is asked twice about approving a stop, unless the
+    /// group has lifted a freeze meanwhile.
     #[doc(hidden)]
     #[must_use]
     pub fn is_covered_by(&self, shown: &Self) -> bool {
         let approves_stop =
             |step: &PlanStep| step.action.is_stop() && step.decision() == Some(Decision::Approve);
-        if self.intent.is_stop() || self.steps.iter().all(approves_stop) {
+        if self.intent.is_stop() {
             return true;
+        }
+        if self.steps.iter().all(approves_stop) {
+            return self.undone_lift().is_none() || self.undone_lift() == shown.undone_lift();
         }
         let mut pairs = self.all_steps().zip(shown.all_steps());
         self.all_steps().count() == shown.all_steps().count()
             && pairs.all(|(new, old)| new.is_covered_by(old))
+    }
+
+    /// The lift that the plan would undo, because it approves a stop from before that lift.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn undone_lift(&self) -> Option<ProposalId> {
+        self.cautions.iter().find_map(|caution| match caution {
+            Caution::Lifted(lift) => Some(*lift),
+            _ => None,
+        })
     }
 
     /// The step that tells what becomes of `step`'s action: itself, or the approval of an identical stop that passes in

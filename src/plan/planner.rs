@@ -4,6 +4,7 @@
 //! imagined proposals leave it.
 
 mod extras;
+mod lifts;
 mod repeats;
 mod steps;
 

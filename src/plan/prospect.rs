@@ -6,7 +6,6 @@ use serde::Serialize;
 
 use super::Future;
 use super::crossing::undone_by;
-use super::stale::{is_lifted, stop_target};
 use crate::guards::{Hazard, match_urn};
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
@@ -63,12 +62,6 @@ pub enum Prospect {
 /// The guards on anyone's approval. Signing and prospects share them, so nobody is asked for what would be refused.
 pub fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
     Hazard::check_approval(state, vote)?;
-    // The host does not apply this guard: an earlier release may sign such a ballot, and a complete stop is final.
-    if let Some(target) = stop_target(&vote.content.action)
-        && is_lifted(state, &vote.content, &target)
-    {
-        return Err(Hazard::stale_stop());
-    }
     match_urn(&vote.content.action)
 }
 

@@ -2,6 +2,9 @@
 //!
 //! Members who stop a model in different words leave some votes open for a day. The group may decide the matter
 //! meanwhile, and one more approval of such a vote would then overturn that decision.
+//!
+//! A lift ends no vote, because no rule can tell a false alarm from a faulty version that was rolled back. Althing stops
+//! asking for the votes that are left over, and signs one only for a member who names its id.
 
 use crate::authorization::overtakes;
 use crate::guards::is_leftover;
@@ -32,6 +35,14 @@ pub fn is_stale(state: &State, stop: &Proposal) -> bool {
     stop_target(&stop.action).is_some_and(|target| is_stale_for(state, stop, &target))
 }
 
+/// Returns whether an open stop is [lifted](is_lifted) for its whole target.
+#[must_use]
+pub fn is_left_by_lift(state: &State, vote: &ProposalState) -> bool {
+    let stop = &vote.content;
+    vote.ended.is_none()
+        && stop_target(&stop.action).is_some_and(|target| is_lifted(state, stop, &target))
+}
+
 /// As [`is_stale`], for a part of the stop's target.
 pub(super) fn is_stale_for(state: &State, stop: &Proposal, target: &FreezeTarget) -> bool {
     is_lifted(state, stop, target)
@@ -44,17 +55,50 @@ pub(super) fn is_stale_for(state: &State, stop: &Proposal, target: &FreezeTarget
 /// the lift if it has another extent, as when members single out the faulty model or grant in order to free the rest.
 #[must_use]
 pub fn is_lifted(state: &State, stop: &Proposal, target: &FreezeTarget) -> bool {
-    let mut lifts = state.proposals.of_kinds(&[ProposalKind::LiftFreeze]);
-    lifts.retain(|lift| has_passed_since(lift, stop.created_at));
-    lifts.iter().any(|lift| {
-        let Action::LiftFreeze { target: frozen } = &lift.content.action else {
-            return false;
-        };
-        let has_same_extent = frozen == target && !is_for_one_grant(&stop.action);
-        let overlaps = frozen == target || [frozen, target].contains(&&FreezeTarget::Everything);
-        let mut later_freezes = freezes_since(state, frozen, stop.created_at);
-        has_same_extent || overlaps && later_freezes.next().is_some()
-    })
+    let mut lifts = lifts_since(state, stop.created_at);
+    lifts.any(|(_, frozen)| is_answered_by_lift(state, stop, target, frozen))
+}
+
+/// Returns whether a stop is [lifted](is_lifted) for `target` once the freeze on `frozen` is.
+pub(super) fn is_answered_by_lift(
+    state: &State,
+    stop: &Proposal,
+    target: &FreezeTarget,
+    frozen: &FreezeTarget,
+) -> bool {
+    let has_same_extent = frozen == target && !is_for_one_grant(&stop.action);
+    let mut later_freezes = freezes_since(state, frozen, stop.created_at);
+    has_same_extent || overlap(frozen, target) && later_freezes.next().is_some()
+}
+
+/// The latest lift that has passed since an open stop was proposed, and has freed something that the stop would deny.
+#[must_use]
+pub fn lift_since<'a>(state: &'a State, stop: &ProposalState) -> Option<&'a ProposalState> {
+    if stop.ended.is_some() {
+        return None;
+    }
+    let target = stop_target(&stop.content.action)?;
+    let lifts = lifts_since(state, stop.content.created_at);
+    let overlapping = lifts.filter(|(_, frozen)| overlap(frozen, &target));
+    overlapping.map(|(lift, _)| lift).last()
+}
+
+/// The lifts that have passed since `at`, each with its target.
+fn lifts_since(
+    state: &State,
+    at: Timestamp,
+) -> impl Iterator<Item = (&ProposalState, &FreezeTarget)> {
+    let lifts = state.proposals.of_kinds(&[ProposalKind::LiftFreeze]);
+    lifts
+        .into_iter()
+        .filter_map(move |lift| match &lift.content.action {
+            Action::LiftFreeze { target } if has_passed_since(lift, at) => Some((lift, target)),
+            _ => None,
+        })
+}
+
+pub(super) fn overlap(one: &FreezeTarget, other: &FreezeTarget) -> bool {
+    one == other || [one, other].contains(&&FreezeTarget::Everything)
 }
 
 /// Returns whether another freeze has passed since this one was proposed, and does as much.

@@ -1,7 +1,7 @@
 //! Which other votes a member is offered after its own stop.
 
 use althing::plan::Prospect;
-use althing::plan::dormant::is_dormant;
+use althing::plan::dormant::{is_dormant, is_lost};
 use althing::plan::offers::OpenStops;
 use althing::plan::stale::{is_stale, stop_target};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -206,12 +206,8 @@ fn a_lift_answers_every_vote_of_its_incident_whatever_the_wordings() {
         for leftover in leftovers {
             let vote = group.proposal(leftover);
             assert!(is_stale(&group.state, &vote.content));
-            assert_eq!(
-                Prospect::of(&group.state, vote),
-                Prospect::Refused {
-                    code: "grant.contested"
-                }
-            );
+            assert!(is_dormant(&group.state, vote, group.now));
+            assert!(!is_lost(&group.state, vote, group.now));
         }
     }
 }

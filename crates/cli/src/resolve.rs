@@ -5,16 +5,17 @@ use std::collections::BTreeSet;
 use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
 use althing::authorization::{Standings, VoteBrief};
-use althing::plan::dormant::is_moot_stop;
-use althing::plan::outcome::ProposalOutcome;
+use althing::plan::dormant::{is_lost, is_moot_stop};
+use althing::plan::stale::lift_since;
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
-use althing::{Action, GrantKind, ProposalStatus, Subject, SubjectName};
+use althing::{Action, GrantKind, ProposalStatus, Refusal, Subject, SubjectName};
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::inventory::system_kind;
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
+use althing_views::wording::offers::deed;
 
 /// The most proposals that an ambiguous name lists.
 const SHOWN_CHOICES: usize = 10;
@@ -139,9 +140,31 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
 /// open vote, or else its latest one.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
     preferred_proposal(state, text, |vote| {
-        ProposalOutcome::of(state, vote, state.now) == ProposalOutcome::Waiting
-            && !is_moot_stop(state, vote)
+        // Whoever means a lift whose freeze has just run out must not get a stop instead.
+        let is_late_lift = matches!(state.failure_of(vote, state.now), Some(Refusal::NotFrozen));
+        let is_alive = !is_lost(state, vote, state.now) && !is_moot_stop(state, vote);
+        is_alive || is_late_lift
     })
+}
+
+/// As [`proposal`], but a name never means a stop from before a lift. A late member who means the lift would undo it.
+pub fn proposal_to_vote_on<'a>(
+    state: &'a State,
+    text: &str,
+) -> Result<&'a ProposalState, CliError> {
+    let vote = proposal(state, text)?;
+    let mut by_id = state.proposals.with_id_prefix(text);
+    if lift_since(state, vote).is_none() || by_id.any(|other| other.id == vote.id) {
+        return Ok(vote);
+    }
+
+    let id = layout::id(state, vote.id);
+    let deed = deed(&Names::of(state).for_terminal(), &vote.content.action);
+    let message = format!(
+        "the lift has passed, and the vote that is still open would {deed}, so nothing was signed"
+    );
+    let hint = format!("if you mean that vote, run the command again with its id, {id}");
+    Err(CliError::new(ExitReason::Refused, "grant.contested", message).hint(hint))
 }
 
 /// As [`proposal`], but a lost vote counts like any other open one, because it is the likelier one to be withdrawn.

@@ -227,16 +227,21 @@ impl CliSession {
     /// # Errors
     /// `signing.declined` if the answer is no.
     pub fn confirm(&self, shown: &str) -> Result<(), CliError> {
+        self.show_and_ask(shown, "Sign this?", Answer::Yes)
+    }
+
+    /// As [`confirm`](Self::confirm), for terms that may be signed by mistake. The answer defaults to no.
+    pub fn confirm_warily(&self, shown: &str, question: &str) -> Result<(), CliError> {
+        self.show_and_ask(shown, question, Answer::No)
+    }
+
+    fn show_and_ask(&self, shown: &str, question: &str, usual: Answer) -> Result<(), CliError> {
         if !self.has_shown() {
             return Ok(());
         }
         // A failed write is harmless: a user who sees nothing won't confirm, and the report repeats the terms.
         let _ = write!(anstream::stderr(), "{shown}");
-        self.agree(
-            "Sign this?",
-            Answer::Yes,
-            ("signing.declined", "nothing was signed"),
-        )
+        self.agree(question, usual, ("signing.declined", "nothing was signed"))
     }
 
     /// Offers an optional step. Without a terminal, the answer is no.

@@ -34,6 +34,7 @@ impl Planner<'_> {
             };
             self.name_successor(plan, &vote);
             self.name_open_stops(plan, &vote);
+            self.name_lifts(plan, &vote);
             let mut decisions = plan.steps.iter().filter_map(|step| step.decision());
             if decisions.all(|decision| decision == Decision::Approve) {
                 self.name_wider_votes(plan, &vote);

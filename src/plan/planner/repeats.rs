@@ -7,6 +7,7 @@ use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_abandoned;
 use crate::plan::renewal::last_renewal;
 use crate::plan::repeat::{due_grant, is_same_grant, open_revocations, revocation_of};
+use crate::plan::stale::is_left_by_lift;
 use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
@@ -23,7 +24,9 @@ impl Planner<'_> {
             let is_same_text = draft.is_said_by(&vote.content);
             // The approval of a stop extends to identical stops anyway.
             if draft.action.is_stop() {
-                return is_same_text && vote.content.proposer == self.member;
+                return is_same_text
+                    && vote.content.proposer == self.member
+                    && !is_left_by_lift(state, vote);
             }
 
             let has_same_terms =

@@ -20,7 +20,10 @@ use althing_hosting::internal::Plans;
 use althing_hosting::internal::codes;
 use althing_views::layout::{self, Text, escaped};
 use althing_views::terminal::{self, Needs};
+use althing_views::wording::names::Names;
+use althing_views::wording::offers::deed;
 use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::words::capitalized;
 
 /// The options of a command that can show its plan without signing.
 #[derive(Debug, Args)]
@@ -152,7 +155,15 @@ pub fn agree(
     }
 
     let gap = if asks { "\n" } else { "" };
-    session.confirm(&format!("{}{gap}", shown.text))?;
+    let text = format!("{}{gap}", shown.text);
+    match (plan.undone_lift(), plan.steps.first()) {
+        (Some(_), Some(stop)) => {
+            let state = present_state(session)?;
+            let deed = deed(&Names::of(&state).for_terminal(), &stop.action);
+            session.confirm_warily(&text, &format!("{}?", capitalized(&escaped(&deed))))?;
+        }
+        _ => session.confirm(&text)?,
+    }
     // Others may have voted while the member was reading, so sync again. A stop is urgent and skips this.
     if asks && !intent.is_stop() {
         session.sync_again()?;

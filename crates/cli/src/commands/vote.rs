@@ -59,7 +59,7 @@ pub fn run(
     // The closure runs again if the ledger changes during the confirmation prompt, so print the note only once.
     let said_none_is_open = Once::new();
     vote.signing.run(session, output, &|state| {
-        let proposal = resolve::proposal(state, &vote.proposal)?;
+        let proposal = resolve::proposal_to_vote_on(state, &vote.proposal)?;
         if proposal.ended.is_some()
             && state
                 .proposals

@@ -103,7 +103,7 @@ def annual_review(site, people):
     give_reason(emil, "Untested on infants.")
     sign(emil)
     ben.click("button:has-text('Sign and')")
-    says(ben, "Nothing was signed. A colleague has rejected Früherkennung Sepsis (Kinder)", "#signing-result")
+    says(ben, "Nothing was signed. Colleagues have voted against Früherkennung Sepsis (Kinder)", "#signing-result")
     says(ben, "Emil Berg rejects: Untested on infants.", "[data-ballot]")
     check(not ben.is_checked("[value=approve]"), "an objection that is newer than the page clears the approval")
     for page in ben, chen:

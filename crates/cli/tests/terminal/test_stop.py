@@ -111,6 +111,21 @@ class Stop(unittest.TestCase):
         self.althing(f"{REVOKE} --as cy", code=3)
         self.assertEqual(self.althing("vote triage approve --as ada")["kind"], "revoke-model")
 
+    def test_enter_does_not_undo_a_lift_even_one_that_passes_during_the_question(self):
+        self.found()
+        revocation = self.althing(f"{REVOKE} --as ada", code=3)["stops"][0]["proposal"]
+        self.althing(f"{FREEZE} --as ada", code=3)
+        self.althing(f"{FREEZE} --as bo")
+        lift = self.althing("propose lift-freeze triage --title Mistake --approve --as ada")["proposal_id"]
+
+        with typed(self.runner, "vote", revocation, "approve", "--as", "cy") as terminal:
+            terminal.read_until("Sign this?")
+            self.althing(f"vote {lift} approve --as bo")
+            terminal.answer("", "")
+            terminal.answer("Revoke triage permanently? [y/N]", "")
+            self.assertEqual(terminal.exit_code(), 1)
+        self.assertTrue(self.is_allowed())
+
     def test_neither_enter_nor_quiet_nor_a_script_signs_an_offer(self):
         self.found()
         self.althing(f"{REVOKE} --as bo", code=3)

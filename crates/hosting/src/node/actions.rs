@@ -105,7 +105,8 @@ impl Node {
     }
 
     /// Prepares and commits a ballot in one step. The proposal may be a stop that is not recorded yet. A member's
-    /// latest ballot before the decision counts.
+    /// latest ballot before the decision counts. This also approves a stop from before a lift, of which only a
+    /// [prepared](Self::prepare) plan warns.
     ///
     /// # Errors
     /// As [`propose`](Self::propose), and if the proposal is unknown here or its vote is over.
@@ -148,7 +149,8 @@ impl Node {
     /// # Errors
     /// As [`prepare`](Self::prepare) and [`submit`](Self::submit). The code `plan.changed` means that the plan now has
     /// other drafts, affects other grants or has a new objection: prepare it again, and show that. A stop is never
-    /// refused for this. Statements that are kept for the host are not an error: see [`Committed::kept`].
+    /// refused for this, and a ballot on one only if the group has lifted a freeze meanwhile. Statements that are kept
+    /// for the host are not an error: see [`Committed::kept`].
     ///
     /// A plan is refused with `plan.other-group` or `plan.other-member` if it was prepared for someone else, and with
     /// `plan.committed` if it has already opened a vote.

@@ -1,10 +1,10 @@
 //! Members who say stop in different words, and the votes that they leave open.
 
-use althing::plan::Wish;
+use althing::plan::{Intent, Wish};
 use althing::rules::action::FreezeTarget;
 use althing::testing::actions::{freeze, model, revoke};
 use althing::values::label::Prose;
-use althing::{Action, ProposalId, Seconds};
+use althing::{Action, Decision, ProposalId, Seconds};
 use althing_hosting::internal::Plans;
 
 use crate::signing::{approve, propose, stop};
@@ -50,16 +50,15 @@ fn another_members_revocation_is_offered_and_signed_only_if_it_is_accepted() {
 }
 
 #[test]
-fn one_member_cannot_undo_a_lift_with_a_leftover_vote() {
+fn no_leftover_vote_undoes_a_lift_without_a_warning() {
     let world = World::new(3);
     let leftovers = [freeze("x", 3), revoke("x")].map(|action| say(&world, 1, action));
     freeze_and_lift(&world, 2);
 
     for leftover in leftovers {
-        assert_eq!(
-            approve(&world, 2, leftover).unwrap_err().code(),
-            "grant.contested"
-        );
+        let intent = Intent::vote(leftover, Decision::Approve, Prose::default());
+        let plan = world.node(2).unwrap().prepare(world.ids[2], &intent);
+        assert!(plan.unwrap().undone_lift().is_some());
     }
     for revokes in [true, false] {
         assert!(stop(&world, 2, revokes).other_stops().is_empty());

@@ -238,7 +238,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     ))
 }
 
-/// The rejections of open proposals that were recorded after entry `after`, keyed by proposal hash.
+/// The objections to open proposals that were recorded after entry `after`, keyed by proposal hash.
 pub(super) async fn objections(asker: Asker, mut parameters: Parameters) -> Answer {
     let after: u64 = parameters.require("after")?;
     let (authorizer, dir) = (asker.service.authorizer().await?, asker.service.dir.clone());

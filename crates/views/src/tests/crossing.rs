@@ -9,6 +9,7 @@ use super::{approve, settled};
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Timeline;
 use crate::wording::names::Names;
+use crate::wording::objections::objections_after;
 
 fn with_approved_model() -> TestGroup {
     let mut group = TestGroup::of(&[1; 5]);
@@ -138,4 +139,24 @@ fn split_votes_get_one_notice_and_none_after_a_lift() {
     assert!(notice(&group, Topic::Vote).is_none());
     group.wait_days(2);
     assert!(notice(&group, Topic::RevocationUnopposed).is_none());
+}
+
+#[test]
+fn a_page_warns_of_a_lift_even_if_it_was_opened_before() {
+    let mut group = with_approved_model();
+    let revocation = group.pass(&[0], actions::revoke("fraud"));
+    group.pass(&[0, 1, 2], actions::freeze("fraud", 3));
+    let opened_at = group.state.entries;
+    assert!(!card(&group, revocation).text().contains("lifted"));
+
+    let target = FreezeTarget::Subject(actions::model("fraud"));
+    group.pass(&[0, 1, 2, 3], Action::LiftFreeze { target });
+    assert!(
+        card(&group, revocation)
+            .text()
+            .contains("lifted the freeze")
+    );
+    let names = Names::of(&group.state);
+    let news = |entry| objections_after(&names, group.proposal(revocation), entry).len();
+    assert_eq!((news(opened_at), news(group.state.entries)), (1, 0));
 }

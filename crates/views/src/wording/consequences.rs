@@ -16,6 +16,7 @@ use crate::model::switch_off::{is_in_use, is_running};
 use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::stale::lift_since;
 use althing::plan::{Consequences, past_of, wider_votes};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -55,7 +56,8 @@ pub fn of_vote(
 ) -> Vec<String> {
     let (action, parameters) = (&vote.content.action, &vote.content.parameters);
     let found = Consequences::of_vote(state, vote, local, now);
-    let mut sentences = worded(state, names, action, parameters, &found, now);
+    let mut sentences = Vec::from_iter(undone_lift(state, names, vote));
+    sentences.extend(worded(state, names, action, parameters, &found, now));
     sentences.extend(model_files::doubts(state, action, parameters));
     sentences
 }
@@ -73,9 +75,21 @@ pub fn of_passing(
     }
     let found = Consequences::direct(state, vote, local, now);
     let action = &vote.content.action;
-    let mut sentences = worded(state, names, action, &vote.content.parameters, &found, now);
+    let mut sentences = Vec::from_iter(undone_lift(state, names, vote));
+    sentences.extend(worded(
+        state,
+        names,
+        action,
+        &vote.content.parameters,
+        &found,
+        now,
+    ));
     sentences.extend(model_files::doubts(state, action, &vote.content.parameters));
     sentences
+}
+
+fn undone_lift(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
+    warnings::lifted(names, lift_since(state, vote)?)
 }
 
 /// What a proposer must know before signing a draft.

@@ -3,6 +3,7 @@
 use super::names::Names;
 use crate::text::{escaped_lines, shortened};
 use althing::plan::outgrown;
+use althing::plan::stale::lift_since;
 use althing::rules::state::ProposalState;
 use althing::{Decision, NodeId, State};
 
@@ -57,11 +58,14 @@ impl Reason {
     }
 }
 
-/// The rejections that were recorded after an entry, in words.
+/// The rejections that were recorded after an entry, in words. A lift counts as an objection to the stops before it.
 pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
+    let lift = lift_since(names.state(), proposal)
+        .filter(|lift| lift.ended.as_ref().is_some_and(|end| end.entry > entry));
     rejections(&|node| names.voter(proposal.id, node), proposal)
         .filter(|reason| reason.entry > entry)
         .map(|reason| reason.single_line())
+        .chain(lift.and_then(|lift| super::warnings::lifted(names, lift)))
         .collect()
 }
 

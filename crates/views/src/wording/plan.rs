@@ -7,6 +7,7 @@ use super::afterwards::{Afterwards, SHOWN_CHANGES};
 use super::margin::Margin;
 use super::model_files;
 use super::names::Names;
+use super::offers::deed;
 use super::progress::{self, OUTGROWN};
 use super::reasons::in_quotes;
 use super::{changes, consequences, reversals, warnings};
@@ -14,9 +15,11 @@ use crate::layout;
 use crate::text::plural;
 use crate::wording::objections::earlier_objections;
 use althing::authorization::{Standings, VoteBrief};
+use althing::plan::dormant::is_dormant;
 use althing::plan::{
     Caution, Consequences, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft,
 };
+use althing::rules::state::ProposalState;
 use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State, Timestamp};
 
 /// A plan's data, with its sentences.
@@ -342,10 +345,25 @@ impl WordedPlan {
                 format!("Vote {} would revoke it. This does not approve that.", vote(id))
             }
             Caution::OpenStop(id) => {
-                let Some(stop) = state.proposals.get(*id).map(VoteBrief::of) else { return };
-                let verb = if stop.kind == ProposalKind::EmergencyFreeze { "freeze" } else { "revoke" };
-                let open = format!("Vote {} to {verb} it is open.", id.short());
-                if names.is_for_terminal() { open } else { format!("{open} {}", introduction(&stop, names)) }
+                let Some(stop) = state.proposals.get(*id) else { return };
+                self.suggest_before_lift(stop, state, names);
+                let open = format!("The open vote {} would {}.", id.short(), deed(names, &stop.content.action));
+                if names.is_for_terminal() { open } else { format!("{open} {}", introduction(&VoteBrief::of(stop), names)) }
+            }
+            Caution::Leftover(id) => {
+                let Some(stop) = state.proposals.get(*id) else { return };
+                self.suggest_before_lift(stop, state, names);
+                format!(
+                    "{} has proposed to {}. That vote, {}, stays open after the lift, but nobody is reminded of it.",
+                    names.person(stop.content.proposer),
+                    deed(names, &stop.content.action),
+                    id.short()
+                )
+            }
+            Caution::Lifted(id) => {
+                let Some(lift) = state.proposals.get(*id) else { return };
+                let Some(warning) = warnings::lifted(names, lift) else { return };
+                warning
             }
             Caution::UndoneBy(id) => {
                 let Some(other) = state.proposals.get(*id) else { return };
@@ -379,6 +397,32 @@ impl WordedPlan {
         }
         self.warnings.push(warning);
     }
+
+    /// A member who lifts a freeze may want a revocation to pass first, as after a rollback.
+    fn suggest_before_lift(&mut self, stop: &ProposalState, state: &State, names: &Names<'_>) {
+        let Some((_, terms)) = stop.content.action.revokes() else {
+            return;
+        };
+        let mut steps = self.plan.steps.iter();
+        let is_lift = steps.any(|step| step.action.kind() == ProposalKind::LiftFreeze);
+        let elector = stop.electorate.get(&self.plan.member);
+        let is_awaited = elector.is_some_and(|elector| elector.vote.is_none())
+            && !is_dormant(state, stop, self.plan.at);
+        if !is_lift || !is_awaited {
+            return;
+        }
+
+        let mut what = names.system(terms.subject.as_str());
+        if let Some(grant) = terms.grant_id.and_then(|id| state.grants.get(id))
+            && !grant.terms.scope.is_unrestricted()
+        {
+            what += &format!(" with {}", layout::scope(&grant.terms.scope));
+        }
+        self.hints.push(format!(
+            "To keep {what} from running, approve that first: althing vote {} approve",
+            layout::id(state, stop.id)
+        ));
+    }
 }
 
 /// Whether an action would allow something where no version of it may run yet. Rejecting that leaves nothing running.
@@ -404,6 +448,7 @@ pub(crate) const fn other_vote(caution: &Caution) -> Option<ProposalId> {
         | Caution::OpenRevocation(id)
         | Caution::UndoneBy(id)
         | Caution::Undoes(id)
+        | Caution::Leftover(id)
         | Caution::OpenStop(id) => Some(*id),
         Caution::Wider(wider) => Some(wider.proposal),
         _ => None,

@@ -10,7 +10,7 @@ pub use crate::model::voters::awaited;
 use crate::text;
 use althing::guards::is_defeated;
 use althing::plan::dormant::{is_abandoned, is_dormant};
-use althing::plan::stale::is_stale;
+use althing::plan::stale::{is_left_by_lift, is_stale};
 use althing::plan::{Prospect, check_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::policy::Rule;
@@ -314,6 +314,10 @@ fn worded(
     vote: &ProposalState,
     expected: &Prospect,
 ) -> String {
+    if is_left_by_lift(state, vote) {
+        let needs = prospect(expected, &Margin::of(state, vote), names);
+        return format!("{needs} Since the lift, nobody is reminded of it.");
+    }
     if vote.ended.is_none() && is_stale(state, &vote.content) {
         return "The group has decided on this since, so this vote waits for nobody and ends at its deadline.".to_owned();
     }

@@ -11,6 +11,7 @@ use crate::model::review;
 use althing::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
 use althing::rules::preview::percent;
+use althing::rules::state::ProposalState;
 use althing::{
     Action, GrantId, GrantTerms, Policy, ProposalId, ProposalKind, Requirement, Scope, State,
     Timestamp,
@@ -85,6 +86,18 @@ pub(super) fn other_vote(state: &State, names: &Names<'_>, id: ProposalId) -> St
         ),
         _ => id.short(),
     }
+}
+
+/// Warns whoever votes on a stop that `lift` has passed since.
+pub(super) fn lifted(names: &Names<'_>, lift: &ProposalState) -> Option<String> {
+    let Action::LiftFreeze { target } = &lift.content.action else {
+        return None;
+    };
+    Some(format!(
+        "The group lifted the freeze on {} at {}, after this was proposed.",
+        names.target(target),
+        names.moment(lift.ended.as_ref()?.at)
+    ))
 }
 
 pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) -> String {

@@ -9,6 +9,8 @@ use crate::commands::leases::running_here;
 use crate::output::CommandReport;
 use althing::authorization::{Fault, Role};
 use althing::keys::MlDsaVerifier;
+use althing::plan::dormant::is_abandoned;
+use althing::plan::stale::is_left_by_lift;
 use althing::rules::State;
 use althing::values::time::{Timestamp, elapsed};
 use althing::{ProposalId, ProposalKind};
@@ -256,8 +258,28 @@ impl StatusReport<'_> {
                 None => lists.push((title, body)),
             }
         }
+        lists.push(("Still open after a lift", self.leftovers()));
         lists.retain(|(_, body)| !body.is_empty());
         lists
+    }
+
+    /// The reader's own stops that a lift has left open. Nobody else is reminded of them, and they need no attention.
+    fn leftovers(&self) -> Text {
+        let Situation { state, names, .. } = self.status.situation;
+        let member = self.status.member;
+        let mut text = Text::new();
+        for vote in state.proposals.open() {
+            let proposer = vote.content.proposer;
+            if member.is_none_or(|member| member == proposer)
+                && is_left_by_lift(state, vote)
+                && !is_abandoned(state, vote)
+                && !self.status.is_outdated(vote)
+            {
+                let item = terminal::open_vote(state, names, vote, None, &self.status.notices);
+                text.hanging(items::id_label(state, vote.id), item);
+            }
+        }
+        text
     }
 
     fn section(&self, section: &StatusSection, stops: &mut Stops<'_>) -> (&'static str, Text) {

@@ -4,6 +4,7 @@ mod advice;
 mod deadlines;
 mod environments;
 mod interfaces;
+mod lifts;
 mod members;
 mod properties;
 mod repeats;

@@ -1,4 +1,4 @@
-// Nobody approves without seeing a rejection, even one that came after the page was opened.
+// Nobody approves without seeing a rejection, or the lift that a stop would undo, even if that came after the page was opened.
 /* global postJson, whileBusy, inputIn, notice, codeOf */
 /* exported refuseUnseenObjections */
 
@@ -23,7 +23,7 @@ async function refuseUnseenObjections(panel) {
   for (const part of disputed) inputIn(part, "[type=radio][value='']")?.click();
   if (!disputed.length) return;
   const names = disputed.flatMap((part) => part.closest("[data-heading]")?.getAttribute("data-heading") ?? []);
-  throw new Error(`Nothing was signed. A colleague has rejected ${names.join(" and ") || "this"} since you opened the page. Read why above, and choose again.`);
+  throw new Error(`Nothing was signed. Colleagues have voted against ${names.join(" and ") || "this"} since you opened the page. Read why above, and choose again.`);
 }
 
 // Forms that the server signs.

@@ -1,0 +1,93 @@
+//! The stops that are open across a lift, and which vote a name means.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Place, Says as _};
+
+const FREEZE: &str = "emergency-freeze triage --duration 1d";
+
+/// Has `ada` propose something and approve it.
+fn opened(place: &Place, what: &str) -> String {
+    let id = place.propose(what);
+    place.ok(&format!("vote {id} approve --as ada"));
+    id
+}
+
+fn has_caution(report: &Value, kind: &str, about: &str) -> bool {
+    let cautions = report["plan"]["cautions"].as_array().unwrap();
+    cautions.contains(&json!({"kind": kind, "about": about}))
+}
+
+#[test]
+fn a_stop_from_before_a_lift_is_signed_only_by_its_id() {
+    for is_before_freeze in [true, false] {
+        let place = Place::founded();
+        let grant = place.pass("authorize-model triage");
+        let revoke = || opened(&place, &format!("revoke-model triage --grant {grant}"));
+        let early = is_before_freeze.then(revoke);
+        place.pass(FREEZE);
+        let revocation = early.unwrap_or_else(revoke);
+        let lift = place.pass("lift-freeze triage");
+
+        let refused = place.run("vote triage approve --as dan").exits(3);
+        assert!(refused.stderr.contains(&revocation[..8]));
+        place.ok("check triage");
+
+        let report = place.json(&format!("vote {revocation} approve --as dan"));
+        assert!(has_caution(&report, "lifted", &lift));
+        place.run("check triage").exits(3);
+    }
+}
+
+#[test]
+fn a_leftover_is_listed_for_its_proposer_and_by_an_incomplete_stop_but_not_urged() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    let leftover = opened(&place, "revoke-model triage");
+    place.pass(FREEZE);
+    place.pass("lift-freeze triage");
+
+    let status = place.ok("status --as ada");
+    assert!(status.stdout.says(&leftover[..8]));
+    assert!(!status.stdout.contains("althing vote"));
+    assert!(!place.ok("status --as dan").stdout.contains(&leftover[..8]));
+
+    let stop = place.run("stop triage --revoke --reason Unsafe --as dan --json");
+    let report = stop.exits(3).json();
+    assert!(has_caution(&report, "leftover", &leftover));
+    assert_eq!(report["other_stops"], json!([]));
+}
+
+#[test]
+fn a_name_does_not_mean_a_revocation_because_the_freeze_has_run_out() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    place.pass("emergency-freeze triage --duration 1m");
+    opened(&place, "lift-freeze triage");
+    let revocation = opened(&place, "revoke-model triage");
+
+    for _ in 0..60 {
+        place.tick();
+    }
+    assert_ne!(place.run("vote triage approve --as dan").code, 0);
+    assert_eq!(place.status(&revocation), "open");
+}
+
+#[test]
+fn a_name_means_the_delegation_whose_parent_is_in_force() {
+    let place = Place::founded();
+    let parent = place.pass("authorize-agent planner");
+    place.pass(&format!("delegation helper --parent {parent}"));
+    let lost = opened(&place, "renew helper");
+    place.pass("renew planner");
+    assert_eq!(
+        place.json(&format!("proposal show {lost}"))["outcome"],
+        "refused"
+    );
+
+    let again = opened(&place, "renew helper");
+    assert_eq!(
+        place.json("vote helper approve --as dan")["proposal_id"],
+        again
+    );
+}

@@ -1,0 +1,71 @@
+//! What a plan says about the stops that are open across a lift. Only people can tell whether those are still wanted.
+
+use super::Planner;
+use crate::plan::dormant::is_lost;
+use crate::plan::stale::{is_answered_by_lift, is_left_by_lift, lift_since, overlap, stop_target};
+use crate::plan::{Caution, Plan, Prospect};
+use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::kind::Decision;
+use crate::rules::state::ProposalState;
+
+impl Planner<'_> {
+    /// `vote` is one that the plan's steps are about.
+    pub(super) fn name_lifts(&self, plan: &mut Plan, vote: &ProposalState) {
+        let mut decisions = plan.steps.iter().filter_map(|step| step.decision());
+        if decisions.any(|decision| decision != Decision::Approve) {
+            return;
+        }
+
+        let mut found = Vec::new();
+        let action = &vote.content.action;
+        if let (Action::LiftFreeze { target }, None) = (action, &vote.ended) {
+            found = self.stops_that_outlast(target);
+        } else if let Some(lift) = lift_since(&self.signed, vote) {
+            found.push(Caution::Lifted(lift.id));
+        } else if let Some(target) = stop_target(action) {
+            let mut steps = plan.steps.iter().map(|step| plan.effective(step));
+            if steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. })) {
+                found = self.leftovers(&target);
+            }
+        }
+
+        // A stop can have a step for each kind of grant.
+        found.retain(|caution| !plan.cautions.contains(caution));
+        plan.cautions.extend(found);
+    }
+
+    /// Every open stop that would undo some of a lift.
+    fn stops_that_outlast(&self, frozen: &FreezeTarget) -> Vec<Caution> {
+        let state = &self.signed;
+        let stops = self.open_stops_of(frozen).map(|(stop, target)| {
+            if is_answered_by_lift(state, &stop.content, &target, frozen) {
+                Caution::Leftover(stop.id)
+            } else {
+                Caution::OpenStop(stop.id)
+            }
+        });
+        stops.collect()
+    }
+
+    /// The stops that an incomplete one would join or offer, were it not for a lift.
+    fn leftovers(&self, wanted: &FreezeTarget) -> Vec<Caution> {
+        let state = &self.signed;
+        let stops = self.open_stops_of(wanted).filter(|(stop, _)| {
+            is_left_by_lift(state, stop)
+                && state.tally(stop).approve > 0
+                && !is_lost(state, stop, self.now)
+        });
+        stops.map(|(stop, _)| Caution::Leftover(stop.id)).collect()
+    }
+
+    /// The open stops that overlap with `target`, each with its own target.
+    fn open_stops_of(
+        &self,
+        target: &FreezeTarget,
+    ) -> impl Iterator<Item = (&ProposalState, FreezeTarget)> {
+        self.signed.proposals.open().filter_map(move |vote| {
+            let own = stop_target(&vote.content.action)?;
+            overlap(&own, target).then_some((vote, own))
+        })
+    }
+}
