@@ -10,6 +10,7 @@ use super::stale::{
 use crate::authorization::kinds_of;
 use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::grants::Freeze;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::ProposalState;
 use crate::values::id::{GrantId, NodeId};
@@ -134,7 +135,8 @@ impl<'a> OpenStops<'a> {
     /// Returns whether the group still allows something that `stop` would stop. A local block doesn't count.
     #[must_use]
     pub fn is_needed(&self, stop: &Action) -> bool {
-        stop_target(stop).is_some_and(|target| self.both_stop_something(&target, stop, stop))
+        stop_target(stop)
+            .is_some_and(|target| self.both_stop_something(&target, stop, stop, |_| true))
     }
 
     fn helps(&self, vote: &ProposalState, wanted: &Action) -> bool {
@@ -147,16 +149,34 @@ impl<'a> OpenStops<'a> {
             return false;
         };
 
-        self.both_stop_something(&target, wanted, other)
+        // In a freeze's last day, members have to decide what follows it. The votes that they opened before it passed
+        // were answered by it, even if it is short.
+        let tomorrow = self.now.saturating_add(Seconds::DAY);
+        let answers = |freeze: &Freeze| freeze.until > tomorrow || freeze.from >= vote.opened_at;
+
+        self.both_stop_something(&target, wanted, other, answers)
             && self.state.tally(vote).approve > 0
             && is_worth_approving(self.state, vote, self.now)
             // An earlier vote to freeze everything would undo the lift of one model, too.
             && !is_stale_for(self.state, &vote.content, &target)
     }
 
-    /// Returns whether `target` may still run under a grant that both actions stop.
-    fn both_stop_something(&self, target: &FreezeTarget, one: &Action, other: &Action) -> bool {
+    /// Returns whether `target` may still run under a grant that both actions stop, given the freezes that count.
+    fn both_stop_something(
+        &self,
+        target: &FreezeTarget,
+        one: &Action,
+        other: &Action,
+        counts: impl Fn(&Freeze) -> bool,
+    ) -> bool {
         let state = self.state;
+        let mut freezes = state.grants.freezes(self.now);
+        if freezes.any(|(frozen, freeze)| {
+            [target, &FreezeTarget::Everything].contains(&frozen) && counts(freeze)
+        }) {
+            return false;
+        }
+
         let complete = self
             .votes
             .iter()
@@ -164,18 +184,9 @@ impl<'a> OpenStops<'a> {
         let complete = Vec::from_iter(complete.map(|(vote, _)| &vote.content.action));
 
         let FreezeTarget::Subject(subject) = target else {
-            let recorded = state
-                .grants
-                .freezes(self.now)
-                .map(|(frozen, _)| frozen.clone());
-            let pending = complete.into_iter().filter_map(stop_target);
-            return recorded
-                .chain(pending)
-                .all(|frozen| frozen != FreezeTarget::Everything);
+            let mut pending = complete.into_iter().filter_map(stop_target);
+            return pending.all(|frozen| frozen != FreezeTarget::Everything);
         };
-        if state.grants.is_frozen(subject, self.now) {
-            return false;
-        }
 
         let mut live = GrantKind::ALL
             .iter()

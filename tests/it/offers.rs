@@ -172,6 +172,20 @@ fn no_vote_from_before_a_lift_or_a_revocation_is_offered() {
 }
 
 #[test]
+fn the_last_day_of_a_freeze_brings_offers_of_the_votes_that_were_opened_during_it() {
+    for (days, hours, is_offered) in [(3, 47, false), (3, 49, true), (1, 0, true)] {
+        let (mut group, grant) = approved(&[1; 3]);
+        say(&mut group, 0, revoke_grant(grant));
+        group.pass(&[0, 1], freeze("x", days));
+        group.wait(hours * 3_600);
+        let during = say(&mut group, 0, revoke("x"));
+
+        let expected = Vec::from_iter(is_offered.then_some((during, true)));
+        assert_eq!(offers(&group, 1, &freeze("x", 3)), expected);
+    }
+}
+
+#[test]
 fn a_vote_that_singles_out_a_model_during_a_freeze_of_everything_outlasts_the_lift() {
     let (mut group, _) = approved(&[1; 3]);
     let leftover = say(&mut group, 0, freeze("x", 3));

@@ -63,8 +63,8 @@ impl StopOutcome {
             .map(|stop| (stop.proposal, stop.kind))
     }
 
-    /// While the subject may still run, the other open votes that would stop it. Those that the member's approval
-    /// would pass come first. [`Node::vote`] approves one.
+    /// While the subject may still run, or its freeze ends within a day, the other open votes that would stop it. Those
+    /// that the member's approval would pass come first. [`Node::vote`] approves one.
     #[must_use]
     pub fn other_stops(&self) -> &[OtherStop] {
         &self.summary.other_stops
