@@ -1,5 +1,7 @@
 //! Votes that can't pass because other members were admitted after they opened, and proposing them again.
 
+use std::collections::BTreeSet;
+
 use super::dormant::is_lost;
 use crate::guards;
 use crate::ledger::signing::ProposalDraft;
@@ -58,6 +60,15 @@ pub fn can_be_proposed_again(state: &State, proposal: &ProposalState) -> bool {
     is_outgrown(state, proposal)
         && offered_key(action).is_none_or(|key| !state.members.knows_key(key))
         && !later.any(takes_its_place)
+}
+
+/// Whether the members, their weights or their roles have changed since a vote opened.
+#[must_use]
+pub fn has_other_members(state: &State, vote: &ProposalState) -> bool {
+    let today = state.members.iter();
+    let electors = vote.electorate.iter();
+    let today = BTreeSet::from_iter(today.map(|(id, it)| (id, it.weight, &it.roles)));
+    today != BTreeSet::from_iter(electors.map(|(id, it)| (*id, it.weight, &it.roles)))
 }
 
 /// The same proposal under a title of its own, so that it does not count as the one that is still open.

@@ -2,9 +2,10 @@
 
 use super::Planner;
 use crate::authorization::Standings;
-use crate::guards::{is_defeated, is_outgrown};
+use crate::guards::is_outgrown;
 use crate::ledger::signing::ProposalDraft;
-use crate::plan::dormant::is_abandoned;
+use crate::plan::dormant::{is_abandoned, is_lost};
+use crate::plan::outgrown::has_other_members;
 use crate::plan::renewal::last_renewal;
 use crate::plan::repeat::{due_grant, is_same_grant, open_revocations, revocation_of};
 use crate::plan::stale::is_left_by_lift;
@@ -31,8 +32,10 @@ impl Planner<'_> {
 
             let has_same_terms =
                 vote.content.action == draft.action && draft.has_parameters_of(&vote.content);
-            // With another title or description, a member can make a new case for terms that were voted down.
-            let would_split = || approves && !is_defeated(state, vote);
+            // With another title or description, a member can make a new case for terms that were voted down, or put
+            // them to today's members.
+            let would_split =
+                || approves && !is_lost(state, vote, self.now) && !has_other_members(state, vote);
             has_same_terms && (is_same_text || would_split()) && self.can_join(vote)
         });
         let best = repeats.min_by_key(|vote| std::cmp::Reverse(state.tally(vote).approve));

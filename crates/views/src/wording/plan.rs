@@ -16,6 +16,7 @@ use crate::text::plural;
 use crate::wording::objections::earlier_objections;
 use althing::authorization::{Standings, VoteBrief};
 use althing::plan::dormant::is_dormant;
+use althing::plan::outgrown::has_other_members;
 use althing::plan::{
     Caution, Consequences, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft,
 };
@@ -321,6 +322,9 @@ impl WordedPlan {
         let vote = |id: &ProposalId| warnings::other_vote(state, names, *id);
         let warning = match caution {
             Caution::Repeat(id) if self.plan.steps.iter().any(|step| step.vote.is_some()) => {
+                if state.proposals.get(*id).is_some_and(|open| has_other_members(state, open)) {
+                    self.hints.push("The members have changed since. To put it to today's members, give it another title.".to_owned());
+                }
                 format!("An identical proposal, {}, is already open, so no second vote is opened.", id.short())
             }
             Caution::AlreadyPassed(id) => format!(
