@@ -229,6 +229,8 @@ pub enum Caution {
     Lifted(ProposalId),
     /// This stop stays open after a lift. It can still pass, but nobody is asked to approve it.
     Leftover(ProposalId),
+    /// This open vote would replace a grant that the delegation comes from, and so end the delegation.
+    ReplacesParent(ProposalId),
 }
 
 impl PlanStep {

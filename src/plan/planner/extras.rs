@@ -1,7 +1,9 @@
 //! What a member also signs or is told, so that its votes don't work against each other.
 
+use std::collections::BTreeSet;
+
 use super::Planner;
-use crate::plan::dormant::{is_dormant, is_moot_stop};
+use crate::plan::dormant::{is_dormant, is_lost, is_moot_stop};
 use crate::plan::offers::{SHORTEST_FREEZE, could_freeze, is_worth_approving};
 use crate::plan::reversal::{contemporaries, undoes};
 use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown, wider_votes};
@@ -39,6 +41,7 @@ impl Planner<'_> {
             if decisions.all(|decision| decision == Decision::Approve) {
                 self.name_wider_votes(plan, &vote);
                 self.name_reversals(plan, &vote);
+                self.name_replacements_of_parent(plan, &vote);
             }
             if !self.signed.has_approved(&vote, self.member) {
                 continue;
@@ -241,6 +244,25 @@ impl Planner<'_> {
                 plan.cautions.push(caution);
             }
         }
+    }
+
+    /// A delegation ends with the grant that it names, even if a renewal takes that grant's place.
+    fn name_replacements_of_parent(&self, plan: &mut Plan, vote: &ProposalState) {
+        let Action::Delegation { parent, .. } = &vote.content.action else {
+            return;
+        };
+        let state = &self.signed;
+        let mut ancestors = BTreeSet::from([*parent]);
+        ancestors.extend(state.grants.lineage(*parent).filter_map(|it| it.parent));
+
+        let replacements = state.proposals.open().filter(|other| {
+            let granted = other.content.action.grants();
+            granted.is_some_and(|(_, terms)| !terms.replaces.is_disjoint(&ancestors))
+                && !self.imagined.contains(&other.id)
+                && !is_lost(state, other, self.now)
+        });
+        plan.cautions
+            .extend(replacements.map(|other| Caution::ReplacesParent(other.id)));
     }
 
     /// A freeze needs fewer approvals, so members who are too few to revoke may still be able to pause the subject.

@@ -369,6 +369,10 @@ impl WordedPlan {
                 let Some(warning) = warnings::lifted(names, lift) else { return };
                 warning
             }
+            Caution::ReplacesParent(id) => format!(
+                "Vote {} would replace the grant that this delegates from, and so end this delegation. If it passes, propose the delegation again.",
+                vote(id)
+            ),
             Caution::UndoneBy(id) => {
                 let Some(other) = state.proposals.get(*id) else { return };
                 let Some(warning) = reversals::undone_by(state, names, other) else { return };
@@ -453,6 +457,7 @@ pub(crate) const fn other_vote(caution: &Caution) -> Option<ProposalId> {
         | Caution::UndoneBy(id)
         | Caution::Undoes(id)
         | Caution::Leftover(id)
+        | Caution::ReplacesParent(id)
         | Caution::OpenStop(id) => Some(*id),
         Caution::Wider(wider) => Some(wider.proposal),
         _ => None,
