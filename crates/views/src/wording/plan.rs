@@ -345,8 +345,14 @@ impl WordedPlan {
             Caution::Restoring(id) => format!("Vote {} stays open. If it passes, it allows again what this revokes.", vote(id)),
             Caution::OtherGrant(id) => format!("Vote {} stays open. It is about another version or use.", vote(id)),
             Caution::OpenRevocation(id) => {
-                self.hints.push(format!("To approve the revocation too: althing vote {} approve", id.short()));
-                format!("Vote {} would revoke it. This does not approve that.", vote(id))
+                // A freeze that lacks approvals is followed by offers, which have this command.
+                let mut steps = self.plan.steps.iter().map(|step| self.plan.effective(step));
+                if !steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. })) {
+                    self.hints.push(format!("To approve the revocation too: althing vote {} approve", id.short()));
+                }
+                let revoked = state.proposals.get(*id).and_then(|open| open.content.action.revokes()?.1.grant_id);
+                let what = revoked.map_or_else(|| "it".to_owned(), |grant| format!("{} {}", names.grant_noun(), grant.short()));
+                format!("Vote {} would revoke {what}. This does not approve that.", vote(id))
             }
             Caution::OpenStop(id) => {
                 let Some(stop) = state.proposals.get(*id) else { return };
