@@ -6,6 +6,7 @@
 //! `ALTHING_SCHEDULES` sets the number of random schedules, `ALTHING_FIRST_SEED` where they start, and
 //! `ALTHING_DEPTH` the length up to which all schedules are tried. `ALTHING_SEARCH_SECONDS` limits the random ones.
 
+mod advice;
 #[path = "../../tests/lives/budget.rs"]
 mod budget;
 mod oracle;
