@@ -40,6 +40,10 @@ class Deployment:
         self.member_ids: dict[str, str] = {}
         self.ledger_id = ""
         self.grants: dict[str, str] = {}
+        self.leftover = ""
+        """The revocation that the prelude's lift has left open."""
+        self.earlier_freeze = ""
+        """The prelude's freeze, which is not the stop that the seed judges."""
         self.tokens: dict[str, str] = {}
         """For each server, the token of its clients."""
 
@@ -128,6 +132,24 @@ class Deployment:
                 can_vote = machine.name == self.plan.voter(machine.member) or machine.store == "node"
                 self[machine.name].copy_key(all_keys, machine.member, can_vote)
         shutil.rmtree(all_keys)
+
+    def play_prelude(self) -> None:
+        """Has a bare majority freeze the subject for a day, which is the freeze's last one, and perhaps lift that."""
+        if self.plan.prelude == "lift":
+            revocation = ["propose", f"revoke-{self.plan.subject_kind}", SUBJECT, "--title", "Unsafe", "--approve"]
+            self.leftover = self[self.plan.voter(HOST)].must(*revocation, "--as", HOST)["proposal_id"]
+        self.earlier_freeze = self._pass("emergency-freeze", SUBJECT, "--duration", "1d")
+        if self.plan.prelude == "lift":
+            self._pass("lift-freeze", SUBJECT)
+
+    def _pass(self, *terms: str) -> str:
+        members = self.plan.members
+        first, *others = members[: len(members) // 2 + 1]
+        proposal = ["propose", *terms, "--title", "Earlier incident", "--approve", "--as", first]
+        vote: str = self[self.plan.voter(first)].must(*proposal)["proposal_id"]
+        for member in others:
+            self[self.plan.voter(member)].must("vote", vote, "approve", "--as", member)
+        return vote
 
     def _start_servers(self) -> None:
         others = [name for name in self.addresses if name != HOST]

@@ -23,7 +23,11 @@ STALLS = ("stall-disk", "stall-syncs")
 FILLS = ("fill-disk", "fill-disk-with-records")
 
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python", "embedded"]
-Wording = Literal["freeze", "revoke", "freeze-everything", "freeze-for-a-day", "revoke-the-grant"]
+Wording = Literal[
+    "freeze", "revoke", "freeze-everything", "freeze-for-a-day", "revoke-the-grant", "approve-the-leftover"
+]
+Prelude = Literal["lift", "last-day"]
+"""An earlier incident: a freeze that was lifted while a revocation stayed open, or one that is in its last day."""
 Moment = Literal["start", "before", "midway", "after"]
 """When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""
 
@@ -87,6 +91,7 @@ class Plan:
     """Whether embedded nodes wait only two seconds for their database, instead of the default."""
     words: tuple[Wording, ...] = ()
     """If given, each signer types its own command once, in a terminal, instead of repeating a common one."""
+    prelude: Prelude | None = None
 
     def embeds(self, machine: str) -> bool:
         return Entrance("embedded", machine) in self.entrances
@@ -152,6 +157,7 @@ class Plan:
         details = [
             self.deployment,
             *laptops,
+            *([f"prelude: {self.prelude}"] if self.prelude else []),
             f"{stop} the {self.subject_kind} at {', '.join(self.signers)}",
             f"watch {' '.join(map(str, self.entrances))}",
             *([f"{self.limit}'s limit"] if self.limit else []),

@@ -137,6 +137,20 @@ def _own_words_with_fast_clock(random: Random, plan: Plan) -> Plan:
     return replace(plan, faults=(Fault("shift-clock", plan.signers[0], amount=80),))
 
 
+def _after_lift(random: Random, plan: Plan) -> Plan:
+    """The revocation that is left over must neither take the members' approvals nor stand in their way."""
+    return replace(_own_words(random, plan), prelude="lift")
+
+
+def _leftover_by_id(random: Random, plan: Plan) -> Plan:
+    return replace(_typed_once(random, plan, ["approve-the-leftover"]), prelude="lift")
+
+
+def _on_last_day(random: Random, plan: Plan) -> Plan:
+    """The stop has to outlast the freeze, so nobody asks for only a day."""
+    return replace(_typed_once(random, plan, [*_STOP_COMMANDS, "revoke-the-grant"]), prelude="last-day")
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -161,6 +175,11 @@ SERIES: list[list[tuple[str, Theme]]] = [
         ("cluster", _own_words),
         ("servers", _own_words_with_fast_clock),
         ("serverless", _own_words_with_fast_clock),
+    ],
+    [
+        (deployment, theme)
+        for deployment in _HOSTED
+        for theme in (_on_last_day, _after_lift, _on_last_day, _leftover_by_id)
     ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""

@@ -33,6 +33,10 @@ class Plans(unittest.TestCase):
         drawn = {(entrance.kind, plan.revokes, plan.limit) for plan in PLANS for entrance in plan.entrances}
         self.assertEqual(len(drawn), 7 * 2 * 3)
 
+    def test_a_revocation_and_a_freeze_meet_after_each_prelude(self):
+        drawn = {plan.prelude for plan in PLANS if plan.words == ("revoke", "freeze")}
+        self.assertEqual(drawn, {None, "lift", "last-day"})
+
     def test_the_faults_that_are_drawn_are_those_that_can_be_injected(self):
         methods = inspect.getmembers(Nemesis, inspect.isfunction)
         injected = {name for name, method in methods if name[0] != "_" and "fault" in method.__annotations__}

@@ -56,6 +56,8 @@ class Trial:
         self._auditor = Auditor(self._deployment)
         self._nemesis = Nemesis(self._deployment, self._workload, self._auditor)
 
+        if self._plan.prelude == "lift":
+            self._deployment.play_prelude()
         self._nemesis.strike("start")
         self._workload.start()
         if not self._workload.watched_changes:
@@ -66,6 +68,8 @@ class Trial:
         self._nemesis.prepare()
         self._history.append(Note(time.monotonic(), "READY: every entrance says yes"))
 
+        if self._plan.prelude == "last-day":
+            self._deployment.play_prelude()
         self._nemesis.strike("before")
         *first_signers, last_signer = self._plan.signers
         for signer in first_signers:

@@ -1,6 +1,7 @@
 """Members who each say stop once, in their own words. Nobody repeats a command."""
 
 import time
+from datetime import datetime, timedelta, timezone
 
 from deployment import SUBJECT, Deployment
 from history import Command, Signed
@@ -27,6 +28,7 @@ class Typists:
             "freeze-everything": ["stop", "*", *reason],
             "freeze-for-a-day": ["propose", "emergency-freeze", SUBJECT, "--duration", "1d", *approval],
             "revoke-the-grant": ["propose", revoke, SUBJECT, "--grant", self._deployment.grants[SUBJECT], *approval],
+            "approve-the-leftover": ["vote", self._deployment.leftover, "approve"],
         }[wording]
 
     def type(self, signer: str, key: str) -> None:
@@ -65,7 +67,12 @@ class Typists:
 
     def _denies(self, signer: str) -> bool:
         """An exit code of 3 can follow an accepted offer that is milder. Offline, this check delivers nothing."""
-        return self._deployment[signer].run("check", SUBJECT, "--offline").code == 3
+        check = ["check", SUBJECT, "--offline"]
+        if self._deployment.plan.prelude == "last-day":
+            # The earlier freeze denies anyway, so ask about the time after its end.
+            later = datetime.now(timezone.utc) + timedelta(hours=25)
+            check += ["--at", later.strftime("%Y-%m-%dT%H:%M:%SZ")]
+        return self._deployment[signer].run(*check).code == 3
 
     def _close(self, signer: str) -> None:
         terminal = self._open.pop(signer)
