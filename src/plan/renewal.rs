@@ -10,6 +10,7 @@ use crate::authorization::Standings;
 use crate::model_files::{ModelContents, ProposedFiles};
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
+use crate::rules::ended_grant::EndedGrant;
 use crate::rules::grants::{CheckReason, Grant};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::ProposalState;
@@ -170,8 +171,10 @@ impl Renewal {
         };
         match (old.kind, old.parent) {
             (_, Some(parent)) => Action::Delegation {
-                // A renewed delegation gets its parent's current grant.
-                parent: successors(state, parent).last().unwrap_or(parent),
+                // If no grant covers it, the rules say what is wrong with the parent's latest.
+                parent: longest_parent(state, parent, &terms.scope, state.now)
+                    .or_else(|| successors(state, parent).last())
+                    .unwrap_or(parent),
                 terms,
             },
             (GrantKind::Model, None) => Action::AuthorizeModel(terms),
@@ -204,8 +207,54 @@ pub fn overtaking_grant(state: &State, vote: &ProposalState) -> Option<GrantId> 
     })
 }
 
+/// When a grant ends or has ended, by itself or with its parent. The maximum if it has no end.
+#[must_use]
+pub fn ends_at(state: &State, id: GrantId) -> Timestamp {
+    EndedGrant::of(&state.grants, id).map_or(Timestamp::MAX, |end| end.at)
+}
+
+/// The grant that a delegation from `parent` is renewed under: the longest of that agent's grants that cover `scope`.
+#[must_use]
+pub fn longest_parent(
+    state: &State,
+    parent: GrantId,
+    scope: &Scope,
+    now: Timestamp,
+) -> Option<GrantId> {
+    let old = state.grants.get(parent)?;
+    let current = successors(state, parent).last();
+    let is_usable = |id: &GrantId| {
+        let covers = |grant: &Grant| {
+            grant.state(now) == CheckReason::Granted && scope.is_within(&grant.terms.scope)
+        };
+        state.grants.get(*id).is_some_and(covers) && ends_at(state, *id) > now
+    };
+    let grants = state.grants.live(old.kind, &old.terms.subject, now);
+    let usable = grants.into_iter().filter(is_usable);
+    usable.max_by_key(|id| (ends_at(state, *id), Some(*id) == current))
+}
+
+/// The delegations from a grant that have not ended.
+#[must_use]
+pub fn delegations(state: &State, parent: GrantId, now: Timestamp) -> Vec<GrantId> {
+    // Only agents delegate, and a thousand models can be up for renewal.
+    let grants = &state.grants;
+    if grants
+        .get(parent)
+        .is_none_or(|grant| grant.kind == GrantKind::Model)
+    {
+        return Vec::new();
+    }
+    let all = grants.delegates();
+    all.flat_map(|delegate| grants.live(GrantKind::Delegation, delegate, now))
+        .filter(|id| grants.get(*id).is_some_and(|it| it.parent == Some(parent)))
+        .filter(|id| ends_at(state, *id) > now)
+        .collect()
+}
+
 /// The last of a grant's renewals with the same scope, or the grant itself.
-pub(super) fn last_renewal(state: &State, id: GrantId) -> GrantId {
+#[must_use]
+pub fn last_renewal(state: &State, id: GrantId) -> GrantId {
     let scope = |id| state.grants.get(id).map(|grant| &grant.terms.scope);
     let renewals = successors(state, id).take_while(|next| scope(*next) == scope(id));
     renewals.last().unwrap_or(id)

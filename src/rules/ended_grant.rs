@@ -30,6 +30,29 @@ pub struct EndedGrant {
 }
 
 impl EndedGrant {
+    /// The first end, past or future, of a grant or of one that it is delegated from. A parent wins a tie.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(grants: &Grants, id: GrantId) -> Option<Self> {
+        let grant = grants.get(id)?;
+        let expiry = grant.expires_at.map(|at| Self::by(grants, id, None, at));
+        let decision = grant
+            .ended
+            .map(|(by, at)| Self::by(grants, id, Some(by), at));
+        let parent = grant.parent.and_then(|parent| Self::of(grants, parent));
+        let ends = [parent, expiry, decision];
+        ends.into_iter().flatten().min_by_key(|end| end.at)
+    }
+
+    fn by(grants: &Grants, grant: GrantId, decision: Option<ProposalId>, at: Timestamp) -> Self {
+        Self {
+            grant,
+            at,
+            revoked_by: decision.filter(|by| grants.get(*by).is_none()),
+            replaced_by: decision.filter(|by| grants.get(*by).is_some()),
+        }
+    }
+
     /// The newest grant that covered `context`, if it has ended and the verdict names a grant for another scope.
     #[must_use]
     pub fn find(
@@ -53,11 +76,6 @@ impl EndedGrant {
             CheckReason::Expired => (None, grant.expires_at?),
             _ => return None,
         };
-        Some(Self {
-            grant: id,
-            at: end,
-            revoked_by: decision.filter(|by| grants.get(*by).is_none()),
-            replaced_by: decision.filter(|by| grants.get(*by).is_some()),
-        })
+        Some(Self::by(grants, id, decision, end))
     }
 }

@@ -12,6 +12,7 @@ pub mod outcome;
 pub mod refusals;
 pub mod register;
 pub mod renewal;
+pub mod renewal_step;
 pub mod review;
 pub mod standing;
 pub mod subjects;

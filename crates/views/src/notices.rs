@@ -74,6 +74,7 @@ impl Timeline<'_> {
                     if event.is_past {
                         notices.extend(notifier.unopposed_revocation(event, outcome));
                         notices.extend(notifier.outlasted(event));
+                        notices.extend(notifier.orphans(event));
                     } else {
                         notices.extend(notifier.open_vote(event));
                         notices.extend(notifier.lost_vote(event));

@@ -3,6 +3,7 @@
 //! They are plain text, which the terminal and the pages each escape. Keeping them here lets every interface say the
 //! same thing.
 
+pub mod advice;
 pub mod afterwards;
 pub mod answers;
 mod changes;

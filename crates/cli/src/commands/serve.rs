@@ -15,13 +15,16 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
+use althing::ledger::signing::JournaledKey;
 use althing::log_writer;
 use althing::values::time::Seconds;
+use althing_hosting::internal::codes;
+use althing_server::tokens::TokenFile;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
     ServerConfig, ServerOptions, SmtpRelay, TlsFiles, serve_node,
 };
-use althing_views::layout::{Text, bold};
+use althing_views::layout::{Text, bold, escaped};
 
 /// Arguments of `serve`.
 #[derive(Debug, Args)]
@@ -51,7 +54,7 @@ pub struct ServeArgs {
     /// Who may read and submit signed statements. [default: open on loopback, tokens elsewhere]
     #[arg(long, value_name = "WHO")]
     access: Option<Access>,
-    /// Sign proposals, votes and withdrawals with this key, for tokens with the scope `sign`.
+    /// Sign proposals, votes and withdrawals with this key or member's key, for tokens with the scope `sign`.
     #[arg(long, value_name = "KEY")]
     sign_as: Option<String>,
     /// The public URL, including any path prefix, if the server is behind a proxy.
@@ -284,7 +287,10 @@ fn first_line(text: &str) -> Option<&str> {
 }
 
 fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliError> {
-    let signer = serve.sign_as.as_deref().map(|name| session.signer(name));
+    let signer = match &serve.sign_as {
+        Some(name) => signer(name, session)?,
+        None => None,
+    };
     let tls = serve.tls_cert.clone().zip(serve.tls_key.clone());
     let access = match serve.access {
         Some(Access::Open) => AccessMode::Open,
@@ -298,7 +304,7 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
         insecure: serve.insecure,
         access,
         machine: session.machine_key()?,
-        signer: signer.transpose()?,
+        signer,
         wait: session.wait(),
         connections: serve.max_connections.max(1),
         patience: Duration::from_secs(serve.patience.max(1)),
@@ -311,6 +317,29 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
         }),
         ..ServerConfig::new(session.dir()?.to_owned())
     })
+}
+
+/// The key for `--sign-as`. If a rotation has taken away the key that worked last time, the server starts without one,
+/// because models depend on its checks.
+fn signer(name: &str, session: &CliSession) -> Result<Option<JournaledKey>, CliError> {
+    let tokens = TokenFile::of_ledger(session.dir()?);
+    match session.signer(&session.key_name(Some(name))?) {
+        Ok(key) => {
+            if let Err(error) = tokens.store_signer(name) {
+                session.warn(&escaped(&error.to_string()));
+            }
+            Ok(Some(key))
+        }
+        Err(error) if error.code == codes::KEY_NOT_FOUND && tokens.has_signed_as(name) => {
+            session.warn(&format!(
+                "there is no key for --sign-as {} any more, so this server signs nothing; copy the member's current \
+                 key here, and restart with the member's name",
+                escaped(name)
+            ));
+            Ok(None)
+        }
+        Err(error) => Err(error),
+    }
 }
 
 fn log(serve: &ServeArgs) -> log_writer::Drain {

@@ -37,6 +37,10 @@ pub enum Topic {
     ProposeAgain,
     /// Members abstain on a vote because of a revocation that did not pass.
     RevocationLapsed,
+    /// Work is down although nobody has stopped it. Only the webhook gets this; the status has an alert instead.
+    Outage,
+    /// A delegation has ended because its parent was replaced.
+    Orphaned,
     Expired,
     Expiring,
     ReviewDue,
@@ -60,6 +64,8 @@ impl Topic {
             Self::Reminder => ("vote_reminder", "Reminder to vote"),
             Self::Vote => ("vote_open", "Open votes"),
             Self::ProposeAgain => ("propose_again", "To propose again"),
+            Self::Outage => ("outage", "Outage"),
+            Self::Orphaned => ("delegation_ended", "Delegations to renew"),
             Self::Expired => ("grant_expired", "Expired"),
             Self::Expiring => ("grant_expiring", "Expiring soon"),
             Self::ReviewDue => ("review_due", "Reviews due"),
@@ -94,7 +100,12 @@ impl Topic {
     pub const fn is_about_grant(self) -> bool {
         matches!(
             self,
-            Self::Expired | Self::Expiring | Self::ReviewDue | Self::Starting
+            Self::Outage
+                | Self::Orphaned
+                | Self::Expired
+                | Self::Expiring
+                | Self::ReviewDue
+                | Self::Starting
         )
     }
 }

@@ -13,13 +13,15 @@ use crate::model::renewal::is_half_over;
 use crate::model::review::{self, has_failed, is_review};
 use crate::model::standing::{ending, live_grants};
 use crate::model::timeline::Event;
+use crate::wording::advice::Advice;
 use crate::wording::consequences::covers;
 use crate::wording::progress::last_renewal;
 use crate::wording::words::capitalized;
+use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Grant, GrantId, Subject, Timestamp};
+use althing::{Grant, GrantId, GrantKind, Subject, Timestamp};
 
 /// The longest gap between two monthly meetings.
 const MEETING: Seconds = Seconds::days(35);
@@ -178,6 +180,17 @@ impl Notifier<'_> {
             }
         }
 
+        if event.is_past || !self.timeline.has_delegations(id) {
+            self.offer_renewal(&mut notice, grant);
+        } else if let Some(advice) = Advice::to_continue(self.state, id, self.now) {
+            // A page's form always replaces the grant, which would stop its delegates.
+            notice.detail = advice.sentence();
+        }
+        Some(notice)
+    }
+
+    fn offer_renewal(&self, notice: &mut Notice, grant: &Grant) {
+        let id = notice.proposal_id;
         match self.successors.get(&id) {
             Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(*vote)),
             None => {
@@ -185,7 +198,49 @@ impl Notifier<'_> {
                 notice.offer("Propose renewal", renewal.link());
             }
         }
-        Some(notice)
+    }
+
+    /// The delegations that a recent decision has ended by replacing their parent, and that nothing has followed.
+    pub(super) fn orphans(&self, decision: &Event<'_>) -> Vec<Notice> {
+        let state = self.state;
+        let Some(new) = state.grants.get(decision.proposal.id) else {
+            return Vec::new();
+        };
+        let replaces_agent = new.kind != GrantKind::Model && !new.terms.replaces.is_empty();
+        if !replaces_agent || decision.at.saturating_add(NEWS) <= self.now {
+            return Vec::new();
+        }
+
+        let mut notices = Vec::new();
+        for (id, grant) in state.grants.iter().filter(|(_, it)| it.parent.is_some()) {
+            let end = EndedGrant::of(&state.grants, id);
+            let is_orphan = end.is_some_and(|end| end.replaced_by == Some(decision.proposal.id));
+            let mut others = self.approved(&grant.terms.subject, self.now);
+            let is_followed = others.any(|other| {
+                let other = self.timeline.grant(other);
+                other.is_some_and(|other| covers(&other.terms.scope, &grant.terms.scope))
+            });
+            if is_orphan
+                && !is_followed
+                && grant.ended.is_none()
+                && let Some(proposal) = state.proposals.get(id)
+            {
+                let headline = format!("{} has lost its delegation", self.names.grant(id));
+                let event = Event {
+                    proposal,
+                    ..*decision
+                };
+                let mut notice = Notice::new(Topic::Orphaned, "ended", &event, headline);
+                notice.key = format!("orphaned:{id}");
+                notice.detail = format!(
+                    "The {} that it was delegated from has been replaced.",
+                    self.names.grant_noun()
+                );
+                self.offer_renewal(&mut notice, grant);
+                notices.push(notice);
+            }
+        }
+        notices
     }
 
     /// Whether it is too early to ask for a renewal, so that a board isn't asked to renew a short approval that it has
@@ -211,7 +266,7 @@ impl Notifier<'_> {
         }
         match last_renewal(self.state, expiry.proposal, expiry.at, self.now) {
             Some(latest) => format!("To leave time for the vote, propose a renewal by {}.", self.names.moment(latest)),
-            None => "A renewal now leaves a gap, unless enough members approve it to end the vote early.".to_owned(),
+            None => "A full vote would end too late, so propose a renewal now, and have enough members approve it early.".to_owned(),
         }
     }
 

@@ -9,7 +9,7 @@ use crate::layout::duration;
 use crate::model::inventory::short_name;
 use crate::model::standing::covers;
 use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
-use althing::plan::{Consequences, GrantChange, only_retires};
+use althing::plan::{Consequences, GrantChange, TOKEN_NAME, only_retires};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -230,7 +230,7 @@ pub(super) fn warnings(
             found
                 .changes
                 .iter()
-                .filter_map(|old| interruption(state, names, new, old, found)),
+                .filter_map(|old| interruption(state, names, parameters, new, old, found)),
         );
         sentences.extend(
             found
@@ -321,6 +321,7 @@ fn open_renewal(state: &State, old: &GrantChange) -> Option<ProposalId> {
 fn interruption(
     state: &State,
     names: &Names<'_>,
+    parameters: &Map<String, Value>,
     new: &GrantChange,
     old: &GrantChange,
     found: &Consequences,
@@ -354,8 +355,14 @@ fn interruption(
     };
     Some(if new.terms.subject != old.terms.subject {
         format!("{system} loses the replaced {noun} {when}, and stops where it relies on it.")
-    } else if only_retires(state, &new.terms, old.grant?) {
+    } else if parameters.contains_key(TOKEN_NAME) && only_retires(state, &new.terms, old.grant?) {
+        // A pipeline knows what it runs. A person may be replacing the version that a rollback has brought back.
         return None;
+    } else if let Some(first) = new.after.first().filter(|first| first.from > at) {
+        format!(
+            "If this is decided before {}, {system} stops at the deciding vote until then. To avoid the gap, do not replace the old {noun}.",
+            names.moment(first.from)
+        )
     } else if is_other_version && names.is_for_terminal() {
         // A terminal lists the grants, but there the end of the latest files looks like the retirement of idle ones.
         if keeps_files || new.kind != GrantKind::Model {
@@ -375,11 +382,6 @@ fn interruption(
         format!(
             "The running version of {system} stops {when}. To overlap the two, propose the new one without \
              replacing the old approval, and revoke only the old one once the new one runs."
-        )
-    } else if let Some(first) = new.after.first().filter(|first| first.from > at) {
-        format!(
-            "If this is decided before {}, {system} stops at the deciding vote until then. To avoid the gap, do not replace the old {noun}.",
-            names.moment(first.from)
         )
     } else {
         // A check need not state an amount, but has to state every key that lists values.
@@ -415,6 +417,14 @@ fn shortening(
         && !only_retires(state, &new.terms, old.grant?);
     let new_end = last_end(&new.after)?;
     let old_end = old.before.last()?.until;
+    let is_same_delegation =
+        new.kind == GrantKind::Delegation && new.terms.scope == old.terms.scope;
+    if is_renewed && is_same_delegation && old_end == Some(new_end) {
+        return Some(format!(
+            "This adds no time, because the delegation ends with its parent, on {}.",
+            names.moment(new_end)
+        ));
+    }
     if !is_renewed || is_deliberate || old_end.is_some_and(|old_end| old_end <= new_end) {
         return None;
     }
@@ -517,7 +527,7 @@ fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -
     let delegates = listed(stopped.map(|change| names.system(change.terms.subject.as_str())))?;
     Some(match action.grants() {
         Some(_) => format!(
-            "Delegations from the replaced {} stop until they are renewed too: {delegates}.",
+            "Delegations from the replaced {} stop at the deciding vote, until they are renewed too: {delegates}.",
             names.grant_noun()
         ),
         None => format!("This also stops those who act under its delegations: {delegates}."),

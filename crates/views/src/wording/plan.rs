@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::advice::Advice;
 use super::afterwards::{Afterwards, SHOWN_CHANGES};
 use super::margin::Margin;
 use super::model_files;
@@ -17,6 +18,7 @@ use crate::wording::objections::earlier_objections;
 use althing::authorization::{Standings, VoteBrief};
 use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown::has_other_members;
+use althing::plan::renewal::delegations;
 use althing::plan::{
     Caution, Consequences, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft,
 };
@@ -262,6 +264,13 @@ impl WordedPlan {
         }
 
         if let Some((_, terms)) = action.grants() {
+            let mut parents = terms.replaces.clone();
+            parents.retain(|id| !delegations(state, *id, now).is_empty());
+            let advice = parents
+                .iter()
+                .filter_map(|id| Advice::to_continue(state, *id, now));
+            self.hints.extend(advice.map(|advice| advice.to_string()));
+
             let freezes = state.grants.freezes(found.decided_at);
             for (target, _) in freezes.filter(|(target, _)| target.covers(&terms.subject)) {
                 self.hints.push(format!(

@@ -65,11 +65,14 @@ pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
 
     let name = layout::argument(state, &refusal.subject);
     let mut command = format!("althing propose authorize-model {name}");
-    for limit in limits {
-        // A separate word that starts with a dash would be read as an option.
-        let separator = if limit.starts_with('-') { '=' } else { ' ' };
-        command += &format!(" --scope{separator}{}", shell_word(limit));
-    }
+    command.extend(limits.iter().map(|limit| scope_option(limit)));
     // People paste the command unchanged, so it needs a real title and a duration.
     Some(command + " --duration 90d --title 'Allow a refused request'")
+}
+
+/// A `KEY=VALUE` limit as an option to append to a command.
+pub(super) fn scope_option(limit: &str) -> String {
+    // A separate word that starts with a dash would be read as an option.
+    let separator = if limit.starts_with('-') { '=' } else { ' ' };
+    format!(" --scope{separator}{}", shell_word(limit))
 }

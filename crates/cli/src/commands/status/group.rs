@@ -13,17 +13,17 @@ use althing::plan::dormant::is_abandoned;
 use althing::plan::stale::is_left_by_lift;
 use althing::rules::State;
 use althing::values::time::{Timestamp, elapsed};
-use althing::{ProposalId, ProposalKind};
+use althing::{GrantId, ProposalId, ProposalKind};
 use althing_app::situation::Situation;
 use althing_app::status::{Alert, Status, StatusDocument, advice_on};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{ClusterStatus, HostAbsence};
-use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
 use althing_views::terminal::{self, Detail};
-use althing_views::wording::progress::last_renewal;
+use althing_views::wording::advice::Advice;
+use althing_views::{SettledState, View};
 
 /// Decisions need no action, so fewer of them are printed.
 const SHOWN_DECISIONS: usize = 5;
@@ -32,6 +32,8 @@ const OPEN_VOTES: &str = Topic::Vote.heading();
 const FROZEN: &str = Topic::Frozen.heading();
 const FREEZE_ENDING: &str = Topic::FreezeEnding.heading();
 const EXPIRING: &str = Topic::Expiring.heading();
+const EXPIRED: &str = Topic::Expired.heading();
+const ORPHANED: &str = Topic::Orphaned.heading();
 
 /// The status, and what this command has learned by asking the host or the cluster.
 #[derive(Serialize)]
@@ -312,6 +314,11 @@ impl StatusReport<'_> {
                             lines.append(stops.take(vote.id));
                             lines
                         }
+                        (EXPIRED | ORPHANED, Some(grant)) => {
+                            let mut lines = items::notice(item, state.at);
+                            lines.append(renewal_advice(state, grant.id));
+                            lines
+                        }
                         _ => items::notice(item, state.at),
                     };
                     body.hanging(items::label(state, item), lines);
@@ -328,7 +335,6 @@ impl StatusReport<'_> {
     fn expiring(&self, shown: &[StatusItem]) -> Text {
         let Situation { state, names, .. } = self.status.situation;
         let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
-        let mut first = None;
         for item in shown {
             let (Some(decision), Some((_, end))) = (items::proposal_of(state, item), item.time)
             else {
@@ -337,9 +343,8 @@ impl StatusReport<'_> {
             let Some((_, terms)) = decision.content.action.grants() else {
                 continue;
             };
-            let id = layout::id(state, decision.id);
             table.row([
-                dim(&id),
+                dim(&layout::id(state, decision.id)),
                 layout::distance(state.at, end),
                 layout::grant(state, terms),
             ]);
@@ -350,32 +355,11 @@ impl StatusReport<'_> {
                 name.quote("Use", &found.facts.name);
                 table.below(name);
             }
-
-            let is_being_replaced = state.proposals.open().any(|vote| {
-                let granted = vote.content.action.grants();
-                granted.is_some_and(|(_, terms)| terms.replaces.contains(&decision.id))
-            });
-            if is_being_replaced {
-                table.below(Text::of(escaped(&item.remark)));
-            } else if first.is_none() {
-                first = Some((item, id, last_renewal(state, decision, end, state.at)));
-            }
+            table.below(renewal_advice(state, decision.id));
         }
 
         let mut text = Text::new();
         text.table(table);
-        if let Some((item, id, latest)) = first {
-            let which = match shown {
-                [_] => "it".to_owned(),
-                [top, ..] if top == item => "the first".to_owned(),
-                _ => id.clone(),
-            };
-            let command = format!("althing propose renew {id}");
-            text.line(match latest {
-                Some(latest) => format!("Renew {which} by {}: {command}", layout::time(latest)),
-                None => format!("{} To renew {which}: {command}", item.remark),
-            });
-        }
         text
     }
 
@@ -441,6 +425,11 @@ impl StatusReport<'_> {
         }
         text
     }
+}
+
+fn renewal_advice(state: &SettledState<'_>, grant: GrantId) -> Text {
+    let advice = Advice::to_continue(state, grant, state.at);
+    advice.map_or_else(Text::new, |advice| Text::of(advice.to_string()))
 }
 
 /// A head, and who has signed it.

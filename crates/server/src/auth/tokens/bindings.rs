@@ -4,6 +4,8 @@
 //! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator", "proposes"}}, "used_at": {SHA256: TIME}}
 //! ```
 //!
+//! It also has `signs_as` and `certificate`, which describe the server. Earlier releases drop them when they rewrite it.
+//!
 //! This is a separate file because released servers reject unknown fields in `tokens.json`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,6 +79,9 @@ struct Content {
     /// When each token was last used. Only tokens with an expiry are tracked.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     used_at: BTreeMap<Digest, Timestamp>,
+    /// The last value of `--sign-as` for which there was a key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    signs_as: Option<String>,
 }
 
 impl TokenFile {
@@ -119,9 +124,30 @@ impl TokenFile {
     }
 
     pub(crate) fn store_uses(&self, uses: BTreeMap<Digest, Timestamp>) -> Result<(), TokenError> {
+        self.change_bindings(|content| content.used_at.extend(uses))
+    }
+
+    /// Returns whether the last server that signed here did so under this name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_signed_as(&self, name: &str) -> bool {
+        let stored = self.bindings();
+        stored.is_ok_and(|content| content.signs_as.as_deref() == Some(name))
+    }
+
+    /// Remembers that a server has found the key for this name.
+    #[doc(hidden)]
+    pub fn store_signer(&self, name: &str) -> Result<(), TokenError> {
+        if self.has_signed_as(name) {
+            return Ok(());
+        }
+        self.change_bindings(|content| content.signs_as = Some(name.to_owned()))
+    }
+
+    fn change_bindings(&self, change: impl FnOnce(&mut Content)) -> Result<(), TokenError> {
         let _lock = self.lock()?;
         let mut content = self.without_revoked()?;
-        content.used_at.extend(uses);
+        change(&mut content);
         write_private(&self.bindings_path(), &content)
     }
 
@@ -140,6 +166,7 @@ impl TokenFile {
                 version: VERSION,
                 tokens: BTreeMap::new(),
                 used_at: BTreeMap::new(),
+                signs_as: None,
             }),
             Some(content) if content.version == VERSION => Ok(content),
             Some(Content { version, .. }) => Err(TokenError::Malformed {
