@@ -62,11 +62,11 @@ groups:
         annotations:
           summary: "{{ $labels.subject }} was revoked or frozen, and still runs or has lost contact at {{ $value }} members. `althing status` names them."
       - alert: AlthingStopNotConfirmed
-        expr: althing_stop_members{outcome="unconfirmed"} > 0
-        for: 15m
+        expr: althing_stop_members_overdue > 0
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} members have not confirmed that {{ $labels.subject }} has stopped."
+          summary: "{{ $value }} members with a server have not confirmed that {{ $labels.subject }} has stopped."
       - alert: AlthingStopNeedsSigningAgain
         expr: althing_stops_to_sign_again > 0
         for: 5m
@@ -74,10 +74,15 @@ groups:
         annotations:
           summary: "A stop can't enter the ledger, so other members may allow its subject. `althing status` says what to sign."
       - alert: AlthingGrantExpiresSoon
-        expr: althing_grants_ending > 0
+        expr: althing_grant_end_timestamp_seconds > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} grants expire soon, which stops their models. `althing status` says how to renew them."
+          summary: "Grant {{ $labels.grant }} of {{ $labels.subject }} ends by {{ $value | humanizeTimestamp }}. `althing status` says how to continue it."
+      - alert: AlthingOutage
+        expr: althing_outages > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.subject \"A client\" }} is down under {{ $labels.instance }} ({{ $labels.cause }}). `althing status` says what to do."
       - alert: AlthingTokenExpiresSoon
         expr: althing_tokens_expiring > 0
         labels: {severity: warning}

@@ -5,11 +5,13 @@
 
 mod alerts;
 mod document;
+mod interruption;
 mod overdue;
 mod pending;
 mod sentences;
 mod subject;
 mod token;
+mod work;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -41,11 +43,13 @@ use althing_views::wording::vocabulary::Vocabulary;
 
 pub use alerts::Alert;
 pub use document::{RefusalView, StatusDocument};
-pub use overdue::OverdueStop;
+pub use interruption::{Cause, Interruption, new_token};
+pub use overdue::{OverdueStop, has_lasted};
 pub use pending::PendingStop;
 pub use sentences::{advice_on, cause_of_wait};
 pub use subject::SubjectStatus;
-pub use token::ExpiringToken;
+pub use token::{Credentials, ExpiringToken, certificate_warning};
+pub use work::LocalWork;
 
 /// Who is asking for the status, and the context that the caller supplies.
 pub struct Inquiry<'a> {
@@ -53,8 +57,7 @@ pub struct Inquiry<'a> {
     /// The member whose vote is "your vote".
     pub member: Option<NodeId>,
     pub access: Access,
-    /// The caller supplies the expiring tokens, because the token file belongs to the server.
-    pub expiring_tokens: Vec<ExpiringToken>,
+    pub credentials: Credentials,
     /// Where the Python package keeps the records that it has not delivered.
     pub state_directory: Option<&'a Path>,
     /// True if this process has not asked the host, or got no usable answer.
@@ -72,7 +75,7 @@ pub struct Status<'a> {
     pub blocks: Vec<Block>,
     pub not_switched_off: Vec<StoppedUse>,
     pub confirmations: Vec<ConfirmedStop>,
-    overdue_stops: Vec<OverdueStop>,
+    pub overdue_stops: Vec<OverdueStop>,
     pub pending_stops: Vec<PendingStop>,
     /// True if the pending stops wait for the time to be confirmed.
     awaits_time: bool,
@@ -99,12 +102,15 @@ pub struct OwnFacts<'a> {
     unretired_originals: Vec<Uuid>,
     /// The installations that this server may have replaced.
     predecessors: Vec<OtherMachine>,
-    waiting: Vec<WaitingWrapper>,
+    work: LocalWork,
+    /// The work in use that will stop unless somebody acts.
+    pub endings: Vec<Interruption>,
+    pub outages: Vec<Interruption>,
     unserved_address: Option<String>,
     has_second_server: bool,
     /// The host that signed two histories, and the file that proves it.
     unrecorded_fork: Option<(NodeId, PathBuf)>,
-    expiring_tokens: Vec<ExpiringToken>,
+    pub credentials: Credentials,
     mail_failures: Vec<MailFailure>,
     pub stuck_webhook: Option<StuckWebhook>,
 }
@@ -143,13 +149,16 @@ impl<'a> Status<'a> {
             Some(subject) => points.recent_stops_of(authorizer, subject),
             None => points.recent_stops(authorizer),
         };
-        let own = match inquiry.access {
+        let mut own = match inquiry.access {
             Access::Own => OwnFacts::of(situation, &inquiry, &confirmations),
             Access::Foreign => {
                 report.outbox.clear();
                 OwnFacts::default()
             }
         };
+
+        own.work.mark_spare(&mut notices, state.at);
+        own.endings = own.work.endings(&timeline, &notices, &own.credentials);
 
         let health = authorizer.health();
         let mut host_absence = None;
@@ -188,7 +197,7 @@ impl<'a> Status<'a> {
 
     /// The wrappers that are waiting although their subject may run. Each is an outage that the group did not decide.
     pub fn held_down(&self) -> impl Iterator<Item = &WaitingWrapper> {
-        self.own.waiting.iter().filter(|wrapper| {
+        self.own.work.waiting.iter().filter(|wrapper| {
             let standing = self
                 .situation
                 .authorizer
@@ -204,6 +213,7 @@ impl<'a> Status<'a> {
     /// The wrappers that wait for a new grant since this revocation of their own.
     pub fn waiting_after(&self, revocation: ProposalId) -> impl Iterator<Item = &WaitingWrapper> {
         self.own
+            .work
             .waiting
             .iter()
             .filter(move |it| waits_after(it, revocation))
@@ -265,8 +275,16 @@ impl<'a> OwnFacts<'a> {
 
         // Read errors are ignored here, because `althing leases` and the server's log report them.
         let points = EnforcementPoints::of(node);
-        let mut leases = points.leases().unwrap_or_default();
-        leases.retain(|lease| lease.needs_operator());
+        let work = LocalWork::read(situation);
+        let lost = work.leases.iter().filter(|it| it.needs_operator);
+        let lost_leases = lost.map(|it| it.lease.subject.clone()).collect();
+
+        // The certificate's dates outlast the server that stored them.
+        let mut credentials = inquiry.credentials.clone();
+        credentials
+            .certificate_end
+            .take_if(|_| !points.has_server());
+
         let is_open =
             |stop: &ConfirmedStop| stop.members.needs_attention() || !stop.on_databases.is_empty();
         let has_silent_machine = stops.iter().any(is_open)
@@ -274,16 +292,17 @@ impl<'a> OwnFacts<'a> {
                 .is_ok_and(|machines| machines.iter().any(OtherMachine::is_overdue));
 
         Self {
-            lost_leases: leases.into_iter().map(|lease| lease.subject).collect(),
+            lost_leases,
             has_silent_machine,
             is_retired: points.stays_retired(authorizer.state()),
             unretired_originals: points.unretired_originals().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
-            waiting: points.waiting().unwrap_or_default(),
+            outages: work.outages(situation),
+            work,
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),
             unrecorded_fork: Replication::of(node).unrecorded_fork(authorizer.state()),
-            expiring_tokens: inquiry.expiring_tokens.clone(),
+            credentials,
             mail_failures: MailLog::read(situation.dir()).unwrap_or_default().failures,
             stuck_webhook: StuckWebhook::find(situation.dir(), authorizer.view().head.seq),
             ..Self::from_records(situation, inquiry)

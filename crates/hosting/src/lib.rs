@@ -83,6 +83,7 @@ pub mod internal {
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;
     pub use crate::protocol::exchange::Summary;
+    pub use crate::protocol::leases::{IN_USE, LeaseToken, OutageCause, Work};
     pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED, WaitingWrapper};
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
@@ -91,7 +92,7 @@ pub mod internal {
         Restoration, discard_history, mark_moved, mark_restored,
     };
     pub use crate::store::installation::roster::ReplicaId;
-    pub use crate::store::leases::RENEWAL;
+    pub use crate::store::leases::{RENEWAL, leases_of_token, note_revoked_token};
     pub use crate::store::place::{check_room, is_node_running, link_node_keys};
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};

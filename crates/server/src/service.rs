@@ -33,7 +33,7 @@ use althing::values::time::Seconds;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
 use althing_app::Access;
 use althing_app::situation::{RecordCache, Situation};
-use althing_app::status::{ExpiringToken, Inquiry};
+use althing_app::status::Inquiry;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
@@ -295,11 +295,6 @@ impl Service {
         })
     }
 
-    /// The tokens that are in use and expire soon. This reads files.
-    pub(crate) fn expiring_tokens(&self) -> Vec<ExpiringToken> {
-        self.tokens.expiring(system_time())
-    }
-
     /// The authorizer for one request. It uses a blocking thread only if it has to read entries.
     pub(crate) async fn authorizer(&self) -> Result<Authorizer, HttpError> {
         self.catch_up_with_database().await;
@@ -361,7 +356,7 @@ impl Service {
             vocabulary,
             member,
             access,
-            expiring_tokens: self.expiring_tokens(),
+            credentials: self.tokens.credentials(system_time()),
             state_directory: self.state_directory.as_deref(),
             is_out_of_touch: false,
         }

@@ -327,13 +327,13 @@ impl StatusView {
         let is_mine = |notice: &Notice| {
             notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
         };
-        notices.sort_by_cached_key(|notice| (notice.topic, !is_mine(notice)));
+        notices.sort_by_cached_key(|notice| (notice.is_spare, notice.topic, !is_mine(notice)));
         let has_own_votes = notices.iter().any(is_mine);
 
         let mut sections = Vec::<StatusSection>::new();
         for notice in &notices {
             let mut item = notice.item();
-            let mut title = notice.topic.heading();
+            let mut title = notice.heading();
             if notice.topic == Topic::Vote {
                 let vote = state.proposals.get(notice.proposal_id).map(VoteBrief::of);
                 for objection in vote.iter().flat_map(VoteBrief::objections) {

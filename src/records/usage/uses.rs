@@ -83,6 +83,7 @@ pub struct UseCounts {
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
     omissions: Omissions,
     refusals: Refusals,
+    last_uses: BTreeMap<GrantId, Timestamp>,
 }
 
 /// Batches of spans that the server refused, and that their exporters have therefore dropped.
@@ -203,6 +204,13 @@ impl UseCounts {
         &self.refusals.0
     }
 
+    /// Returns when each grant last allowed a call, or a process started or ended under it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn last_uses(&self) -> &BTreeMap<GrantId, Timestamp> {
+        &self.last_uses
+    }
+
     pub(crate) const fn omissions(&self) -> Omissions {
         self.omissions
     }
@@ -268,6 +276,7 @@ impl UseCounts {
             !days.is_empty()
         });
         self.refused_batches = self.refused_batches.split_off(&first_day);
+        self.last_uses.retain(|_, at| *at >= first_day);
 
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
@@ -371,6 +380,9 @@ impl UseCounts {
             return;
         }
 
+        if !is_denied {
+            self.note_use(used.grant, used.at);
+        }
         if used.is_local_denial {
             let details = bounded_entry(&mut self.details, used.name.clone());
             details.last_local_denial = details.last_local_denial.max(Some(used.at));
@@ -395,8 +407,18 @@ impl UseCounts {
         }
     }
 
+    fn note_use(&mut self, grant: Option<GrantId>, at: Timestamp) {
+        if let Some(grant) = grant {
+            let last = self.last_uses.entry(grant).or_insert(at);
+            *last = at.max(*last);
+        }
+    }
+
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
         self.omissions.count(event);
+        if matches!(event.kind(), EventKind::Started | EventKind::Stopped) {
+            self.note_use(event.grant(), event.at());
+        }
 
         // A person's statement is kept apart from the evidence of enforcement.
         if event.kind() == EventKind::SwitchedOff {
@@ -456,6 +478,7 @@ struct CountedUse {
     name: UsedName,
     at: Timestamp,
     reason: CheckReason,
+    grant: Option<GrantId>,
     backfilled_at: Option<Timestamp>,
     recorded_at: Timestamp,
     is_local_denial: bool,
@@ -477,6 +500,7 @@ impl CountedUse {
             name: UsedName { kind, name },
             at: record.happened_at,
             reason: record.reason?,
+            grant: record.grant(),
             backfilled_at: record.is_late().then_some(record.line.timestamp),
             recorded_at: record.line.timestamp,
             is_unjudged: record.has(RecordMark::Unjudged),

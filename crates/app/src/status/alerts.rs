@@ -6,7 +6,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use super::overdue::has_lasted;
-use super::{ExpiringToken, OverdueStop, PendingStop, Status};
+use super::{Cause, ExpiringToken, Interruption, OverdueStop, PendingStop, Status};
 use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
@@ -43,9 +43,14 @@ pub enum Alert<'a> {
     OriginalNotRetired(&'a Uuid),
     /// The installations that this server may have replaced.
     Reinstalled(&'a [OtherMachine]),
+    Outage(&'a Interruption),
+    /// Clients still send this expired token.
+    RefusedToken(&'a ExpiringToken),
+    WorkEnding(&'a Interruption),
     WaitingWrapper(&'a WaitingWrapper),
     WebhookFailing(&'a StuckWebhook),
     ExpiringToken(&'a ExpiringToken),
+    ExpiringCertificate(Timestamp),
     /// The latest of the failures, and how many there are. A relay that is down fails for every address.
     MailNotSent(&'a MailFailure, usize),
     KeptEvidence(&'a str),
@@ -96,7 +101,12 @@ impl Status<'_> {
         if self.awaits_time {
             alerts.push(Alert::AwaitsTime);
         }
+
+        // The work that runs here.
+        alerts.extend(own.outages.iter().map(Alert::Outage));
+        alerts.extend(self.refused_tokens().map(Alert::RefusedToken));
         alerts.extend(self.held_down().map(Alert::WaitingWrapper));
+        alerts.extend(own.endings.iter().map(Alert::WorkEnding));
 
         // Whether stops take effect.
         if own.is_retired {
@@ -121,7 +131,9 @@ impl Status<'_> {
         }
 
         // Whether others can reach the server, and hear from it.
-        alerts.extend(own.expiring_tokens.iter().map(Alert::ExpiringToken));
+        let credentials = &own.credentials;
+        alerts.extend(credentials.expiring.iter().map(Alert::ExpiringToken));
+        alerts.extend(credentials.certificate_end.map(Alert::ExpiringCertificate));
         if let Some(latest) = own.mail_failures.iter().max_by_key(|it| it.since) {
             alerts.push(Alert::MailNotSent(latest, own.mail_failures.len()));
         }
@@ -162,18 +174,53 @@ impl Status<'_> {
         alerts
     }
 
+    /// The expired tokens that clients still send, unless an outage already names them.
+    pub fn refused_tokens(&self) -> impl Iterator<Item = &ExpiringToken> {
+        let refused = self.own.credentials.refused.iter();
+        refused.filter(|token| !has_token(&self.own.outages, token))
+    }
+
+    /// Whether an alert about some work says the same as `alert`, and more. Screens and mail then leave `alert` out,
+    /// while programs still get it.
+    pub fn repeats(&self, alert: Alert<'_>) -> bool {
+        let endings = &self.own.endings;
+        let outages = &self.own.outages;
+        let has_grant = |all: &[Interruption], grant| {
+            all.iter().any(|it| match &it.cause {
+                Cause::Grant(ended) => it.grant == grant || ended.grant == grant,
+                _ => false,
+            })
+        };
+        match alert {
+            Alert::ExpiringToken(token) => has_token(endings, token),
+            Alert::ExpiringCertificate(_) => {
+                endings.iter().any(|it| it.cause == Cause::Certificate)
+            }
+            Alert::WaitingWrapper(wrapper) => wrapper
+                .ended_grant
+                .is_some_and(|it| has_grant(outages, it.grant)),
+            Alert::Notice(notice) => match notice.topic {
+                Topic::Expiring => has_grant(endings, notice.proposal_id),
+                Topic::Expired | Topic::Orphaned => has_grant(outages, notice.proposal_id),
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
     pub fn needs_attention(&self) -> bool {
         !self.alerts().is_empty()
     }
 
-    /// Whether a notice is about a vote that nobody has to vote on or propose again, or an expiry that is far off.
+    /// Whether a notice is about a vote that nobody has to vote on or propose again, or an expiry that is far off
+    /// or of a spare grant.
     fn is_moot(&self, notice: &Notice) -> bool {
         let Situation { state, names, .. } = self.situation;
         match (notice.topic, state.proposals.get(notice.proposal_id)) {
             (_, Some(vote)) if self.revokes_nothing(vote) => true,
             (Topic::Objection, Some(vote)) => is_dormant(state, vote, state.at),
             (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
-            _ => notice.is_early,
+            _ => notice.is_early || notice.is_spare,
         }
     }
 
@@ -185,6 +232,11 @@ impl Status<'_> {
         });
         views.collect()
     }
+}
+
+fn has_token(all: &[Interruption], token: &ExpiringToken) -> bool {
+    all.iter()
+        .any(|it| matches!(&it.cause, Cause::Token(own) if own.id == token.id))
 }
 
 impl Alert<'_> {
@@ -204,6 +256,9 @@ impl Alert<'_> {
             Self::Retired => "retired",
             Self::OriginalNotRetired(_) => "original_not_retired",
             Self::Reinstalled(_) => "reinstalled",
+            Self::Outage(_) | Self::RefusedToken(_) => "outage",
+            Self::WorkEnding(_) => "work_ending",
+            Self::ExpiringCertificate(_) => "expiring_certificate",
             Self::WaitingWrapper(_) => "waiting_wrapper",
             Self::WebhookFailing(_) => "webhook_failing",
             Self::ExpiringToken(_) => "expiring_token",
@@ -254,6 +309,7 @@ impl Alert<'_> {
                 holders.iter().any(|it| stop.subject.covers(it))
             }
 
+            Self::Outage(work) | Self::WorkEnding(work) => work.subject == *subject,
             Self::WaitingWrapper(wrapper) => wrapper.subject == *subject,
             Self::LostLease(subjects) => subjects.contains(subject),
             Self::NotSwitchedOff(stop) => stop.stopped.subject == *subject,
@@ -270,6 +326,8 @@ impl Alert<'_> {
             | Self::Reinstalled(_)
             | Self::WebhookFailing(_)
             | Self::ExpiringToken(_)
+            | Self::RefusedToken(_)
+            | Self::ExpiringCertificate(_)
             | Self::MailNotSent(..)
             | Self::KeptEvidence(_)
             | Self::UnrecordedFork(..)
@@ -282,10 +340,27 @@ impl Alert<'_> {
         }
     }
 
-    /// The key that ensures the server's operators are mailed this alert only once. `None` if the alert may still clear
+    /// The key that ensures the server's operators are mailed this alert only once, or once a day during an
+    /// outage. `None` if the alert may still clear
     /// by itself, is mailed separately as notices are, or was caused by the operator.
     pub fn mail_key(self, now: Timestamp) -> Option<String> {
+        let days_since =
+            |at: Timestamp| now.as_micros().saturating_sub(at.as_micros()) / 86_400_000_000;
         let occasion = match self {
+            // The model is down for a moment at every switch of versions.
+            Self::Outage(work) if has_lasted(work.at, now) => {
+                format!("{} {} {}", work.grant, work.at, days_since(work.at))
+            }
+            Self::RefusedToken(token) => format!("{} {}", token.id, days_since(token.expires_at)),
+            Self::WorkEnding(work) => {
+                format!(
+                    "{} {} {} {}",
+                    work.grant,
+                    work.cause_name(),
+                    work.at,
+                    work.is_last_call
+                )
+            }
             Self::StillRunning(stop) if has_lasted(stop.decided_at, now) => {
                 stop.proposal.to_string()
             }

@@ -147,8 +147,8 @@ impl Status<'_> {
             stops,
             confirmations: &self.confirmations,
             leases,
-            waiting_wrappers: &self.own.waiting,
-            expiring_tokens: &self.own.expiring_tokens,
+            waiting_wrappers: &self.own.work.waiting,
+            expiring_tokens: &self.own.credentials.expiring,
             mail_failures: &self.own.mail_failures,
             webhook_failure: self.own.stuck_webhook.as_ref(),
             notices: self

@@ -10,7 +10,7 @@ use althing_views::model::switch_off::sole_server;
 const TIME_TO_CONFIRM_MICROS: u64 = 5 * 60 * 1_000_000;
 
 /// Whether something that began at `since` has outlasted an ordinary restart.
-pub(super) fn has_lasted(since: Timestamp, now: Timestamp) -> bool {
+pub fn has_lasted(since: Timestamp, now: Timestamp) -> bool {
     now.as_micros().saturating_sub(since.as_micros()) >= TIME_TO_CONFIRM_MICROS
 }
 

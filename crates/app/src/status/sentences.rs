@@ -1,6 +1,6 @@
 //! The words for each alert.
 
-use super::{Alert, OverdueStop};
+use super::{Alert, OverdueStop, certificate_warning};
 use crate::mail::MailFailure;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, Health, Role};
@@ -10,13 +10,18 @@ use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
 use althing_hosting::{SentStatement, StopProgress, StopState};
 use althing_views::layout::{shell_word, time};
 use althing_views::uses::plural_uses;
+use althing_views::wording::advice::Advice;
 use althing_views::wording::names::Names;
 use althing_views::wording::{answers, members, owners, words};
 
 impl Alert<'_> {
     pub fn label(self) -> &'static str {
         match self {
-            Self::Unhealthy(..) | Self::ExpiringToken(_) => "WARNING:",
+            Self::Unhealthy(..) | Self::ExpiringToken(_) | Self::ExpiringCertificate(_) => {
+                "WARNING:"
+            }
+            Self::Outage(_) | Self::RefusedToken(_) => "DOWN:",
+            Self::WorkEnding(_) => "WILL STOP:",
             Self::Blocked(_) => "BLOCKED:",
             Self::DroppedDecision(_) | Self::DroppedStatement(_) => "DROPPED:",
             Self::PendingStop(stop) if stop.progress.state == StopState::Collecting => {
@@ -48,9 +53,45 @@ impl Alert<'_> {
         }
     }
 
-    pub fn sentence(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
+    /// A few words for the subject line of a mail, if the alert has them.
+    pub fn headline(self, state: &State) -> Option<String> {
         match self {
-Self::Unhealthy(health, absence) => unhealthy(health, absence),
+            Self::Outage(work) => Some(work.outage_headline(state)),
+            Self::WorkEnding(work) => Some(work.ending_headline(state)),
+            Self::RefusedToken(token) => Some(format!(
+                "the clients of the token {} are refused",
+                token.name
+            )),
+            _ => None,
+        }
+    }
+
+    /// The commands that follow the alert's [statement](Self::statement).
+    pub fn advice(self, state: &State) -> Vec<Advice> {
+        match self {
+            Self::Outage(work) => work
+                .remedy(state)
+                .into_iter()
+                .chain(work.dismissal())
+                .collect(),
+            Self::WorkEnding(work) => Vec::from_iter(work.remedy(state)),
+            _ => Vec::new(),
+        }
+    }
+
+    pub fn sentence(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
+        let mut sentences = vec![self.statement(state, names, reader)];
+        sentences.extend(self.advice(state).iter().map(Advice::sentence));
+        sentences.join(" ")
+    }
+
+    pub fn statement(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
+        match self {
+            Self::Outage(work) => work.outage(state),
+            Self::WorkEnding(work) => work.ending(state),
+            Self::RefusedToken(token) => token.refusal(),
+            Self::ExpiringCertificate(end) => certificate_warning(end),
+            Self::Unhealthy(health, absence) => unhealthy(health, absence),
             Self::Blocked(block) => blocked(block, names),
             Self::LostLease(_) => "a process has gone silent, and may still be running. \
                 `althing leases` names it."

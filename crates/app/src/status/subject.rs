@@ -102,7 +102,11 @@ impl Status<'_> {
             confirmations,
             refused: self.refusal_views(Some(subject)),
             waiting_wrappers: Vec::from_iter(
-                self.own.waiting.iter().filter(|it| it.subject == *subject),
+                self.own
+                    .work
+                    .waiting
+                    .iter()
+                    .filter(|it| it.subject == *subject),
             ),
             health: &self.health,
             awaits_replicas: self.node.awaits_replicas,

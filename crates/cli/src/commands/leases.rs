@@ -26,7 +26,8 @@ may a machine that has not reported.
 Make sure that it has ended before you clear it: your member then signs that it has stopped."
 ))]
 pub struct LeasesArgs {
-    /// Declare a lost point or another machine of this member gone: its id, or `lost` for all lost points.
+    /// Declare a lost point or another machine of this member gone, or work that is down no longer needed: its id, or
+    /// `lost` for all lost points.
     #[arg(long, value_name = "ID")]
     clear: Option<String>,
     /// Whether this installation confirms stops to the other members. The setting is saved. [default: on]
@@ -295,9 +296,13 @@ pub fn run(
     let mut cleared = 0;
     if let Some(id) = &args.clear {
         session.expect_online()?;
-        // After a restore, the original installation is listed as another machine only once this one has confirmed
-        // stops.
-        cleared = clear(session.confirming_node()?, id)?;
+        if EnforcementPoints::of(node).clear_outage(|whole| is_meant(id, whole))? {
+            output.note("That work is no longer reported as down.");
+        } else {
+            // After a restore, the original installation is listed as another machine only once this one has confirmed
+            // stops.
+            cleared = clear(session.confirming_node()?, id)?;
+        }
     }
 
     session.confirming_node()?;
@@ -315,12 +320,16 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
+fn is_meant(wanted: &str, id: &str) -> bool {
+    wanted.len() >= 8 && id.starts_with(wanted)
+}
+
 fn clear(node: &Node, wanted: &str) -> Result<usize, CliError> {
     if wanted == "lost" {
         return Ok(EnforcementPoints::of(node).clear_leases(|_| true)?);
     }
 
-    let is_meant = |id: &str| wanted.len() >= 8 && id.starts_with(wanted);
+    let is_meant = |id: &str| is_meant(wanted, id);
     let mut others = EnforcementPoints::of(node).other_machines()?;
     others.retain(|machine| is_meant(&machine.id.to_string()));
     for machine in &others {

@@ -93,7 +93,7 @@ pub fn run(
         },
         member,
         access: Access::Own,
-        expiring_tokens: TokenFile::of_ledger(session.ledger_dir()).expiring(session.now()),
+        credentials: TokenFile::of_ledger(session.ledger_dir()).credentials(session.now()),
         state_directory: session.memory().dir(),
         is_out_of_touch: trouble.is_some() || session.is_offline(),
     };
@@ -223,7 +223,7 @@ fn lacks_voting_key(status: &Status<'_>, session: &CliSession) -> Result<bool, C
     let keys = session.keys();
     let mut voting_keys = state.members.iter().filter_map(|(_, it)| it.voting_key());
     let has_signed_here = voting_keys.any(|key| keys.journal_path(key).exists());
-    let needs_vote =
-        state.proposals.open().next().is_some() || status.notices.iter().any(|it| !it.is_early);
+    let needs_vote = state.proposals.open().next().is_some()
+        || status.notices.iter().any(|it| !it.is_early && !it.is_spare);
     Ok(has_signed_here || !keys.list()?.is_empty() || needs_vote)
 }

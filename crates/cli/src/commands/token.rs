@@ -1,5 +1,7 @@
 //! `althing token`: let programs use the server.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
@@ -11,8 +13,9 @@ use crate::resolve;
 use crate::session::CliSession;
 use althing::values::label::Label;
 use althing::values::time::Timestamp;
-use althing::{NodeId, Subject, SubjectName};
-use althing_app::status::ExpiringToken;
+use althing::{NodeId, Seconds, Subject, SubjectName};
+use althing_app::status::{ExpiringToken, new_token};
+use althing_hosting::internal::{Lease, leases_of_token, note_revoked_token};
 use althing_server::TokenScope;
 use althing_server::tokens::{ApiToken, TokenBinding, TokenError, TokenFile};
 use althing_views::layout::{self, Column, Table, Text, escaped, fields};
@@ -250,27 +253,73 @@ pub fn run(
                 .collect::<Result<_, _>>()?;
             output.show(&ListReport {
                 tokens,
-                expiring_tokens: file.expiring(session.now()),
+                expiring_tokens: file.credentials(session.now()).expiring,
             })?;
         }
         TokenCommand::Revoke(revoke) => {
-            let ApiToken { id, name, .. } = file.revoke(&id_of(&file.list()?, &revoke.id)?)?;
+            let ApiToken { id, name, .. } = revoke_token(&file, &revoke.id, session)?;
             output.report(&RevokeReport { id, name });
         }
     }
     Ok(ExitReason::Ok)
 }
 
+/// Revokes a token, after saying what that stops. A leaked token must be revocable whatever state the leases are in.
+fn revoke_token(file: &TokenFile, typed: &str, session: &CliSession) -> Result<ApiToken, CliError> {
+    let tokens = file.list()?;
+    let token = token_of(&tokens, typed)?;
+    let dir = session.ledger_dir();
+    let leases = leases_of_token(dir, &token.id, session.now())
+        .inspect_err(|error| session.warn(&escaped(&error.to_string())))
+        .unwrap_or_default();
+
+    if !leases.is_empty() {
+        let stops = BTreeSet::from_iter(leases.iter().map(stop_of));
+        let scopes = Vec::from_iter(token.scopes.iter().map(ToString::to_string));
+        session.warn(&escaped(&format!(
+            "{} To avoid that, replace the token first: {}",
+            Vec::from_iter(stops).join(" "),
+            new_token(token.name.as_str(), &scopes)
+        )));
+        session.confirm_loss("Revoke it?")?;
+    }
+
+    let revoked = file.revoke(&token.id)?;
+    for lease in &leases {
+        if let Err(error) = note_revoked_token(dir, lease, session.now()) {
+            session.warn(&escaped(&error.to_string()));
+        }
+    }
+    Ok(revoked)
+}
+
+/// What becomes of a lease's work without its token.
+fn stop_of(lease: &Lease) -> String {
+    let name = layout::bare_name(&lease.subject);
+    match lease
+        .term_ms
+        .and_then(|term| Seconds::new(term.div_ceil(1_000)))
+    {
+        Some(term) => format!(
+            "{name} runs on {} with this token, and stops within {}.",
+            lease.machine,
+            layout::duration(term)
+        ),
+        None => format!("A proxy asks for {name} with this token, and then refuses every request."),
+    }
+}
+
 /// Resolves a name to an id. A token and its successor often share a name, so that is never guessed.
-fn id_of(tokens: &[ApiToken], typed: &str) -> Result<String, CliError> {
-    if tokens.iter().any(|token| token.id == typed) {
-        return Ok(typed.to_owned());
+fn token_of<'a>(tokens: &'a [ApiToken], typed: &str) -> Result<&'a ApiToken, CliError> {
+    if let Some(token) = tokens.iter().find(|token| token.id == typed) {
+        return Ok(token);
     }
     let named = tokens.iter().filter(|token| token.name.as_str() == typed);
-    match &Vec::from_iter(named.map(|token| token.id.as_str()))[..] {
+    match &Vec::from_iter(named)[..] {
         [] => Err(TokenError::Unknown(typed.to_owned()).into()),
-        [only] => Ok((*only).to_owned()),
+        [only] => Ok(only),
         several => {
+            let several = Vec::from_iter(several.iter().map(|token| token.id.as_str()));
             let message = format!(
                 "several tokens are named {typed}, oldest first: {}",
                 several.join(", ")

@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
-use crate::protocol::leases::{LeaseEnd, ListedReplica, SILENT_REPLICA, Start, Stop, Stored};
+use crate::protocol::leases::{LeaseEnd, ListedReplica, SILENT_REPLICA, Start, Stop, Stored, Work};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::store::leases::{self, MAX_LEASES};
 use crate::store::place::Lock;
@@ -434,7 +434,9 @@ impl Node {
             // covers.
             let replicas = self.listed_replicas(&authorizer)?;
             // A time that the caller has given must not expire a lease whose process is running.
-            let leases = leases::load(self.dir(), authorizer.now().min(self.now()))?;
+            let all = leases::load(self.dir(), authorizer.now().min(self.now()))?;
+            let (past, mut leases): (Vec<_>, Vec<_>) =
+                all.into_iter().partition(|stored| stored.notes.is_past);
             self.confirming.lease_count.store(leases.len(), Relaxed);
             let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
             progress.recorded.retain(|id, _| ids.contains(id));
@@ -447,6 +449,7 @@ impl Node {
             let is_forwarding = LEASES.exists(self.dir())
                 && self.forward_leases(&authorizer, &leases, &replicas, progress, &mut kept)?;
             let is_unfinished = recorded.and(signed)?;
+            leases.extend(past);
             self.prune(&authorizer, &leases, &kept)?;
             Ok(is_unfinished || is_forwarding)
         })
@@ -560,7 +563,8 @@ impl Node {
         Ok(())
     }
 
-    /// Removes the leases that ended well before the ledger was last known to be complete.
+    /// Removes the leases that ended well before the ledger was last known to be complete, except those that say what
+    /// has run here recently, or what is down.
     fn prune(
         &self,
         authorizer: &Authorizer,
@@ -570,11 +574,24 @@ impl Node {
         let lag = authorizer.health().host_age().map_or(0, Seconds::get);
         let retention = Seconds::new(lag.saturating_add(RETENTION)).unwrap_or(Seconds::DAY);
         let is_old = |end: &LeaseEnd| end.at.saturating_add(retention) < authorizer.now();
-        leases
-            .iter()
-            .map(|stored| &stored.lease)
-            .filter(|lease| lease.end.as_ref().is_some_and(is_old) && !kept.contains(&lease.id))
-            .try_for_each(|lease| leases::remove(self.dir(), lease.id))
+        let mut old = Vec::from_iter(leases);
+        old.retain(|Stored { lease, .. }| {
+            lease.end.as_ref().is_some_and(is_old) && !kept.contains(&lease.id)
+        });
+        if old.is_empty() {
+            return Ok(());
+        }
+
+        let recent = Work::ended(leases, authorizer).into_iter();
+        let recent = BTreeMap::from_iter(recent.map(|work| (work.lease.id, work.is_resolved)));
+        for Stored { lease, notes, .. } in old {
+            match recent.get(&lease.id) {
+                None => leases::remove(self.dir(), lease.id)?,
+                Some(is_resolved) if notes.is_past && notes.is_resolved == *is_resolved => {}
+                Some(is_resolved) => leases::keep_as_past(self.dir(), lease, *is_resolved)?,
+            }
+        }
+        Ok(())
     }
 
     /// On a host, the last entry before it began to confirm stops. `None` on a replica, where that would only say when

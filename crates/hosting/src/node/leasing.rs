@@ -10,11 +10,13 @@ use uuid::Uuid;
 use super::NodeError;
 use super::parts::EnforcementPoints;
 use crate::changes::Changes;
-use crate::protocol::leases::{KILLED, Lease, Point, Stop, Stored, WaitingWrapper};
+use crate::protocol::leases::{
+    KILLED, Lease, LeaseToken, Point, Stop, Stored, WaitingWrapper, Work,
+};
 use crate::store::denied_starts;
 use crate::store::leases::{self, MAX_LEASES, RENEWAL};
 use crate::time::{difference, shifted};
-use althing::authorization::Role;
+use althing::authorization::{Authorizer, Role};
 use althing::side_files::LEASES;
 use althing::{GrantId, Subject, Timestamp};
 
@@ -168,13 +170,36 @@ impl EnforcementPoints<'_> {
         let mut lost = leases::load(self.node.dir(), self.node.ledger.now())?;
         lost.retain(|stored| stored.is_lost && is_meant(&stored.lease.id.to_string()));
         for stored in &lost {
-            leases::clear(
-                self.node.dir(),
-                stored.lease.clone(),
-                self.node.ledger.now(),
-            )?;
+            leases::clear(self.node.dir(), stored, self.node.ledger.now())?;
         }
         Ok(lost.len())
+    }
+
+    /// The work that runs here, or has run recently.
+    pub fn work(&self, authorizer: &Authorizer) -> Result<Vec<Work>, NodeError> {
+        let stored = leases::load(self.node.dir(), self.node.ledger.now())?;
+        Ok(Work::among(stored, authorizer))
+    }
+
+    /// Ends the outage of the lease whose id `is_meant` accepts, and returns whether there was one.
+    pub fn clear_outage(&self, is_meant: impl Fn(&str) -> bool) -> Result<bool, NodeError> {
+        let all = self.work(&self.node.ledger.authorizer()?)?;
+        let mut down = all.iter().filter(|work| work.outage.is_some());
+        let Some(work) = down.find(|work| is_meant(&work.lease.id.to_string())) else {
+            return Ok(false);
+        };
+        leases::resolve(self.node.dir(), work.lease.id)?;
+        Ok(true)
+    }
+
+    /// Stores the token with which a client has sent its own leases.
+    pub fn note_token(&self, sent: &[Lease], token: &LeaseToken) -> Result<(), NodeError> {
+        // A replica forwards leases without their terms, and its models don't depend on its token.
+        let depends_on_token = |lease: &&Lease| lease.end.is_none() && lease.term_ms.is_some();
+        for lease in sent.iter().filter(depends_on_token) {
+            leases::note_token(self.node.dir(), lease.id, token)?;
+        }
+        Ok(())
     }
 
     /// Returns whether a recent stop counts a lease that has missed two renewals, and that expires by `until`.

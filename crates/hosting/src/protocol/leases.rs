@@ -5,6 +5,7 @@ mod count;
 mod lease;
 mod replica;
 mod waiting;
+mod work;
 
 pub(crate) use count::{Start, Stop};
 pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
@@ -12,3 +13,5 @@ pub use lease::{Lease, Point};
 pub(crate) use replica::{ListedReplica, SILENT_REPLICA};
 pub use replica::{ReplicaReport, UNLISTED};
 pub use waiting::WaitingWrapper;
+pub(crate) use work::LeaseNotes;
+pub use work::{IN_USE, LeaseToken, OutageCause, Work};

@@ -2,7 +2,7 @@
 //!
 //! `leases/ID.open` is written at the start and touched at each renewal. `leases/ID.ended` is written at the end and
 //! overrides it, so a late renewal needs no lock. Both stay until the stop is recorded and counted, which makes the
-//! directory the spool as well.
+//! directory the spool as well. The last lease of each piece of work stays longer, as evidence of what runs here.
 //!
 //! An expiry is worked out when the leases are read, and never written, so that the next renewal undoes it. After
 //! sleep or a step of the clock every lease looks silent, so its file also says how the clock was set.
@@ -15,7 +15,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::protocol::leases::{CLEARED, KILLED, LOST_AFTER, Lease, Point, Stored};
+use crate::protocol::leases::{
+    CLEARED, KILLED, LOST_AFTER, Lease, LeaseNotes, LeaseToken, Point, Stored,
+};
 use crate::time::{ClockSetting, difference, shifted};
 use althing::side_files::{self, LEASES};
 use althing::storage::files;
@@ -31,12 +33,14 @@ pub(crate) const MAX_LEASES: usize = 40_000;
 const SET_RETENTION: Seconds = Seconds::days(31);
 const MAX_BYTES: u64 = 64 << 10;
 
-/// The content of a lease's file. Earlier releases ignore `clock`, and don't write it.
+/// The content of a lease's file. Earlier releases ignore `clock` and `notes`, and don't write them.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LeaseFile {
     #[serde(flatten)]
     pub(crate) lease: Lease,
     clock: Option<ClockSetting>,
+    #[serde(default)]
+    notes: LeaseNotes,
 }
 
 fn path(dir: &Path, id: Uuid, state: &str) -> PathBuf {
@@ -86,11 +90,19 @@ pub(crate) fn store(
         Some(_) if known.is_some_and(|known| known.lease.end.is_some()) => return Ok(()),
         _ => path(dir, lease.id, "open"),
     };
+    let mut notes = known.map(|known| known.notes.clone()).unwrap_or_default();
+    notes.is_past = false;
+    notes.is_resolved &= lease.end.is_some();
+    let file = LeaseFile {
+        lease: lease.clone(),
+        clock: Some(ClockSetting::current()),
+        notes,
+    };
     if known.is_none_or(|known| known.lease != *lease) {
-        write(&target, lease)?;
+        write(&target, &file)?;
     } else if known.and_then(|known| known.clock?.step_since()) != Some(0) {
         // A renewal has to succeed on a full disk. The next one tries again.
-        let _ = write(&target, lease);
+        let _ = write(&target, &file);
     }
     touch(&target, at)
 }
@@ -126,16 +138,79 @@ fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {
 }
 
 /// Ends a lost lease because the operator has declared it gone.
-pub(crate) fn clear(dir: &Path, lease: Lease, now: Timestamp) -> io::Result<()> {
-    let lease = lease.ended(now, CLEARED, false);
-    write(&path(dir, lease.id, "open"), &lease)
+pub(crate) fn clear(dir: &Path, stored: &Stored, now: Timestamp) -> io::Result<()> {
+    let mut notes = stored.notes.clone();
+    notes.is_resolved = true;
+    let file = LeaseFile {
+        lease: stored.lease.clone().ended(now, CLEARED, false),
+        clock: Some(ClockSetting::current()),
+        notes,
+    };
+    write(&path(dir, stored.lease.id, "open"), &file)
 }
 
-fn write(path: &Path, lease: &Lease) -> io::Result<()> {
-    let bytes = serde_json::to_vec(&LeaseFile {
-        lease: lease.clone(),
-        clock: Some(ClockSetting::current()),
-    })?;
+/// Changes a lease's file without renewing the lease.
+fn amend(dir: &Path, id: Uuid, change: impl FnOnce(&mut LeaseFile)) -> io::Result<()> {
+    let mut target = path(dir, id, "ended");
+    if !files::exists(&target)? {
+        target = path(dir, id, "open");
+    }
+    let renewed_at = renewed_at(dir, id);
+    let Some(mut file) = read(&target)? else {
+        return Ok(());
+    };
+    change(&mut file);
+    write(&target, &file)?;
+    renewed_at.map_or(Ok(()), |at| touch(&target, at))
+}
+
+/// Keeps an ended lease only as evidence. An expiry is now written too, so that a step of the clock can't undo it.
+pub(crate) fn keep_as_past(dir: &Path, lease: &Lease, is_resolved: bool) -> io::Result<()> {
+    amend(dir, lease.id, |file| {
+        file.lease.clone_from(lease);
+        // An earlier release would record its start and end again.
+        file.lease.is_recorded = false;
+        file.notes.is_past = true;
+        file.notes.is_resolved = is_resolved;
+    })
+}
+
+/// Ends the outage of a lease, because the operator no longer needs its work.
+pub(crate) fn resolve(dir: &Path, id: Uuid) -> io::Result<()> {
+    amend(dir, id, |file| file.notes.is_resolved = true)
+}
+
+/// Stores the token with which an open lease was renewed, if that has changed.
+pub(crate) fn note_token(dir: &Path, id: Uuid, token: &LeaseToken) -> io::Result<()> {
+    if known(dir, id).is_none_or(|file| file.notes.has_token(&token.id)) {
+        return Ok(());
+    }
+    amend(dir, id, |file| file.notes.token = Some(token.clone()))
+}
+
+/// The running leases that need a token. It takes a directory, because a token must be revocable without a ledger.
+pub fn leases_of_token(dir: &Path, token: &str, now: Timestamp) -> io::Result<Vec<Lease>> {
+    let mut leases = load(dir, now)?;
+    leases.retain(|Stored { lease, notes, .. }| {
+        // A gate's lease has its client's id in place of a machine.
+        let is_gate = lease.point == Point::Gate && lease.machine == token;
+        lease.end.is_none() && (is_gate || notes.has_token(token))
+    });
+    Ok(leases.into_iter().map(|stored| stored.lease).collect())
+}
+
+/// Notes that a lease's token has been revoked. Its holder can no longer say so.
+pub fn note_revoked_token(dir: &Path, lease: &Lease, now: Timestamp) -> io::Result<()> {
+    amend(dir, lease.id, |file| {
+        if let Some(token) = &mut file.notes.token {
+            token.revoked_at = Some(now);
+        }
+    })
+}
+
+fn write(path: &Path, file: &LeaseFile) -> io::Result<()> {
+    let lease = &file.lease;
+    let bytes = serde_json::to_vec(file)?;
     if bytes.len() as u64 > MAX_BYTES {
         let message = "expected a lease of at most 64 KiB";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
@@ -171,7 +246,11 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
     let mut all = Vec::new();
     for id in ids(dir)? {
         let open = path(dir, id, "open");
-        let Some(LeaseFile { mut lease, clock }) = read(&path(dir, id, "ended"))
+        let Some(LeaseFile {
+            mut lease,
+            clock,
+            notes,
+        }) = read(&path(dir, id, "ended"))
             .transpose()
             .or_else(|| read(&open).transpose())
             .transpose()?
@@ -200,6 +279,7 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
             is_lost = false;
         }
 
+        let term_end = lease.expires_at().filter(|_| is_lost);
         if is_lost && let Some(step) = clock.and_then(ClockSetting::step_since) {
             lease.add_clock_step(step, now);
         }
@@ -212,6 +292,8 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
             lease,
             is_lost,
             is_expired: expiry.is_some(),
+            term_end,
+            notes,
         });
     }
     Ok(all)

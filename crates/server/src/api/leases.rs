@@ -29,7 +29,7 @@ use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Confirmation;
 use althing::{Signed, Timestamp};
 use althing_hosting::internal::{
-    BackgroundWorker, EnforcementPoints, Holdings, Lease, ReplicaReport, Replication,
+    BackgroundWorker, EnforcementPoints, Holdings, Lease, LeaseToken, ReplicaReport, Replication,
     WaitingWrapper,
 };
 use althing_views::View;
@@ -123,6 +123,13 @@ async fn hold(
     let token_expires_at = token
         .as_ref()
         .and_then(|token| imminent_expiry(token, arrived_at));
+    let lease_token = token.as_ref().map(|token| LeaseToken {
+        id: token.id.clone(),
+        name: token.name.to_string(),
+        scopes: token.scopes.iter().map(ToString::to_string).collect(),
+        expires_at: token.expires_at,
+        revoked_at: None,
+    });
     let may_record = token.is_none_or(|token| access::require(&token, TokenScope::Record).is_ok());
     for lease in &mut leases {
         lease.is_recorded &= may_record;
@@ -142,12 +149,17 @@ async fn hold(
             for (id, wrapper) in waiting {
                 points.note_waiting(id, wrapper)?;
             }
-            points.receive(client.as_ref(), &stored, replica.as_ref(), clocks)
+            points.receive(client.as_ref(), &stored, replica.as_ref(), clocks)?;
+            // The token only improves warnings, so a full disk must not fail a renewal for it.
+            if let Some(Err(error)) = lease_token.map(|token| points.note_token(&stored, &token)) {
+                tracing::debug!(%error, "the token of a lease was not stored");
+            }
+            Ok(())
         })
         .await?;
 
     leases.retain(|lease| lease.end.is_none());
-    let holds = |now: &Authorizer| leases.iter().all(|lease| is_allowed(lease, now));
+    let holds = |now: &Authorizer| leases.iter().all(|lease| lease.is_allowed(now));
     // Long polls are limited so that they leave connections for other requests. A client over the limit gets its answer
     // at once, and asks again after a pause.
     if let Ok(_place) = service.waiting_leases.try_acquire() {
@@ -168,13 +180,6 @@ async fn hold(
         token_expires_at,
         warning: now.and_then(|now| now.health().warning()),
     }))
-}
-
-fn is_allowed(lease: &Lease, now: &Authorizer) -> bool {
-    lease.ask(|question| {
-        now.authorize(question)
-            .is_ok_and(|answer| answer.is_allowed())
-    })
 }
 
 /// A request for confirmations.

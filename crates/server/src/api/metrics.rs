@@ -1,6 +1,6 @@
 //! Metrics in the Prometheus text format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,14 +10,18 @@ use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
-use althing_app::status::Status;
+use althing_app::status::{Cause, Status};
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
+use althing_views::model::notices::Topic;
 use althing_views::status::StatusView;
 
 /// The upper bounds of the histogram buckets, in microseconds: a quarter of a millisecond to four seconds.
 const BUCKETS: [u64; 8] = [
     250, 1_000, 4_000, 16_000, 64_000, 256_000, 1_000_000, 4_000_000,
 ];
+
+/// The most series of a gauge that has one for each grant or subject.
+const MOST_SERIES: usize = 500;
 
 /// A histogram of durations.
 #[derive(Debug, Default)]
@@ -147,8 +151,79 @@ pub(crate) fn attention(status: &Status<'_>) -> String {
             u8::from(webhook.is_some()),
         ),
         waiting_wrappers(status),
+        grant_ends(status),
+        outages(status),
+        overdue_stops(status),
     ]
     .concat()
+}
+
+/// A gauge with a series for each set of labels, of which the first value counts.
+fn series(name: &str, help: &str, all: impl IntoIterator<Item = (String, u64)>) -> String {
+    let name = format!("althing_{name}");
+    let mut seen = BTreeSet::new();
+    let distinct = all
+        .into_iter()
+        .filter(|(labels, _)| seen.insert(labels.clone()));
+    let lines = distinct
+        .take(MOST_SERIES)
+        .map(|(labels, value)| format!("{name}{{{labels}}} {value}\n"));
+    header(&name, "gauge", help) + &String::from_iter(lines)
+}
+
+fn grant_ends(status: &Status<'_>) -> String {
+    let mut ends = Vec::new();
+    for work in &status.own.endings {
+        if matches!(work.cause, Cause::Grant(_) | Cause::Vote(_)) {
+            ends.push((&work.subject, work.grant, work.at));
+        }
+    }
+    for notice in status
+        .notices
+        .iter()
+        .filter(|it| it.topic == Topic::Expiring)
+    {
+        if let (Some(subject), false) = (&notice.subject, notice.is_early || notice.is_spare) {
+            ends.push((subject, notice.proposal_id, notice.at));
+        }
+    }
+
+    let ends = ends.into_iter().map(|(subject, grant, at)| {
+        let labels = format!("subject={:?},grant=\"{}\"", subject.as_str(), grant.short());
+        (labels, at.as_micros() / 1_000_000)
+    });
+    let help = "When each grant ends that needs attention, by `subject` and `grant`.";
+    series("grant_end_timestamp_seconds", help, ends)
+}
+
+fn outages(status: &Status<'_>) -> String {
+    let work = status.own.outages.iter();
+    let work = work.map(|it| (it.subject.as_str(), it.cause_name()));
+    let tokens = status.refused_tokens().map(|_| ("", "token-expired"));
+    let mut counts = BTreeMap::<_, u64>::new();
+    for (subject, cause) in work.chain(tokens) {
+        *counts
+            .entry(format!("subject={subject:?},cause={cause:?}"))
+            .or_default() += 1;
+    }
+    let help = "Work that is down although nobody has stopped it, by `subject` and `cause`.";
+    series("outages", help, counts)
+}
+
+fn overdue_stops(status: &Status<'_>) -> String {
+    let stops = status.overdue_stops.iter();
+    let stops = stops.map(|it| (stop_labels(&it.stop), it.members.len() as u64));
+    let help = "Members with a server that have not confirmed a stop after five minutes.";
+    series("stop_members_overdue", help, stops)
+}
+
+fn stop_labels(stop: &ConfirmedStop) -> String {
+    // A subject is printable ASCII, for which Rust's escapes are those of Prometheus.
+    format!(
+        "proposal=\"{}\",subject={:?}",
+        stop.proposal,
+        stop.subject.to_string()
+    )
 }
 
 fn waiting_wrappers(status: &Status<'_>) -> String {
@@ -367,12 +442,7 @@ pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
     let mut seconds = header("althing_stop_seconds", "gauge", help);
 
     for stop in stops {
-        // A subject is printable ASCII, for which Rust's escapes are those of Prometheus.
-        let labels = format!(
-            "proposal=\"{}\",subject={:?}",
-            stop.proposal,
-            stop.subject.to_string()
-        );
+        let labels = stop_labels(stop);
         for outcome in Outcome::ALL {
             let count = stop.members.with(*outcome).count();
             members += &format!("althing_stop_members{{{labels},outcome=\"{outcome}\"}} {count}\n");

@@ -168,11 +168,13 @@ fn find(
 }
 
 /// Looks up a valid token by its secret.
-pub(crate) fn token_of(tokens: &TokenFile, secret: &str) -> Result<ApiToken, HttpError> {
+pub(crate) fn token_of(service: &Service, secret: &str) -> Result<ApiToken, HttpError> {
+    let tokens = &service.tokens;
     let hash = Digest::of(secret.trim().as_bytes());
     find(tokens, |it| it.sha256 == hash)?.ok_or_else(|| {
         let mut error = invalid();
-        if tokens.list().iter().flatten().any(|it| it.sha256 == hash) {
+        if let Some(expired) = tokens.list().iter().flatten().find(|it| it.sha256 == hash) {
+            service.token_uses.note(expired, system_time());
             error.detail = "the token has expired".to_owned();
         }
         error
@@ -242,7 +244,7 @@ pub(crate) fn client(
 
     let given = match headers.get(header::AUTHORIZATION) {
         Some(given) => Some((
-            token_of(tokens, &secret(given, is_reading)?)?,
+            token_of(service, &secret(given, is_reading)?)?,
             Timestamp::MAX,
         )),
         // A cookie counts for a write only if our own page sent it, which prevents cross-site request forgery. Where

@@ -7,10 +7,17 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::tokens::{ApiToken, TokenError, TokenFile};
+use crate::http::tls::Validity;
 use althing::{Digest, Seconds, Timestamp};
-use althing_app::status::ExpiringToken;
+use althing_app::status::{Credentials, ExpiringToken};
 
 const NOTICE: Seconds = Seconds::days(14);
+
+/// How long a token counts as in use, so that a monthly pipeline's does.
+const MONTHLY: Seconds = Seconds::days(35);
+
+/// How long the refusal of an expired token counts as an outage.
+const REFUSALS: Seconds = Seconds::days(7);
 
 /// Returns whether a token or a certificate expires soon enough for a warning.
 pub(crate) fn ends_soon(from: Timestamp, until: Timestamp, now: Timestamp) -> bool {
@@ -28,44 +35,73 @@ pub(crate) fn imminent_expiry(token: &ApiToken, now: Timestamp) -> Option<Timest
 }
 
 impl TokenFile {
-    /// The tokens that were used within a day, and expire soon.
+    /// The tokens that are in use and about to expire or expired, and the certificate's end if that is near.
     #[doc(hidden)]
     #[must_use]
-    pub fn expiring(&self, now: Timestamp) -> Vec<ExpiringToken> {
+    pub fn credentials(&self, now: Timestamp) -> Credentials {
         // Ignore an unreadable file here, because `token list` and every request with a token already report it.
         let (Ok(tokens), Ok(uses)) = (self.list(), self.last_uses()) else {
-            return Vec::new();
+            return Credentials::default();
         };
+        let mut credentials = Credentials::default();
+        if let Ok(Some(Validity { from, until })) = self.certificate()
+            && ends_soon(from, until, now)
+        {
+            credentials.certificate_end = Some(until);
+        }
 
-        let mut expiring = Vec::new();
-        for token in tokens {
-            let last_use = uses.get(&token.sha256);
-            if last_use.is_some_and(|at| now < at.saturating_add(Seconds::DAY))
-                && let Some(expires_at) = imminent_expiry(&token, now)
-            {
-                expiring.push(ExpiringToken {
-                    id: token.id,
-                    name: token.name,
-                    expires_at,
-                });
+        for token in &tokens {
+            let (Some(expires_at), Some(&used_at)) = (token.expires_at, uses.get(&token.sha256))
+            else {
+                continue;
+            };
+            let is_used_within = |time| now < used_at.saturating_add(time);
+            let has_namesake_since = |at| {
+                tokens
+                    .iter()
+                    .any(|it| it.name == token.name && it.created_at > at)
+            };
+            let found = ExpiringToken {
+                id: token.id.clone(),
+                name: token.name.clone(),
+                expires_at,
+            };
+
+            if used_at >= expires_at {
+                if is_used_within(REFUSALS) && !has_namesake_since(used_at) {
+                    credentials.refused.push(found);
+                }
+            } else if imminent_expiry(token, now).is_some() {
+                let is_replaced = has_namesake_since(token.created_at);
+                if is_used_within(if is_replaced { Seconds::DAY } else { MONTHLY }) {
+                    credentials.expiring.push(found);
+                }
             }
         }
-        expiring
+        credentials
     }
+}
+
+struct TokenUse {
+    at: Timestamp,
+    expires_at: Timestamp,
 }
 
 /// The uses that have not been stored yet, by the token's hash. No request waits for that write.
 #[derive(Default)]
-pub(crate) struct TokenUses(Mutex<BTreeMap<Digest, Timestamp>>);
+pub(crate) struct TokenUses(Mutex<BTreeMap<Digest, TokenUse>>);
 
 impl TokenUses {
-    pub(crate) fn note(&self, token: &ApiToken, now: Timestamp) {
-        if token.expires_at.is_some() {
-            self.lock().insert(token.sha256, now);
+    /// Notes a request with a token, even one that is refused because the token has expired.
+    pub(crate) fn note(&self, token: &ApiToken, at: Timestamp) {
+        if let Some(expires_at) = token.expires_at {
+            self.lock()
+                .insert(token.sha256, TokenUse { at, expires_at });
         }
     }
 
-    /// Stores the uses with a precision of one hour, so that a busy token does not cause a write each time.
+    /// Stores the uses with a precision of one hour, so that a busy token does not cause a write each time. The first
+    /// refusal is stored at once.
     pub(crate) fn store(&self, file: &TokenFile) -> Result<(), TokenError> {
         let mut uses = std::mem::take(&mut *self.lock());
         if uses.is_empty() {
@@ -73,17 +109,24 @@ impl TokenUses {
         }
 
         let stored = file.last_uses()?;
-        uses.retain(|token, now| {
-            let known = stored.get(token);
-            !known.is_some_and(|at| (*at..at.saturating_add(Seconds::HOUR)).contains(now))
+        uses.retain(|token, used| {
+            stored.get(token).is_none_or(|known| {
+                let is_first_refusal = *known < used.expires_at && used.expires_at <= used.at;
+                is_first_refusal
+                    || !(*known..known.saturating_add(Seconds::HOUR)).contains(&used.at)
+            })
         });
         if uses.is_empty() {
             return Ok(());
         }
-        file.store_uses(uses)
+        file.store_uses(
+            uses.into_iter()
+                .map(|(token, used)| (token, used.at))
+                .collect(),
+        )
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Digest, Timestamp>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Digest, TokenUse>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -125,7 +168,7 @@ mod tests {
             // Uses and bindings share a file, and neither may erase the other.
             assert_eq!(file.binding(&token).unwrap(), operator);
             create();
-            let found = file.expiring(day(today));
+            let found = file.credentials(day(today)).expiring;
             assert_eq!(found.len(), usize::from(expected), "day {today}");
         }
     }

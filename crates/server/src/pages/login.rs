@@ -144,7 +144,7 @@ pub(super) async fn enter(
     State(service): State<Arc<Service>>,
     Form(entered): Form<LoginForm>,
 ) -> Result<Response, HttpError> {
-    let token = token_of(&service.tokens, &entered.token)?;
+    let token = token_of(&service, &entered.token)?;
     require(&token, TokenScope::Read)?;
     let cookie = service
         .cookies

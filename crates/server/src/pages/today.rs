@@ -59,6 +59,7 @@ fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
     let mut others = status.alerts();
     others.retain(|alert| {
         !alert.has_section()
+            && !status.repeats(*alert)
             && !matches!(
                 alert,
                 Alert::Unhealthy(..)

@@ -166,7 +166,7 @@ impl MailSettings {
             notices,
             findings: status.view(Some(u64::MAX)).findings(),
             unenforced: status.not_switched_off.clone(),
-            alerts: status.alerts(),
+            status: &status,
             drafts: or_none(drafts.list()),
         };
         or_none(drafts.mark_untold(names, &mut news.unenforced));

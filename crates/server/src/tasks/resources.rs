@@ -12,9 +12,8 @@ use crate::service::Service;
 use crate::tasks::health::repeat;
 use althing::Timestamp;
 use althing::ledger::clock::system_time;
-use althing_app::status::ExpiringToken;
+use althing_app::status::{ExpiringToken, certificate_warning};
 use althing_hosting::{StopProgress, StopState};
-use althing_views::text;
 
 const INTERVAL: Duration = Duration::from_secs(15);
 
@@ -73,7 +72,7 @@ impl Resources {
         Self {
             certificate: served.and_then(|served| served.borrow().validity),
             disks: disks.collect(),
-            expiring_tokens: service.expiring_tokens(),
+            expiring_tokens: service.tokens.credentials(system_time()).expiring,
         }
     }
 
@@ -116,12 +115,7 @@ fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, S
     } else {
         "the server's TLS certificate has expired"
     };
-    let text = format!(
-        "The certificate is valid until {} UTC. After that, replicas hear of no stop from this server, and wrappers \
-         that ask it stop their models. Replace its files; the server reloads them.",
-        text::time(validity.until)
-    );
-    Some((subject, text))
+    Some((subject, certificate_warning(validity.until)))
 }
 
 /// Logs and mails the warnings.
@@ -141,7 +135,11 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
         due = now + INTERVAL;
         announced.retain(|_, at| now - *at < REMINDER);
 
-        let mut warnings = Resources::of(&service).warnings(system_time());
+        let resources = Resources::of(&service);
+        if let Err(error) = service.tokens.store_certificate(resources.certificate) {
+            tracing::debug!(%error, "the certificate's dates were not stored");
+        }
+        let mut warnings = resources.warnings(system_time());
         if let Ok(report) = service.node.report() {
             warnings.extend(report.pending_stops.iter().filter_map(stop_warning));
         }

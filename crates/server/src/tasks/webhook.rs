@@ -25,6 +25,7 @@ use althing::side_files;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
 use althing_app::situation::Situation;
+use althing_app::status::{LocalWork, has_lasted};
 use althing_app::webhook::{WebhookCursor, WebhookFailure};
 use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
@@ -211,9 +212,16 @@ impl Webhook {
             return Ok(());
         }
 
-        let Situation { state, names, .. } = &service.situation(&authorizer);
+        let situation = service.situation(&authorizer);
+        let Situation { state, names, .. } = &situation;
         let now = state.at;
-        let notices = Timeline::for_notices(state).notices(names);
+        let mut notices = Timeline::for_notices(state).notices(names);
+        let work = LocalWork::read(&situation);
+        work.mark_spare(&mut notices, now);
+        let mut outages = work.outages(&situation);
+        outages.retain(|outage| has_lasted(outage.at, now));
+        notices.extend(outages.iter().map(|outage| outage.notice(state)));
+
         let notices = Vec::from_iter(&notices);
         let known = notices::known(state, &notices, taken.as_ref());
         let taken = taken.get_or_insert_with(|| known.clone());
@@ -295,7 +303,7 @@ fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timest
     let headline = notice.headline.trim_end_matches('.');
     let text = format!(
         "{}: {headline} ({}: {}). {}",
-        notice.topic.heading(),
+        notice.heading(),
         notice.label,
         moment(notice.at),
         notice.detail

@@ -9,12 +9,14 @@ use serde::{Serialize, Serializer};
 
 use super::timeline::{Event, system_of};
 use althing::values::time::Seconds;
-use althing::{NodeId, ProposalId, State, Subject, Timestamp};
+use althing::{GrantId, NodeId, ProposalId, State, Subject, Timestamp};
 
 /// How long the end of a freeze or grant is announced afterwards, and how far in advance a start is announced.
 pub const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
 pub(crate) const RECENT: Seconds = Seconds::days(30);
+/// The heading of the grants that are [spare](Notice::is_spare).
+pub const SPARE: &str = "Older versions, not seen running here";
 /// The prefix of an objection's key. The proposal and the member follow it.
 pub(crate) const OBJECTION: &str = "objection:";
 
@@ -141,6 +143,8 @@ pub struct Notice {
     pub headline: String,
     /// What follows unless someone acts.
     pub detail: String,
+    /// Whether it is about an older version that was not seen running at this installation. It may still run elsewhere.
+    pub is_spare: bool,
     #[serde(skip)]
     pub remedies: Vec<Remedy>,
     /// What `at` is, such as "ends".
@@ -152,6 +156,12 @@ pub struct Notice {
     /// Whether it is about the expiry of a grant that is too new to need attention.
     #[serde(skip)]
     pub is_early: bool,
+    /// Whether it is about an expiry that leaves little time to propose a renewal.
+    #[serde(skip)]
+    pub is_last_call: bool,
+    /// Whether it is about the end of a grant whose place later files could take.
+    #[serde(skip)]
+    pub is_older_version: bool,
     /// The members whom it concerns, if not all.
     #[serde(skip)]
     pub(crate) audience: Option<Vec<NodeId>>,
@@ -168,23 +178,70 @@ impl Notice {
     ) -> Self {
         let proposal = event.proposal;
         let decided_at = proposal.ended.as_ref().map(|end| end.at);
+        let mut notice = Self::bare(topic, label, proposal.id, event.at, headline);
+        notice.subject = system_of(&proposal.content.action).cloned();
+        if !event.is_past {
+            notice.since = decided_at.unwrap_or(proposal.opened_at);
+        }
+        notice
+    }
+
+    /// The work under a grant has been down since a time.
+    pub fn outage(
+        subject: &Subject,
+        grant: GrantId,
+        since: Timestamp,
+        headline: String,
+        detail: String,
+    ) -> Self {
+        Self {
+            key: format!("outage:{grant} {since}"),
+            subject: Some(subject.clone()),
+            detail,
+            ..Self::bare(Topic::Outage, "since", grant, since, headline)
+        }
+    }
+
+    fn bare(
+        topic: Topic,
+        label: &'static str,
+        id: ProposalId,
+        at: Timestamp,
+        headline: String,
+    ) -> Self {
         Self {
             topic,
-            key: format!("{label}:{}", proposal.id),
-            proposal_id: proposal.id,
-            subject: system_of(&proposal.content.action).cloned(),
-            at: event.at,
+            key: format!("{label}:{id}"),
+            proposal_id: id,
+            subject: None,
+            at,
             headline,
             detail: String::new(),
+            is_spare: false,
             remedies: Vec::new(),
             label,
             is_overdue: false,
             is_early: false,
+            is_last_call: false,
+            is_older_version: false,
             audience: None,
-            since: match event.is_past {
-                true => event.at,
-                false => decided_at.unwrap_or(proposal.opened_at),
-            },
+            since: at,
+        }
+    }
+
+    /// Turns the warning of a grant's end into information. The key changes, so that it is sent again if that is undone.
+    pub fn make_spare(&mut self) {
+        self.is_spare = true;
+        self.key += " spare";
+        "This older version was not seen running here. Renew it only if it still runs elsewhere."
+            .clone_into(&mut self.detail);
+    }
+
+    pub const fn heading(&self) -> &'static str {
+        if self.is_spare {
+            SPARE
+        } else {
+            self.topic.heading()
         }
     }
 

@@ -67,8 +67,8 @@ fn open_votes<'a>(
     grant: &'a Grant,
     now: Timestamp,
 ) -> impl Iterator<Item = &'a ProposalState> {
-    let votes = state.proposals.open_about(grant.terms.subject.as_str());
-    votes.filter(move |vote| !is_dormant(state, vote, now))
+    let votes = state.proposals.about(grant.terms.subject.as_str());
+    votes.filter(move |vote| vote.ended.is_none() && !is_dormant(state, vote, now))
 }
 
 fn replaces(vote: &ProposalState, id: GrantId) -> bool {

@@ -220,6 +220,11 @@ impl<'a> Timeline<'a> {
         Standings::of(self.future).with_denials(self.state.denials.as_ref())
     }
 
+    /// The state once every open vote has ended.
+    pub const fn future(&self) -> &'a State {
+        self.future
+    }
+
     /// A grant, including one that an open vote will issue.
     pub(crate) fn grant(&self, id: GrantId) -> Option<&Grant> {
         self.future.grants.get(id)

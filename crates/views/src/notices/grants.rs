@@ -17,6 +17,7 @@ use crate::wording::advice::Advice;
 use crate::wording::consequences::covers;
 use crate::wording::progress::last_renewal;
 use crate::wording::words::capitalized;
+use althing::plan::has_later_release;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -133,11 +134,8 @@ impl Notifier<'_> {
                 .get(*other)
                 .is_none_or(|other| self.share_a_use(event.proposal, other))
         };
-        let remaining: Vec<&Grant> = self
-            .approved(subject, event.at)
-            .filter(is_same_use)
-            .filter_map(|id| self.timeline.grant(id))
-            .collect();
+        let allowed = Vec::from_iter(self.approved(subject, event.at).filter(is_same_use));
+        let remaining = Vec::from_iter(allowed.iter().filter_map(|id| self.timeline.grant(*id)));
         let takes_its_place = |other: &&Grant| {
             other.kind == grant.kind && covers(&other.terms.scope, &grant.terms.scope)
         };
@@ -173,12 +171,16 @@ impl Notifier<'_> {
                 format!("{} loses {extent}", self.names.grant(id)),
             );
             notice.detail = self.renewal_advice(event);
-            if event.at <= self.end_of_vote(event.proposal, LAST_CALL) {
+            notice.is_last_call = event.at <= self.end_of_vote(event.proposal, LAST_CALL);
+            if notice.is_last_call {
                 notice.key += " soon";
             } else {
                 notice.is_early = !is_half_over(self.state, id, self.now);
             }
         }
+
+        notice.is_older_version =
+            !allowed.is_empty() && has_later_release(self.timeline.future(), id, &allowed);
 
         if event.is_past || !self.timeline.has_delegations(id) {
             self.offer_renewal(&mut notice, grant);

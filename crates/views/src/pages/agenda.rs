@@ -11,7 +11,7 @@ use super::icons::Icon;
 use crate::SettledState;
 use crate::evidence::EvidenceSummary;
 use crate::model::inventory::MAY_BE_RUNNING;
-use crate::model::notices::{Notice, Topic};
+use crate::model::notices::{Notice, SPARE, Topic};
 use crate::model::refusals::Refusal;
 use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
@@ -102,6 +102,7 @@ impl Today<'_> {
                         p.card { @if self.needs_attention { "Nothing is waiting for a vote." } @else { (NOTHING_WAITS) } }
                     }
                     (waiting)
+                    (self.spare())
                 }
                 aside aria-label="The last 30 days" {
                     (self.unauthorized())
@@ -231,7 +232,8 @@ impl Today<'_> {
     /// Drafts, approvals that end or start, and reviews.
     fn to_prepare(&self) -> Markup {
         let is_task = |notice: &&Notice| {
-            notice.topic.is_about_grant() || notice.topic == Topic::RevocationLapsed
+            let is_task = notice.topic.is_about_grant() || notice.topic == Topic::RevocationLapsed;
+            is_task && !notice.is_spare
         };
         let tasks = Vec::from_iter(self.notices.iter().filter(is_task));
         let count = self.drafts.len() + tasks.len();
@@ -243,6 +245,17 @@ impl Today<'_> {
                     @for notice in tasks.iter().take(MOST) { (self.task(notice)) }
                 }
                 (more(tasks.len(), "/authorizations?sort=review"))
+            }
+        }
+    }
+
+    fn spare(&self) -> Markup {
+        let spare = Vec::from_iter(self.notices.iter().filter(|notice| notice.is_spare));
+        html! {
+            @if !spare.is_empty() {
+                (heading(SPARE, spare.len(), &html! {}))
+                ul.cards { @for notice in spare.iter().take(MOST) { (self.task(notice)) } }
+                (more(spare.len(), "/authorizations"))
             }
         }
     }

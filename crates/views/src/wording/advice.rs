@@ -65,7 +65,7 @@ impl Advice {
             }
             RenewalStep::SecondGrant(grant) => Self::new(
                 format!(
-                    "Renewing {} would stop its delegates, so they need a second grant to move to. Propose that{when}",
+                    "To keep the delegates of {} running, add a second grant{when}",
                     name(grant)?
                 ),
                 second_grant(state, grant, now)?,

@@ -169,7 +169,7 @@ fn open_vote(
         ),
         (Some(at), None) => format!("the open vote {id} passes {}", layout::distance(now, at)),
         (None, _) if forecast.is_lost => format!("the open vote {id} can't pass as it is"),
-        (None, _) => format!("the open vote {id} passes only if more members approve"),
+        (None, _) => format!("depends on the open vote {id}"),
     };
     Some(AfterwardsRow {
         mark: forecast.passes_at.map(|_| '!'),

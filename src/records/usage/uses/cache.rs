@@ -40,6 +40,7 @@ struct Saved {
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
     omissions: Omissions,
     refusals: Refusals,
+    last_uses: BTreeMap<GrantId, Timestamp>,
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
@@ -70,6 +71,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
         refused_batches: saved.refused_batches,
         omissions: saved.omissions,
         refusals: saved.refusals,
+        last_uses: saved.last_uses,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -92,6 +94,7 @@ pub(super) fn save(
         refused_batches,
         omissions,
         refusals,
+        last_uses,
         next,
         ..
     } = counts.clone();
@@ -118,6 +121,7 @@ pub(super) fn save(
         refused_batches,
         omissions,
         refusals,
+        last_uses,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

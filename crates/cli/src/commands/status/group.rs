@@ -12,6 +12,7 @@ use althing::keys::MlDsaVerifier;
 use althing::plan::dormant::is_abandoned;
 use althing::plan::stale::is_left_by_lift;
 use althing::rules::State;
+use althing::rules::grants::CheckReason;
 use althing::values::time::{Timestamp, elapsed};
 use althing::{GrantId, ProposalId, ProposalKind};
 use althing_app::situation::Situation;
@@ -19,7 +20,7 @@ use althing_app::status::{Alert, Status, StatusDocument, advice_on};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{ClusterStatus, HostAbsence};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
-use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::notices::{Notice, SPARE, Topic};
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
 use althing_views::terminal::{self, Detail};
 use althing_views::wording::advice::Advice;
@@ -171,7 +172,17 @@ impl StatusReport<'_> {
     fn attention(&self, alerts: &[Alert<'_>]) -> Text {
         let Situation { state, names, .. } = self.status.situation;
         let mut text = Text::new();
-        for alert in alerts.iter().filter(|alert| !alert.has_section()) {
+        let mut interruptions = 0;
+        for alert in alerts {
+            if alert.has_section() || self.status.repeats(*alert) {
+                continue;
+            }
+            if matches!(alert, Alert::Outage(_) | Alert::WorkEnding(_)) {
+                interruptions += 1;
+                if interruptions > SHOWN_ITEMS {
+                    continue;
+                }
+            }
             match (alert, self.outage()) {
                 (Alert::PendingStop(stop), _) if stop.is_in_force() => {}
                 (Alert::Unhealthy(_, Some(absence)), Some(_)) => {
@@ -189,6 +200,12 @@ impl StatusReport<'_> {
                     text.append(items::alert(*alert, state, names, self.status.member));
                 }
             }
+        }
+
+        if let more @ 1.. = interruptions.saturating_sub(SHOWN_ITEMS) {
+            text.warning(format!(
+                "{more} more are down or will stop; --json lists all."
+            ));
         }
 
         for notice in self.warning_notices() {
@@ -233,8 +250,9 @@ impl StatusReport<'_> {
         revoked.append(stops.revoked_grants(self.status));
         let mut lists = vec![("Revoked", revoked), (FROZEN, frozen)];
 
-        let early = self.status.notices.iter().filter(|notice| notice.is_early);
-        let early = BTreeSet::from_iter(early.map(|notice| notice.proposal_id));
+        let notices = self.status.notices.iter();
+        let hidden = notices.filter(|it| it.is_early || self.status.repeats(Alert::Notice(it)));
+        let hidden = BTreeSet::from_iter(hidden.map(|it| (it.heading(), it.proposal_id)));
 
         for mut section in self.document.sections() {
             let mut warnings = self.warning_notices();
@@ -246,7 +264,7 @@ impl StatusReport<'_> {
                 !vote.is_some_and(|vote| {
                     self.status.is_outdated(vote)
                         || self.status.revokes_nothing(vote)
-                        || (section.title == EXPIRING && early.contains(&vote.id))
+                        || hidden.contains(&(section.title, vote.id))
                 })
             });
             if section.items.is_empty() {
@@ -300,7 +318,7 @@ impl StatusReport<'_> {
 
         let mut body = Text::new();
         match section.title {
-            EXPIRING => body = self.expiring(shown),
+            EXPIRING | SPARE => body = self.ends(shown, section.title == SPARE),
             StatusSection::DECIDED => body = self.decisions(shown),
             _ => {
                 for item in shown {
@@ -332,7 +350,7 @@ impl StatusReport<'_> {
         (title, body)
     }
 
-    fn expiring(&self, shown: &[StatusItem]) -> Text {
+    fn ends(&self, shown: &[StatusItem], are_spare: bool) -> Text {
         let Situation { state, names, .. } = self.status.situation;
         let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
         for item in shown {
@@ -343,9 +361,13 @@ impl StatusReport<'_> {
             let Some((_, terms)) = decision.content.action.grants() else {
                 continue;
             };
+            let when = match end > state.at {
+                true => layout::distance(state.at, end),
+                false => "ended".to_owned(),
+            };
             table.row([
                 dim(&layout::id(state, decision.id)),
-                layout::distance(state.at, end),
+                when,
                 layout::grant(state, terms),
             ]);
             if let Some(found) = names.use_of_grant(decision.id)
@@ -355,11 +377,16 @@ impl StatusReport<'_> {
                 name.quote("Use", &found.facts.name);
                 table.below(name);
             }
-            table.below(renewal_advice(state, decision.id));
+            if !are_spare {
+                table.below(renewal_advice(state, decision.id));
+            }
         }
 
         let mut text = Text::new();
         text.table(table);
+        if are_spare {
+            text.line("If one still runs elsewhere: althing propose renew ID");
+        }
         text
     }
 
@@ -391,7 +418,9 @@ impl StatusReport<'_> {
                 .find(|it| it.subject.covers(&stop.subject) && it.cause.name() == stop.cause);
             let is_uneventful = stop.denied == 0 && stop.declared_at.is_none();
             let is_known = confirmed.is_some_and(|it| is_uneventful || items::is_over(it, state));
-            let has_news = !is_uneventful || stop.stopped_at.is_some();
+            // An expiry has its own notice or alert, and its refusals are listed.
+            let has_news = (!is_uneventful || stop.stopped_at.is_some())
+                && stop.cause != CheckReason::Expired.name();
             if stop.unstopped > 0 || (has_news && !is_known) {
                 let name = layout::name(state, &stop.subject);
                 lines.line(format!("{name}: {stop}"));

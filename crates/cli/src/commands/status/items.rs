@@ -119,14 +119,21 @@ pub(super) fn alert(
             }
             pending(stop, names)
         }
-        _ => alert.sentence(state, names, reader),
+        _ => alert.statement(state, names, reader),
     };
 
     let mut text = Text::new();
     match alert {
-        Alert::Unhealthy(..) | Alert::ExpiringToken(_) => text.warning(escaped(&sentence)),
+        Alert::Unhealthy(..)
+        | Alert::ExpiringToken(_)
+        | Alert::ExpiringCertificate(_)
+        | Alert::Outage(_)
+        | Alert::WorkEnding(_) => text.warning(escaped(&sentence)),
         _ => text.warning(format!("{} {}", alert.label(), escaped(&sentence))),
     };
+    for advice in alert.advice(state) {
+        text.indented(Text::of(escaped(&advice.to_string())));
+    }
     text.indented(reasons);
     text
 }

@@ -91,7 +91,8 @@ impl CommandReport for SubjectReport<'_> {
             if !matches!(
                 alert,
                 Alert::Notice(_) | Alert::StillRunning(_) | Alert::LostLease(_)
-            ) {
+            ) && !group.repeats(*alert)
+            {
                 text.append(items::alert(*alert, state, names, None));
             }
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::LeaseNotes;
 use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
 use althing::records::{EventKind, RecordEvent};
@@ -127,6 +128,13 @@ impl Lease {
         ask(Question::new(self.kind, &self.subject, &context).with_delegations())
     }
 
+    /// Returns whether its work is allowed, by any grant.
+    #[must_use]
+    pub fn is_allowed(&self, authorizer: &Authorizer) -> bool {
+        let answer = self.ask(|question| authorizer.authorize(question));
+        answer.is_ok_and(|answer| answer.is_allowed())
+    }
+
     /// Returns whether the lease is still allowed, and by the grant that it names.
     #[must_use]
     pub fn is_unchanged(&self, authorizer: &Authorizer) -> bool {
@@ -208,4 +216,7 @@ pub(crate) struct Stored {
     pub(crate) is_lost: bool,
     /// True if its end is an expiry, which is not stored, so that a renewal undoes it.
     pub(crate) is_expired: bool,
+    /// When a lost lease expires if no step of the clock lengthens its term.
+    pub(crate) term_end: Option<Timestamp>,
+    pub(crate) notes: LeaseNotes,
 }

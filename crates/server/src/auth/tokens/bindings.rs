@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
+use crate::http::tls::Validity;
 use althing::side_files::TOKEN_BINDINGS;
 use althing::{Digest, NodeId, Subject, Timestamp};
 
@@ -82,6 +83,9 @@ struct Content {
     /// The last value of `--sign-as` for which there was a key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     signs_as: Option<String>,
+    /// The validity of the certificate that the server last had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    certificate: Option<Validity>,
 }
 
 impl TokenFile {
@@ -144,6 +148,17 @@ impl TokenFile {
         self.change_bindings(|content| content.signs_as = Some(name.to_owned()))
     }
 
+    pub(crate) fn certificate(&self) -> Result<Option<Validity>, TokenError> {
+        Ok(self.bindings()?.certificate)
+    }
+
+    pub(crate) fn store_certificate(&self, validity: Option<Validity>) -> Result<(), TokenError> {
+        if self.certificate()? == validity {
+            return Ok(());
+        }
+        self.change_bindings(|content| content.certificate = validity)
+    }
+
     fn change_bindings(&self, change: impl FnOnce(&mut Content)) -> Result<(), TokenError> {
         let _lock = self.lock()?;
         let mut content = self.without_revoked()?;
@@ -167,6 +182,7 @@ impl TokenFile {
                 tokens: BTreeMap::new(),
                 used_at: BTreeMap::new(),
                 signs_as: None,
+                certificate: None,
             }),
             Some(content) if content.version == VERSION => Ok(content),
             Some(Content { version, .. }) => Err(TokenError::Malformed {

@@ -6,10 +6,9 @@ use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
 use althing::{NodeId, ProposalKind};
-use althing_app::status::Alert;
+use althing_app::status::{Alert, Status};
 use althing_views::SettledState;
-use althing_views::feeds;
-use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
+use althing_views::model::notices::{NEWS, Notice, SPARE, Topic, known, unsent};
 use althing_views::model::switch_off::{Ending, StoppedUse};
 use althing_views::pages::LinkStyle;
 use althing_views::pages::board::switch_off;
@@ -20,6 +19,7 @@ use althing_views::wording::mail_subjects;
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::{self, OwnerNews};
 use althing_views::wording::words::{capitalized, day, moment, shortened};
+use althing_views::{feeds, layout};
 
 /// The maximum number of items under one heading. The rest are on the *Today* page.
 const MOST: usize = 20;
@@ -37,7 +37,7 @@ pub(super) struct News<'a> {
     pub(super) findings: Vec<StatusSection>,
     pub(super) drafts: Vec<Draft>,
     pub(super) unenforced: Vec<StoppedUse>,
-    pub(super) alerts: Vec<Alert<'a>>,
+    pub(super) status: &'a Status<'a>,
 }
 
 #[derive(Clone, Copy)]
@@ -213,11 +213,9 @@ impl News<'_> {
                 .member
                 .is_some_and(|member| notice.concerns(member))
         };
-        let notices = Vec::from_iter(
-            self.notices
-                .iter()
-                .filter(|notice| recipient.gets_everything || is_own(notice)),
-        );
+        let notices = self.notices.iter();
+        let notices = notices.filter(|notice| recipient.gets_everything || is_own(notice));
+        let (spare, notices): (Vec<_>, Vec<_>) = notices.partition(|notice| notice.is_spare);
 
         let mut letter = Letter {
             keys: known(self.state, &notices, sent),
@@ -227,6 +225,9 @@ impl News<'_> {
 
         let mut shown = BTreeSet::new();
         for notice in unsent(&notices, sent) {
+            if recipient.gets_alerts && self.status.repeats(Alert::Notice(notice)) {
+                continue;
+            }
             let heading = match notice.topic {
                 Topic::Vote if is_own(notice) => StatusSection::YOURS,
                 Topic::Objection if is_own(notice) => "A colleague objects to what you approved",
@@ -310,11 +311,48 @@ impl News<'_> {
             }
         }
 
+        self.add_spare(&mut letter, &spare);
         letter
     }
 
+    /// Lists each spare grant once, at the foot of a letter. Only its last call starts a letter.
+    fn add_spare(&self, letter: &mut Letter, spare: &[&Notice]) {
+        let key = |notice: &Notice| format!("spare:{}", notice.proposal_id);
+        let mut new = Vec::new();
+        for notice in spare.iter().filter(|it| it.topic == Topic::Expiring) {
+            if letter.sent.contains(&key(notice)) {
+                letter.keys.insert(key(notice));
+            } else {
+                new.push(*notice);
+            }
+        }
+        if letter.is_empty() {
+            if !new.iter().any(|notice| notice.is_last_call) {
+                return;
+            }
+            letter.headlines.push("older versions expire".to_owned());
+        }
+
+        let mut items = Vec::new();
+        for notice in new {
+            letter.keys.insert(key(notice));
+            if let Some(grant) = self.state.grants.get(notice.proposal_id) {
+                let text = format!(
+                    "{} ends on {}.\nIf it still runs elsewhere: althing propose renew {}\n",
+                    layout::grant(self.state, &grant.terms),
+                    moment(notice.at),
+                    layout::id(self.state, notice.proposal_id)
+                );
+                items.push((Rank::Ordinary, text));
+            }
+        }
+        if !items.is_empty() {
+            letter.sections.push((SPARE, items));
+        }
+    }
+
     fn add_alerts(&self, letter: &mut Letter) {
-        for alert in &self.alerts {
+        for alert in self.status.alerts() {
             let Some(key) = alert.mail_key(self.state.at) else {
                 continue;
             };
@@ -323,10 +361,16 @@ impl News<'_> {
                 let label = capitalized(&alert.label().to_lowercase());
                 let text = format!("{label} {sentence}");
                 let link = self.link("", "/");
+                let headline = alert.headline(self.state).unwrap_or_else(|| text.clone());
+                let is_outage = matches!(alert, Alert::Outage(_) | Alert::RefusedToken(_));
+                if is_outage {
+                    letter.alarms.push(headline.clone());
+                }
+                let rank = Rank::of(is_outage, false);
                 letter.add(
-                    Rank::Ordinary,
+                    rank,
                     "Needs attention",
-                    text.clone(),
+                    headline,
                     escaped(&text) + "\n" + &link,
                 );
             }

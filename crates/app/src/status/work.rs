@@ -1,0 +1,329 @@
+//! What is in use at this installation, and so which ends matter here.
+//!
+//! The ledger says what ends, but only an installation knows what runs. Other members, a PostgreSQL client or a bare
+//! `check` leave no trace here, so this evidence only decides how loudly an end is announced, and hides none.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::once;
+
+use super::interruption::{Cause, Interruption};
+use super::token::Credentials;
+use crate::situation::Situation;
+use althing::authorization::{Question, kinds_of};
+use althing::plan::dormant::is_dormant;
+use althing::plan::renewal::ends_at;
+use althing::records::DeniedAttempts;
+use althing::rules::ended_grant::EndedGrant;
+use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
+use althing::{GrantId, State, Subject, Timestamp};
+use althing_hosting::internal::{EnforcementPoints, IN_USE, OutageCause, WaitingWrapper, Work};
+use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::standing::has_block;
+use althing_views::model::timeline::Timeline;
+
+/// The leases, waiting wrappers and records of an installation. The default is for readers who may not see them.
+#[derive(Default)]
+pub struct LocalWork {
+    pub(super) leases: Vec<Work>,
+    pub(super) waiting: Vec<WaitingWrapper>,
+    last_uses: BTreeMap<GrantId, Timestamp>,
+    /// False if any of it can't be read. Nothing is spare then.
+    is_complete: bool,
+}
+
+impl LocalWork {
+    /// Read errors are not returned, because `althing leases`, the records' alert and the server's log report them.
+    pub fn read(situation: &Situation<'_>) -> Self {
+        let points = EnforcementPoints::of(situation.node);
+        let leases = points.work(situation.authorizer);
+        let records = situation.records();
+        let mut work = Self {
+            is_complete: leases.is_ok() && records.is_ok(),
+            leases: leases.unwrap_or_default(),
+            waiting: points.waiting().unwrap_or_default(),
+            last_uses: records.map(|it| it.last_uses().clone()).unwrap_or_default(),
+        };
+
+        for Work {
+            lease, last_seen, ..
+        } in &work.leases
+        {
+            let seen = lease
+                .end
+                .as_ref()
+                .map_or(situation.state.at, |_| *last_seen);
+            if let Some(grant) = lease.grant {
+                let last = work.last_uses.entry(grant).or_insert(seen);
+                *last = seen.max(*last);
+            }
+        }
+        work
+    }
+
+    fn is_in_use(&self, grant: GrantId, at: Timestamp) -> bool {
+        let last = self.last_uses.get(&grant);
+        last.is_some_and(|last| at < last.saturating_add(IN_USE))
+    }
+
+    /// Demotes the notices of older versions that nothing here uses.
+    pub fn mark_spare(&self, notices: &mut [Notice], now: Timestamp) {
+        for notice in notices.iter_mut().filter(|it| it.is_older_version) {
+            if self.is_complete && !self.is_in_use(notice.proposal_id, now) {
+                notice.make_spare();
+            }
+        }
+    }
+
+    /// The work in use that will stop unless somebody acts.
+    pub(super) fn endings(
+        &self,
+        timeline: &Timeline<'_>,
+        notices: &[Notice],
+        credentials: &Credentials,
+    ) -> Vec<Interruption> {
+        let forecast = Forecast::new(timeline, notices);
+        let mut by_context = BTreeMap::new();
+        let mut endings = Vec::new();
+        for work in &self.leases {
+            let lease = &work.lease;
+            let is_recent = timeline.now < work.last_seen.saturating_add(IN_USE);
+            if work.is_resolved || work.outage.is_some() || (lease.end.is_some() && !is_recent) {
+                continue;
+            }
+
+            let known = by_context.entry((&lease.subject, &lease.context));
+            let mut ends = known.or_insert_with(|| forecast.ends_of(work)).clone();
+            if let (Some(token), Some(grant)) = (&work.token, lease.grant) {
+                let expiring = credentials.expiring.iter().find(|it| it.id == token.id);
+                ends.extend(expiring.map(|it| (grant, it.expires_at, Cause::Token(token.clone()))));
+                let certificate = credentials.certificate_end.filter(|at| timeline.now < *at);
+                ends.extend(certificate.map(|at| (grant, at, Cause::Certificate)));
+            }
+            for (grant, at, cause) in ends {
+                let mut ending = Interruption::new(&lease.subject, grant, at, cause, timeline.now);
+                ending.is_last_call |= forecast.last_calls.contains(&ending.ended_grant());
+                ending.with_lease(lease).add_to(&mut endings);
+            }
+        }
+        endings.sort_by_key(|ending| ending.at);
+        endings
+    }
+
+    /// The work that is down although nobody has stopped or blocked it.
+    pub fn outages(&self, situation: &Situation<'_>) -> Vec<Interruption> {
+        let Situation {
+            state, authorizer, ..
+        } = situation;
+        let mut outages = Vec::new();
+        for Work { lease, outage, .. } in &self.leases {
+            let (Some(cause), Some(end), Some(grant)) = (outage, &lease.end, lease.grant) else {
+                continue;
+            };
+            let cause = match cause {
+                OutageCause::Grant(ended) => Cause::Grant(*ended),
+                OutageCause::Token(token) => Cause::Token(token.clone()),
+            };
+            let mut outage = Interruption::new(&lease.subject, grant, end.at, cause, state.at);
+            outage.may_start = lease.is_allowed(authorizer);
+            outage.with_lease(lease).add_to(&mut outages);
+        }
+
+        // Other symptoms have no lease: a wrapper that was started after the end, and callers that are refused.
+        let waiting = self
+            .waiting
+            .iter()
+            .filter_map(|it| awaited_grant(state, it));
+        let records = situation.records().ok();
+        let attempts = records.into_iter().flat_map(|it| it.denied_attempts());
+        let refused = attempts.filter_map(|it| self.refused_grant(situation, it));
+        for grant in waiting.chain(refused) {
+            if let Some(outage) = self.outage_of(state, grant, state.at) {
+                outage.add_to(&mut outages);
+            }
+        }
+
+        outages.retain(|Interruption { subject, .. }| {
+            !state.grants.is_frozen(subject, state.at) && !has_block(authorizer.blocks(), subject)
+        });
+        outages
+    }
+
+    /// The grant that would have allowed recent refusals, if it expired while it was in use.
+    fn refused_grant(
+        &self,
+        situation: &Situation<'_>,
+        attempts: &DeniedAttempts,
+    ) -> Option<GrantId> {
+        let state = &situation.state;
+        let request = attempts.request.as_ref()?;
+        let question =
+            Question::new(request.kind, &attempts.subject, &request.context).with_delegations();
+        if attempts.count(state.at) == 0
+            || situation.authorizer.authorize(question).ok()?.is_allowed()
+        {
+            return None;
+        }
+        let grant = admitting(state, question).last()?;
+        let ended = EndedGrant::of(&state.grants, grant)?;
+        let is_cause = ended.replaced_by.is_none() && ended.at <= attempts.last_at;
+        (is_cause && self.is_in_use(grant, ended.at)).then_some(grant)
+    }
+
+    /// The outage of a grant that has ended, unless the group has revoked it or another version has run since.
+    fn outage_of(&self, state: &State, id: GrantId, now: Timestamp) -> Option<Interruption> {
+        let grant = state.grants.get(id)?;
+        let ended = EndedGrant::of(&state.grants, id)?;
+        let is_revoked = grant
+            .ended
+            .is_some_and(|(by, _)| state.grants.get(by).is_none());
+        let limits = grant.terms.scope.without_version();
+        let has_taken_over = |other: &GrantId| {
+            let scope = state
+                .grants
+                .get(*other)
+                .map(|it| it.terms.scope.without_version());
+            *other != id
+                && self.last_uses.get(other) > Some(&ended.at)
+                && scope.as_ref() == Some(&limits)
+        };
+        let subject = &grant.terms.subject;
+        let others = state.grants.of(grant.kind, subject);
+        if is_revoked
+            || ended.revoked_by.is_some()
+            || ended.at > now
+            || others.iter().any(has_taken_over)
+        {
+            return None;
+        }
+        Some(Interruption::new(
+            subject,
+            id,
+            ended.at,
+            Cause::Grant(ended),
+            now,
+        ))
+    }
+}
+
+/// The ended grant that a wrapper waits to get back.
+fn awaited_grant(state: &State, wrapper: &WaitingWrapper) -> Option<GrantId> {
+    if let Some(ended) = wrapper.ended_grant {
+        return Some(ended.grant);
+    }
+    let causes = [CheckReason::Expired, CheckReason::ParentNotLive];
+    if !causes.iter().any(|cause| cause.name() == wrapper.cause) {
+        return None;
+    }
+    let kinds = kinds_of(wrapper.kind).iter();
+    let grants = kinds.flat_map(|kind| state.grants.of(*kind, &wrapper.subject));
+    grants.copied().max_by_key(|id| ends_at(state, *id))
+}
+
+/// The grants whose scope admits a question, whether or not they have ended.
+fn admitting<'a>(state: &'a State, question: Question<'a>) -> impl Iterator<Item = GrantId> {
+    let kinds = kinds_of(question.kind).iter();
+    let grants = kinds.flat_map(move |kind| state.grants.of(*kind, question.subject));
+    grants.copied().filter(move |id| {
+        let mut lineage = state.grants.lineage(*id);
+        lineage.all(|grant| grant.terms.scope.admits(question.context))
+    })
+}
+
+/// The ends that the ledger announces: the expiries that have a notice, and the open votes that replace a grant.
+struct Forecast<'a> {
+    timeline: &'a Timeline<'a>,
+    expiring: BTreeSet<GrantId>,
+    last_calls: BTreeSet<GrantId>,
+    replacements: Vec<&'a ProposalState>,
+    /// The holders of those grants. Other work needs no forecast.
+    subjects: BTreeSet<&'a Subject>,
+}
+
+impl<'a> Forecast<'a> {
+    fn new(timeline: &'a Timeline<'a>, notices: &[Notice]) -> Self {
+        let state = timeline.state;
+        let mut expiring = BTreeSet::new();
+        let mut last_calls = BTreeSet::new();
+        for notice in notices
+            .iter()
+            .filter(|it| it.topic == Topic::Expiring && !it.is_early)
+        {
+            expiring.insert(notice.proposal_id);
+            last_calls.extend(notice.is_last_call.then_some(notice.proposal_id));
+        }
+
+        let mut ending = expiring.clone();
+        let mut replacements = Vec::new();
+        for vote in state.proposals.open() {
+            if let Some((_, terms)) = vote.content.action.grants()
+                && !terms.replaces.is_empty()
+                && !is_dormant(state, vote, timeline.now)
+            {
+                ending.extend(&terms.replaces);
+                replacements.push(vote);
+            }
+        }
+
+        let grants = ending.into_iter().filter_map(|id| state.grants.get(id));
+        Self {
+            timeline,
+            expiring,
+            last_calls,
+            replacements,
+            subjects: grants.map(|grant| &grant.terms.subject).collect(),
+        }
+    }
+
+    /// The grant that some work would lose, with when and why.
+    fn ends_of(&self, work: &Work) -> Vec<(GrantId, Timestamp, Cause)> {
+        let holders = self.timeline.state.grants.holders(&work.lease.subject);
+        if !holders.iter().any(|it| self.subjects.contains(*it)) {
+            return Vec::new();
+        }
+        work.lease.ask(|question| {
+            let ends = [self.replacement(question), self.expiry(question)];
+            ends.into_iter().flatten().collect()
+        })
+    }
+
+    fn expiry(&self, question: Question<'_>) -> Option<(GrantId, Timestamp, Cause)> {
+        let future = self.timeline.future();
+        let now = self.timeline.now;
+        let mut grants = Vec::from_iter(admitting(future, question));
+        grants.retain(|id| ends_at(future, *id) > now);
+
+        let change = self.timeline.standings().next_change(&grants, now)?;
+        let ended = EndedGrant::of(&future.grants, change.grant)?;
+        let is_expiry =
+            ended.at == change.at && ended.replaced_by.is_none() && ended.revoked_by.is_none();
+        let is_announced = is_expiry && self.expiring.contains(&ended.grant);
+        is_announced.then_some((change.grant, change.at, Cause::Grant(ended)))
+    }
+
+    /// An open vote that would end every grant that allows the work, and not allow it at once itself.
+    fn replacement(&self, question: Question<'_>) -> Option<(GrantId, Timestamp, Cause)> {
+        let state = self.timeline.state;
+        let now = self.timeline.now;
+        let mut grants = Vec::from_iter(admitting(state, question));
+        grants.retain(|id| ends_at(state, *id) > now);
+        let grant = *grants.last()?;
+
+        let vote = self.replacements.iter().find(|vote| {
+            let Some((_, terms)) = vote.content.action.grants() else {
+                return false;
+            };
+            let is_replaced = |id: &GrantId| {
+                let parents = state.grants.lineage(*id).filter_map(|it| it.parent);
+                once(*id)
+                    .chain(parents)
+                    .any(|id| terms.replaces.contains(&id))
+            };
+            let takes_over = terms.subject == *question.subject
+                && terms.scope.admits(question.context)
+                && terms.not_before.is_none_or(|start| start <= now);
+            grants.iter().all(is_replaced) && !takes_over
+        })?;
+        Some((grant, vote.deadline, Cause::Vote(vote.id)))
+    }
+}
