@@ -6,6 +6,7 @@ mod model_files;
 #[cfg(target_os = "linux")]
 mod signals;
 mod waiting;
+mod warnings;
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, Stdio};

@@ -66,7 +66,7 @@ fn an_expired_certificate_has_a_warning_and_a_gauge() {
         log(&place).contains("TLS certificate has expired")
     });
     assert!(
-        log(&place).contains("until 2020-01-02 00:00:00 UTC"),
+        log(&place).contains("until 2020-01-02 00:00 UTC"),
         "{}",
         log(&place)
     );
@@ -77,6 +77,11 @@ fn an_expired_certificate_has_a_warning_and_a_gauge() {
     let metrics = String::from_utf8(fetched.unwrap().stdout).unwrap();
     let gauge = "\nalthing_tls_certificate_expiry_timestamp_seconds 1577923200\n";
     assert!(metrics.contains(gauge), "{metrics}");
+
+    let kind = || run_now(&place, "status --json").json()["attention"][0]["kind"].take();
+    assert_eq!(kind(), "expiring_certificate");
+    drop(server);
+    assert!(kind().is_null());
 }
 
 #[test]

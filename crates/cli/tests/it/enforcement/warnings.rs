@@ -1,0 +1,254 @@
+//! Warnings that start from the work: older versions, coming ends and outages.
+
+use super::leases::get;
+use super::*;
+use crate::support::waiting::eventually;
+use althing::Seconds;
+use althing::ledger::clock::system_time;
+
+const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
+
+impl Group {
+    fn status_after(&self, time: Seconds) -> Value {
+        let now = system_time().saturating_add(time);
+        self.run(&format!("status --json --now {now}")).json()
+    }
+
+    fn alerts(&self, kind: &str) -> Vec<String> {
+        alerts(&self.run("status --json").json(), kind)
+    }
+}
+
+fn alerts(status: &Value, kind: &str) -> Vec<String> {
+    let items = status["attention"].as_array().unwrap().iter();
+    let items = items.filter(|item| item["kind"] == kind);
+    Vec::from_iter(items.map(|item| item["sentence"].as_str().unwrap().to_owned()))
+}
+
+/// The commands that an alert suggests, without the program's name.
+fn commands(alert: &str) -> Vec<&str> {
+    let quoted = alert.split('`').skip(1).step_by(2);
+    Vec::from_iter(quoted.filter_map(|command| command.strip_prefix("althing ")))
+}
+
+/// Two versions of `chat` in production, and the older one's grant.
+fn with_two_versions() -> (Group, String) {
+    let group = Group::granting("authorize-model other");
+    group.0.file("v1", "one");
+    group.0.file("v2", "two");
+    let old = group.decide("authorize-model chat --scope env=prod --artifact v1 --duration 9d");
+    group.decide("authorize-model chat --scope env=prod --artifact v2 --duration 90d");
+    (group, old)
+}
+
+#[test]
+fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
+    let (group, old) = with_two_versions();
+    let is_spare = |status: Value| {
+        assert_eq!(status["ending"][0]["id"], old, "{status}");
+        assert_eq!(
+            status["notices"][0]["is_spare"],
+            alerts(&status, "notice").is_empty()
+        );
+        status["notices"][0]["is_spare"] == true
+    };
+    assert!(is_spare(group.status_after(Seconds::ZERO)));
+
+    group
+        .run("run chat --context env=prod --artifact v1 -- /bin/sh -c :")
+        .exits(0);
+    let [alert] = &group.alerts("work_ending")[..] else {
+        panic!("expected one alert");
+    };
+    assert_eq!(commands(alert), [format!("propose renew {old:.8}")]);
+    assert!(!is_spare(group.status_after(Seconds::days(7))));
+    assert!(is_spare(
+        group.status_after(Seconds::new(8 * 86_400 + 60).unwrap())
+    ));
+}
+
+#[test]
+fn unreadable_leases_make_nothing_spare() {
+    let (group, _) = with_two_versions();
+    std::fs::create_dir(group.0.path("althing-ledger/leases-v1")).unwrap();
+    group.0.file(
+        "althing-ledger/leases-v1/00000000-0000-4000-8000-000000000000.open",
+        "{",
+    );
+    assert_eq!(
+        group.run("status --json").json()["notices"][0]["is_spare"],
+        false
+    );
+}
+
+#[test]
+fn following_the_advice_keeps_a_delegate_running_past_its_parents_end() {
+    let group =
+        Group::granting("authorize-agent lead --scope tool=pay --scope max_amount=5 --duration 9d");
+    group.decide("delegation helper --parent lead --scope tool=pay --scope max_amount=5");
+    let mut wrapper = group.start(&format!("run helper --context tool=pay -- {SERVER}"));
+    assert_eq!(wrapper.line(), "up");
+
+    for expected in ["propose authorize-agent lead", "propose renew"] {
+        let alerts = group.alerts("work_ending");
+        let command = commands(&alerts[0])[0];
+        assert!(command.starts_with(expected), "{alerts:?}");
+        let command = command.replace("--duration 9d", "--duration 90d");
+        group.run(&format!("{command} --approve")).exits(0);
+        group.run("check helper --context tool=pay").exits(0);
+    }
+
+    let later = system_time().saturating_add(Seconds::days(10));
+    group
+        .run(&format!("check helper --context tool=pay --at {later}"))
+        .exits(0);
+    assert_eq!(group.run("status --json").json()["attention"], json!([]));
+    assert_eq!(wrapper.child.try_wait().unwrap(), None);
+}
+
+#[test]
+fn an_open_vote_that_would_stop_running_work_needs_attention() {
+    let later = system_time().saturating_add(Seconds::days(20));
+    for (proposal, stops) in [
+        ("renew chat --version 2".to_owned(), true),
+        (
+            format!("authorize-model chat --version 1 --replaces chat --not-before {later}"),
+            true,
+        ),
+        ("authorize-model chat --version 2".to_owned(), false),
+        ("renew chat --duration 100d".to_owned(), false),
+    ] {
+        let group = Group::granting("authorize-model chat --version 1");
+        let wrapper = group.start(&format!("run chat --context version=1 -- {SERVER}"));
+        assert_eq!(wrapper.line(), "up");
+        group
+            .run(&format!("propose {proposal} --title Next"))
+            .exits(0);
+
+        let alerts = group.alerts("work_ending");
+        assert_eq!(alerts.len(), usize::from(stops), "{proposal}: {alerts:?}");
+        for command in alerts.iter().flat_map(|alert| commands(alert)) {
+            group.run(&format!("{command} --approve")).exits(0);
+        }
+        assert_eq!(group.alerts("work_ending"), [""; 0], "{proposal}");
+    }
+}
+
+#[test]
+fn an_outage_lasts_until_the_work_starts_again_or_is_no_longer_wanted() {
+    for ending in ["restart", "clear", "revoke"] {
+        let group = Group::granting("authorize-model chat --scope env=prod --version 1");
+        group.decide("authorize-model chat --scope env=test");
+        let wrapper = group.start(&format!(
+            "run chat --context env=prod --context version=1 -- {SERVER}"
+        ));
+        assert_eq!(wrapper.line(), "up");
+        let (_server, url) = group.serve();
+        group.decide("renew chat --where env=prod --version 2");
+        assert_eq!(wrapper.exit_code(), Some(3));
+
+        // Another environment does not end it.
+        group
+            .run("run chat --context env=test -- /bin/sh -c :")
+            .exits(0);
+        let outage = group.alerts("outage").remove(0);
+        let sample = r#"althing_outages{subject="urn:model:chat",cause="grant-replaced"} 1"#;
+        assert!(get(&url, "/metrics").contains(sample));
+
+        match ending {
+            "restart" => {
+                group.run("run chat --context env=prod --context version=2 -- /bin/sh -c :")
+            }
+            "clear" => group.run(commands(&outage)[1]),
+            _ => group.run("stop chat --revoke --reason Retired"),
+        }
+        .exits(0);
+        assert_eq!(group.alerts("outage"), [""; 0], "{ending}");
+        assert!(!get(&url, "/metrics").contains("althing_outages{"));
+    }
+}
+
+#[test]
+fn a_stop_or_a_block_is_no_outage() {
+    for stop in ["block chat", "stop chat --reason Incident"] {
+        let group = Group::granting("authorize-model chat --duration 1d");
+        let wrapper = group.start(&format!("run chat -- {SERVER}"));
+        assert_eq!(wrapper.line(), "up");
+        group.run(stop).exits(0);
+        assert_eq!(wrapper.exit_code(), Some(3));
+        group.run("unblock chat");
+        assert_eq!(
+            alerts(&group.status_after(Seconds::days(4)), "outage"),
+            [""; 0],
+            "{stop}"
+        );
+    }
+}
+
+#[test]
+fn revoking_a_token_names_the_model_that_still_uses_it_and_its_outage_is_kept() {
+    let group = Group::granting("authorize-model chat");
+    let (_server, url) = group.serve();
+    let give_token = |name: &str| {
+        let token = group
+            .run(&format!("token create {name} --scope record --json"))
+            .json();
+        group.0.file("token", token["secret"].as_str().unwrap());
+        token["id"].as_str().unwrap().to_owned()
+    };
+    give_token("first");
+    let line = format!("run chat --token-file token --tolerance 6 -- {SERVER}");
+    let wrapper = group.start_remote(&url, &line);
+    assert_eq!(wrapper.line(), "up");
+
+    let second = give_token("second");
+    eventually(|| {
+        let mut files = std::fs::read_dir(group.0.path("althing-ledger/leases-v1")).unwrap();
+        files.any(|file| {
+            std::fs::read_to_string(file.unwrap().path()).is_ok_and(|it| it.contains(&second))
+        })
+    });
+    assert_eq!(group.run("token revoke first").exits(0).stderr, "");
+    let revoked = group.run("token revoke second").exits(0);
+    assert!(revoked.stderr.says("chat runs on"), "{revoked:?}");
+
+    assert_eq!(wrapper.exit_code(), Some(1));
+    let outages = alerts(&group.status_after(Seconds::days(40)), "outage");
+    assert_eq!(
+        commands(&outages[0])[0],
+        "token create second --scope record"
+    );
+}
+
+#[test]
+fn a_server_starts_after_a_rotation_has_taken_its_key() {
+    for (name, signs) in [("ada", true), ("second", false)] {
+        let group = Group::granting("authorize-model chat");
+        let rotate = |key: &str| {
+            group.run(&format!("key new {key}")).exits(0);
+            group.run(&format!("rotate-key {key} --as ada")).exits(0);
+        };
+        let serve = |name: &str| {
+            group.start(&format!(
+                "serve --listen 127.0.0.1:0 --json --sign-as {name}"
+            ))
+        };
+        rotate("second");
+        serve(name).json();
+
+        rotate("third");
+        for file in ["ada.pem", "ada.pub.json", "second.pem", "second.pub.json"] {
+            std::fs::remove_file(group.0.path(crate::harness::KEYS).join(file)).unwrap();
+        }
+        let server = serve(name);
+        server.json();
+        let first_line = server.stderr.recv_timeout(TIMEOUT).unwrap();
+        assert_eq!(
+            first_line.contains("no key for --sign-as"),
+            !signs,
+            "{first_line}"
+        );
+        drop(server);
+        assert_eq!(serve("misspelt").exit_code(), Some(4));
+    }
+}
