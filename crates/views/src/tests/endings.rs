@@ -176,7 +176,7 @@ fn a_plan_says_that_a_lost_vote_cannot_pass() {
     list.add(&names, &own.content.action, &found, false, group.now);
     let outcome = |id| &list.row_of(id).unwrap().outcome;
     assert!(outcome(lost).ends_with("can't pass as it is"));
-    assert!(outcome(open).ends_with("only if more members approve"));
+    assert!(outcome(open).starts_with("depends on the open vote"));
 }
 
 #[test]
