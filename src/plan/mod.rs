@@ -227,6 +227,8 @@ pub enum Caution {
     GrantEnded(ProposalId),
     /// This lift has passed since the stop was proposed, and the stop would undo it.
     Lifted(ProposalId),
+    /// This open lift, or this later grant, speaks against revoking the whole subject.
+    Opposes(ProposalId),
     /// This stop stays open after a lift. It can still pass, but nobody is asked to approve it.
     Leftover(ProposalId),
     /// This open vote would replace a grant that the delegation comes from, and so end the delegation.
@@ -272,19 +274,19 @@ impl Plan {
             return true;
         }
         if self.steps.iter().all(approves_stop) {
-            return self.undone_lift().is_none() || self.undone_lift() == shown.undone_lift();
+            return self.opposing_vote().is_none() || self.opposing_vote() == shown.opposing_vote();
         }
         let mut pairs = self.all_steps().zip(shown.all_steps());
         self.all_steps().count() == shown.all_steps().count()
             && pairs.all(|(new, old)| new.is_covered_by(old))
     }
 
-    /// The lift that the plan would undo, because it approves a stop from before that lift.
+    /// The later lift or grant that speaks against a stop which the plan approves.
     #[doc(hidden)]
     #[must_use]
-    pub fn undone_lift(&self) -> Option<ProposalId> {
+    pub fn opposing_vote(&self) -> Option<ProposalId> {
         self.cautions.iter().find_map(|caution| match caution {
-            Caution::Lifted(lift) => Some(*lift),
+            Caution::Lifted(id) | Caution::Opposes(id) => Some(*id),
             _ => None,
         })
     }

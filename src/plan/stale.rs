@@ -6,6 +6,7 @@
 //! A lift ends no vote, because no rule can tell a false alarm from a faulty version that was rolled back. Althing stops
 //! asking for the votes that are left over, and signs one only for a member who names its id.
 
+use super::dormant::is_dormant;
 use crate::authorization::overtakes;
 use crate::guards::is_leftover;
 use crate::rules::State;
@@ -81,6 +82,44 @@ pub fn lift_since<'a>(state: &'a State, stop: &ProposalState) -> Option<&'a Prop
     let lifts = lifts_since(state, stop.content.created_at);
     let overlapping = lifts.filter(|(_, frozen)| overlap(frozen, &target));
     overlapping.map(|(lift, _)| lift).last()
+}
+
+/// A vote that speaks against an open revocation of a whole subject: a later grant that is in force, as after a
+/// rollback, or else an open lift.
+#[must_use]
+pub fn opposing_vote<'a>(state: &'a State, stop: &'a ProposalState) -> Option<&'a ProposalState> {
+    let action = &stop.content.action;
+    let (_, terms) = action.revokes()?;
+    if stop.ended.is_some() || terms.grant_id.is_some() {
+        return None;
+    }
+    let mut grants = grants_since(action, stop.content.created_at, state);
+    let target = FreezeTarget::Subject(terms.subject.clone());
+    grants.find(|it| state.grants.stands(it.id)).or_else(|| {
+        state.proposals.about_target(&target).find(|vote| {
+            vote.content.action.kind() == ProposalKind::LiftFreeze
+                && vote.ended.is_none()
+                && !is_dormant(state, vote, state.now)
+        })
+    })
+}
+
+/// When the group lifted a freeze that has passed. `None` if it has not, or the freeze ran out first.
+#[must_use]
+pub fn lifted_at(state: &State, freeze: &ProposalState) -> Option<Timestamp> {
+    let Action::EmergencyFreeze {
+        target,
+        duration_seconds,
+    } = &freeze.content.action
+    else {
+        return None;
+    };
+    let start = freeze.ended.as_ref()?.at;
+    let lifts = lifts_since(state, start).filter(|(_, frozen)| *frozen == target);
+    let first = lifts.filter_map(|(lift, _)| Some(lift.ended.as_ref()?.at));
+    first
+        .min()
+        .filter(|at| *at < start.saturating_add(*duration_seconds))
 }
 
 /// The lifts that have passed since `at`, each with its target.

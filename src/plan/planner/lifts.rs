@@ -2,7 +2,9 @@
 
 use super::Planner;
 use crate::plan::dormant::is_lost;
-use crate::plan::stale::{is_answered_by_lift, is_left_by_lift, lift_since, overlap, stop_target};
+use crate::plan::stale::{
+    is_answered_by_lift, is_left_by_lift, lift_since, opposing_vote, overlap, stop_target,
+};
 use crate::plan::{Caution, Plan, Prospect};
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::Decision;
@@ -22,6 +24,8 @@ impl Planner<'_> {
             found = self.stops_that_outlast(target);
         } else if let Some(lift) = lift_since(&self.signed, vote) {
             found.push(Caution::Lifted(lift.id));
+        } else if let Some(other) = opposing_vote(&self.signed, vote) {
+            found.push(Caution::Opposes(other.id));
         } else if let Some(target) = stop_target(action) {
             let mut steps = plan.steps.iter().map(|step| plan.effective(step));
             if steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. })) {

@@ -90,11 +90,14 @@ impl<'a> Offers<'a> {
         let state = present_state(self.session)?;
         let names = self.names(&state);
         let deed = escaped(&deed(&names, &other.action));
-        let mut text = Text::of(format!(
-            "{} {}",
-            bold("Not stopped yet."),
-            self.introduce(other)?
-        ));
+        let subject = other.action.subject().and_then(|it| it.parse().ok());
+        let is_frozen = subject.is_some_and(|it| state.grants.is_frozen(&it, self.session.now()));
+        let headline = if is_frozen {
+            "Frozen, but not for long."
+        } else {
+            "Not stopped yet."
+        };
+        let mut text = Text::of(format!("{} {}", bold(headline), self.introduce(other)?));
         text.append(terminal::plan(&plan, &state, &names, Needs::Shown));
         if !self
             .session

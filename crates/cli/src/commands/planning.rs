@@ -156,8 +156,8 @@ pub fn agree(
 
     let gap = if asks { "\n" } else { "" };
     let text = format!("{}{gap}", shown.text);
-    match (plan.undone_lift(), plan.steps.first()) {
-        (Some(_), Some(stop)) => {
+    match plan.steps.first() {
+        Some(stop) if plan.opposing_vote().is_some() => {
             let state = present_state(session)?;
             let deed = deed(&Names::of(&state).for_terminal(), &stop.action);
             session.confirm_warily(&text, &format!("{}?", capitalized(&escaped(&deed))))?;

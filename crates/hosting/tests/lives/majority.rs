@@ -58,7 +58,7 @@ fn no_leftover_vote_undoes_a_lift_without_a_warning() {
     for leftover in leftovers {
         let intent = Intent::vote(leftover, Decision::Approve, Prose::default());
         let plan = world.node(2).unwrap().prepare(world.ids[2], &intent);
-        assert!(plan.unwrap().undone_lift().is_some());
+        assert!(plan.unwrap().opposing_vote().is_some());
     }
     for revokes in [true, false] {
         assert!(stop(&world, 2, revokes).other_stops().is_empty());

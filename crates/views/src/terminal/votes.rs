@@ -48,6 +48,7 @@ pub fn open_vote(
     }
     let refusal = progress::refusal(state, vote);
     let is_doubtful = (vote.content.action.grants().is_some() && !warnings.is_empty())
+        || consequences::doubt_about_stop(state, names, vote).is_some()
         || refusal.is_some()
         || notices
             .iter()

@@ -16,7 +16,7 @@ use crate::model::switch_off::{is_in_use, is_running};
 use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::stale::lift_since;
+use althing::plan::stale::{lift_since, lifted_at, opposing_vote};
 use althing::plan::{Consequences, past_of, wider_votes};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -56,7 +56,7 @@ pub fn of_vote(
 ) -> Vec<String> {
     let (action, parameters) = (&vote.content.action, &vote.content.parameters);
     let found = Consequences::of_vote(state, vote, local, now);
-    let mut sentences = Vec::from_iter(undone_lift(state, names, vote));
+    let mut sentences = Vec::from_iter(doubt_about_stop(state, names, vote));
     sentences.extend(worded(state, names, action, parameters, &found, now));
     sentences.extend(model_files::doubts(state, action, parameters));
     sentences
@@ -75,7 +75,7 @@ pub fn of_passing(
     }
     let found = Consequences::direct(state, vote, local, now);
     let action = &vote.content.action;
-    let mut sentences = Vec::from_iter(undone_lift(state, names, vote));
+    let mut sentences = Vec::from_iter(doubt_about_stop(state, names, vote));
     sentences.extend(worded(
         state,
         names,
@@ -88,8 +88,13 @@ pub fn of_passing(
     sentences
 }
 
-fn undone_lift(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
-    warnings::lifted(names, lift_since(state, vote)?)
+pub(crate) fn doubt_about_stop(
+    state: &State,
+    names: &Names<'_>,
+    vote: &ProposalState,
+) -> Option<String> {
+    let other = lift_since(state, vote).or_else(|| opposing_vote(state, vote))?;
+    Some(warnings::opposed(names, other))
 }
 
 /// What a proposer must know before signing a draft.
@@ -189,7 +194,12 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
     };
     let (day, id) = (names.day(vote.ends_at), vote.proposal.short());
     if is_ended_freeze(names.state(), vote) {
-        return format!("An earlier freeze of {system}, from {day} ({id}), has ended");
+        let freeze = names.state().proposals.get(vote.proposal);
+        let end = match freeze.and_then(|freeze| lifted_at(names.state(), freeze)) {
+            Some(at) => format!("was lifted on {}", names.day(at)),
+            None => "has ended".to_owned(),
+        };
+        return format!("An earlier freeze of {system}, from {day} ({id}), {end}");
     }
     let heading = format!("The group {verb} {system} on {day} ({id})");
     match is_about_other_files(names.state(), action, vote) {

@@ -65,7 +65,7 @@ pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64)
     rejections(&|node| names.voter(proposal.id, node), proposal)
         .filter(|reason| reason.entry > entry)
         .map(|reason| reason.single_line())
-        .chain(lift.and_then(|lift| super::warnings::lifted(names, lift)))
+        .chain(lift.map(|lift| super::warnings::opposed(names, lift)))
         .collect()
 }
 

@@ -373,16 +373,15 @@ impl WordedPlan {
                 let Some(stop) = state.proposals.get(*id) else { return };
                 self.suggest_before_lift(stop, state, names);
                 format!(
-                    "{} has proposed to {}. That vote, {}, stays open after the lift, but nobody is reminded of it.",
+                    "{} has proposed to {}. That vote, {}, stays open after the lift, but nobody is asked to approve it.",
                     names.person(stop.content.proposer),
                     deed(names, &stop.content.action),
                     id.short()
                 )
             }
-            Caution::Lifted(id) => {
-                let Some(lift) = state.proposals.get(*id) else { return };
-                let Some(warning) = warnings::lifted(names, lift) else { return };
-                warning
+            Caution::Lifted(id) | Caution::Opposes(id) => {
+                let Some(other) = state.proposals.get(*id) else { return };
+                warnings::opposed(names, other)
             }
             Caution::ReplacesParent(id) => format!(
                 "Vote {} would replace the grant that this delegates from, and so end this delegation. If it passes, propose the delegation again.",
@@ -421,30 +420,31 @@ impl WordedPlan {
         self.warnings.push(warning);
     }
 
-    /// A member who lifts a freeze may want a revocation to pass first, as after a rollback.
+    /// A member who lifts a freeze after a rollback wants the faulty version revoked first.
     fn suggest_before_lift(&mut self, stop: &ProposalState, state: &State, names: &Names<'_>) {
-        let Some((_, terms)) = stop.content.action.revokes() else {
+        let revoked = stop.content.action.revokes();
+        let Some(grant) = revoked.and_then(|(_, terms)| state.grants.get(terms.grant_id?)) else {
             return;
         };
         let mut steps = self.plan.steps.iter();
         let is_lift = steps.any(|step| step.action.kind() == ProposalKind::LiftFreeze);
-        let elector = stop.electorate.get(&self.plan.member);
-        let is_awaited = elector.is_some_and(|elector| elector.vote.is_none())
-            && !is_dormant(state, stop, self.plan.at);
-        if !is_lift || !is_awaited {
+        if !is_lift || is_dormant(state, stop, self.plan.at) {
             return;
         }
 
-        let mut what = names.system(terms.subject.as_str());
-        if let Some(grant) = terms.grant_id.and_then(|id| state.grants.get(id))
-            && !grant.terms.scope.is_unrestricted()
-        {
+        let mut what = names.system(grant.terms.subject.as_str());
+        if !grant.terms.scope.is_unrestricted() {
             what += &format!(" with {}", layout::scope(&grant.terms.scope));
         }
-        self.hints.push(format!(
-            "To keep {what} from running, approve that first: althing vote {} approve",
-            layout::id(state, stop.id)
-        ));
+        let id = layout::id(state, stop.id);
+        let elector = stop.electorate.get(&self.plan.member);
+        let step = if elector.is_some_and(|elector| elector.vote.is_none()) {
+            format!("approve that first: althing vote {id} approve")
+        } else {
+            format!("lift the freeze only after {id} has passed.")
+        };
+        self.hints
+            .push(format!("To keep {what} from running, {step}"));
     }
 }
 

@@ -10,6 +10,7 @@ pub use crate::model::voters::awaited;
 use crate::text;
 use althing::guards::is_defeated;
 use althing::plan::dormant::{is_abandoned, is_dormant};
+use althing::plan::outgrown::has_other_members;
 use althing::plan::stale::{is_left_by_lift, is_stale};
 use althing::plan::{Prospect, check_approval};
 use althing::rules::action::FreezeTarget;
@@ -316,7 +317,7 @@ fn worded(
 ) -> String {
     if is_left_by_lift(state, vote) {
         let needs = prospect(expected, &Margin::of(state, vote), names);
-        return format!("{needs} Since the lift, nobody is reminded of it.");
+        return format!("{needs} Since the lift, nobody is asked to approve it.");
     }
     if vote.ended.is_none() && is_stale(state, &vote.content) {
         return "The group has decided on this since, so this vote waits for nobody and ends at its deadline.".to_owned();
@@ -331,7 +332,18 @@ fn worded(
     {
         return failure;
     }
-    prospect(expected, &Margin::of(state, vote), names)
+
+    let needs = prospect(expected, &Margin::of(state, vote), names);
+    // Its successor has no vote on it, and the member who has left may never answer.
+    let is_stuck = matches!(expected, Prospect::NeedsMore { .. })
+        && matches!(vote.content.action, Action::RemoveNode { .. })
+        && has_other_members(state, vote);
+    if is_stuck {
+        return format!(
+            "{needs} To ask today's members instead, propose it again under another title."
+        );
+    }
+    needs
 }
 
 /// Like [`needs`], but takes a forecast, so it can also describe a vote as it would be after a planned signature.

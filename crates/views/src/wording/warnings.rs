@@ -88,16 +88,23 @@ pub(super) fn other_vote(state: &State, names: &Names<'_>, id: ProposalId) -> St
     }
 }
 
-/// Warns whoever votes on a stop that `lift` has passed since.
-pub(super) fn lifted(names: &Names<'_>, lift: &ProposalState) -> Option<String> {
-    let Action::LiftFreeze { target } = &lift.content.action else {
-        return None;
-    };
-    Some(format!(
-        "The group lifted the freeze on {} at {}, after this was proposed.",
-        names.target(target),
-        names.moment(lift.ended.as_ref()?.at)
-    ))
+/// Warns whoever votes on a stop of a lift or a grant that speaks against it.
+pub(super) fn opposed(names: &Names<'_>, other: &ProposalState) -> String {
+    let id = other.id.short();
+    match (&other.content.action, &other.ended) {
+        (Action::LiftFreeze { target }, Some(end)) => format!(
+            "The group lifted the freeze on {} at {}, after this was proposed.",
+            names.target(target),
+            names.moment(end.at)
+        ),
+        (Action::LiftFreeze { .. }, None) => {
+            format!("Vote {id} would do the opposite, and lift the freeze.")
+        }
+        _ => format!(
+            "This also ends {} {id}, which the group approved after this was proposed.",
+            names.grant_noun()
+        ),
+    }
 }
 
 pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) -> String {

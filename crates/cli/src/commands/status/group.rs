@@ -10,7 +10,7 @@ use crate::output::CommandReport;
 use althing::authorization::{Fault, Role};
 use althing::keys::MlDsaVerifier;
 use althing::plan::dormant::is_abandoned;
-use althing::plan::stale::is_left_by_lift;
+use althing::plan::stale::{is_for_one_grant, is_left_by_lift};
 use althing::rules::State;
 use althing::rules::grants::CheckReason;
 use althing::values::time::{Timestamp, elapsed};
@@ -283,14 +283,17 @@ impl StatusReport<'_> {
         lists
     }
 
-    /// The reader's own stops that a lift has left open. Nobody else is reminded of them, and they need no attention.
+    /// The stops that a lift has left open. They need no attention, so only their proposer sees them, unless they are
+    /// for a single grant: that may be a faulty version, which the lift has allowed again.
     fn leftovers(&self) -> Text {
         let Situation { state, names, .. } = self.status.situation;
         let member = self.status.member;
         let mut text = Text::new();
         for vote in state.proposals.open() {
             let proposer = vote.content.proposer;
-            if member.is_none_or(|member| member == proposer)
+            let is_shown = member.is_none_or(|member| member == proposer)
+                || is_for_one_grant(&vote.content.action);
+            if is_shown
                 && is_left_by_lift(state, vote)
                 && !is_abandoned(state, vote)
                 && !self.status.is_outdated(vote)
@@ -329,6 +332,14 @@ impl StatusReport<'_> {
                         (FROZEN | FREEZE_ENDING, Some(vote)) => {
                             let until = item.time.map_or(state.at, |(_, until)| until);
                             let mut lines = items::freeze(names, vote, until, &item.remark);
+                            if let (FREEZE_ENDING, Some(subject)) =
+                                (section.title, vote.content.action.subject())
+                            {
+                                let subject = layout::argument(state, &subject);
+                                lines.line(format!(
+                                    "To keep it stopped: althing stop {subject} --reason TEXT"
+                                ));
+                            }
                             lines.append(stops.take(vote.id));
                             lines
                         }

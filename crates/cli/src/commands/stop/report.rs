@@ -114,11 +114,6 @@ impl SignedStop<'_> {
                 FreezeTarget::Everything => format!("All models and agents: {sentence}"),
                 FreezeTarget::Subject(_) => sentence,
             });
-            if let Some(end) = frozen_until {
-                text.line(format!(
-                    "Meanwhile another freeze denies it here, until {end}."
-                ));
-            }
             let votes = votes().filter_map(|id| state?.proposals.get(id));
             let open = votes.filter(|vote| vote.ended.is_none());
             if let Some(deadline) = open.map(|vote| vote.deadline).min() {
@@ -126,10 +121,20 @@ impl SignedStop<'_> {
                     true => revoke,
                     false => format!("althing stop {argument} --reason TEXT"),
                 };
-                text.line(format!(
-                    "They have until {} to run: {command}",
-                    layout::time(deadline)
-                ));
+                // A revocation's summary has no freeze.
+                let freeze_end = outcome
+                    .frozen_until
+                    .or_else(|| freeze_end(state?, &outcome.subject));
+                text.line(match freeze_end.filter(|end| *end < deadline) {
+                    Some(end) => format!(
+                        "Before the freeze ends on {}, they have to run: {command}",
+                        layout::time(end)
+                    ),
+                    None => format!(
+                        "They have until {} to run: {command}",
+                        layout::time(deadline)
+                    ),
+                });
             }
             text.append(self.offers.commands().unwrap_or_default());
 
@@ -165,6 +170,12 @@ fn not_in_database(target: &FreezeTarget) -> String {
         "the database does not have this stop yet, so its machines without a machine key keep running {what}. Run \
          `althing block {argument}` on each of them, and repeat this command until the stop is in the ledger."
     )
+}
+
+fn freeze_end(state: &State, target: &FreezeTarget) -> Option<Timestamp> {
+    let freezes = state.grants.freezes(state.now);
+    let own = freezes.filter(|(frozen, _)| [target, &FreezeTarget::Everything].contains(frozen));
+    own.map(|(_, freeze)| freeze.until).max()
 }
 
 fn is_allowed_at(state: &State, subject: &Subject, at: Timestamp) -> bool {

@@ -59,6 +59,39 @@ fn a_leftover_is_listed_for_its_proposer_and_by_an_incomplete_stop_but_not_urged
 }
 
 #[test]
+fn every_member_sees_the_revocation_of_one_grant_that_a_lift_has_left() {
+    let place = Place::founded();
+    let grant = place.pass("authorize-model triage");
+    let leftover = opened(&place, &format!("revoke-model triage --grant {grant}"));
+    place.pass(FREEZE);
+    place.pass("lift-freeze triage");
+
+    let status = place.ok("status --as dan");
+    assert!(status.stdout.says(&leftover[..8]));
+    assert!(!status.stdout.contains("althing vote"));
+}
+
+#[test]
+fn a_revocation_of_everything_names_the_lift_or_rollback_that_speaks_against_it() {
+    for is_rollback in [false, true] {
+        let place = Place::founded();
+        place.pass("authorize-model triage --scope version=2");
+        let revocation = opened(&place, "revoke-model triage");
+        place.pass(FREEZE);
+        let plan = || place.json(&format!("vote {revocation} approve --as dan --dry-run"));
+        assert_eq!(plan()["plan"]["cautions"], json!([]));
+
+        let other = match is_rollback {
+            true => place.pass("authorize-model triage --scope version=1"),
+            false => opened(&place, "lift-freeze triage"),
+        };
+        assert!(has_caution(&plan(), "opposes", &other));
+        let command = format!("althing vote {} approve", &revocation[..8]);
+        assert!(!place.ok("status --as dan").stdout.says(&command));
+    }
+}
+
+#[test]
 fn a_name_does_not_mean_a_revocation_because_the_freeze_has_run_out() {
     let place = Place::founded();
     place.pass("authorize-model triage");

@@ -55,6 +55,8 @@ impl Assessment<'_> {
 
         if self.revokes && frozen_until(&self.standing).is_some() {
             Headline::OnlyFrozen(stop)
+        } else if frozen_until(&self.standing).is_some() {
+            Headline::NotExtended(stop)
         } else if self.revokes && has_only_votes {
             Headline::OnlyProposed(stop)
         } else if !self.revokes && revocations.is_empty() && self.is_healthy() {

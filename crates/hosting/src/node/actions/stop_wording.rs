@@ -12,6 +12,8 @@ pub(super) enum Headline<'a> {
     AsOfLastSync,
     /// A revocation needs more approvals, and a freeze denies meanwhile.
     OnlyFrozen(&'a StopProgress),
+    /// A freeze needs more approvals, while an earlier one is in force.
+    NotExtended(&'a StopProgress),
     /// A revocation needs more approvals, and its subject has no grant yet.
     OnlyProposed(&'a StopProgress),
     /// A freeze needs more approvals, and its subject has no grant left.
@@ -35,6 +37,7 @@ impl fmt::Display for Headline<'_> {
                 "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.",
             ),
             Self::OnlyFrozen(stop) => write!(f, "Frozen, but not revoked yet. {}.", stop.needed()),
+            Self::NotExtended(stop) => write!(f, "The freeze is not extended yet. {}.", stop.needed()),
             Self::OnlyProposed(stop) => write!(
                 f,
                 "Denied now, but a vote to allow it is open, which this revocation would end. {}.",
