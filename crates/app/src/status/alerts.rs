@@ -351,7 +351,9 @@ impl Alert<'_> {
             Self::Outage(work) if has_lasted(work.at, now) => {
                 format!("{} {} {}", work.grant, work.at, days_since(work.at))
             }
-            Self::RefusedToken(token) => format!("{} {}", token.id, days_since(token.expires_at)),
+            Self::RefusedToken(token) if has_lasted(token.expires_at, now) => {
+                format!("{} {}", token.id, days_since(token.expires_at))
+            }
             Self::WorkEnding(work) => {
                 format!(
                     "{} {} {} {}",

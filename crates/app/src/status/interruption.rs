@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use althing::rules::ended_grant::EndedGrant;
-use althing::{GrantId, ProposalId, Scope, Seconds, State, Subject, Timestamp};
+use althing::{GrantId, GrantTerms, ProposalId, Scope, Seconds, State, Subject, Timestamp};
 use althing_hosting::internal::{Lease, LeaseToken, Point};
 use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
@@ -157,11 +157,12 @@ impl Interruption {
             }
         };
         let name = self.name(state, layout::scope);
-        if self.is_running {
+        let sentence = if self.is_running {
             format!("{name} runs {}, and stops {end}.", self.place())
         } else {
             format!("{name} has recently run here, and stops working {end}.")
-        }
+        };
+        self.with_switch(sentence, state)
     }
 
     pub(super) fn outage(&self, state: &State) -> String {
@@ -181,7 +182,7 @@ impl Interruption {
         if self.may_start && matches!(self.cause, Cause::Grant(_)) {
             sentence += " It is allowed again, so start it.";
         }
-        sentence
+        self.with_switch(sentence, state)
     }
 
     fn ledger_cause(&self) -> String {
@@ -191,36 +192,56 @@ impl Interruption {
         }
     }
 
-    /// What the vote or grant `id` allows instead of this work, if it is for the same subject.
-    fn instead(&self, state: &State, id: ProposalId) -> Option<String> {
+    /// The terms of the vote or grant that replaces this work's grant, if they are for the same subject.
+    fn replacement<'a>(&self, state: &'a State) -> Option<&'a GrantTerms> {
+        let id = match &self.cause {
+            Cause::Vote(vote) => *vote,
+            Cause::Grant(ended) => ended.replaced_by?,
+            _ => return None,
+        };
         let (_, terms) = state.proposals.get(id)?.content.action.grants()?;
-        let mut needs = layout::grant(state, terms);
-        if let Some(start) = terms.not_before.filter(|start| *start > self.now) {
-            needs += &format!(", from {}", time(start));
+        (terms.subject == self.subject && !self.may_start).then_some(terms)
+    }
+
+    /// Names what the work has to switch to.
+    fn with_switch(&self, sentence: String, state: &State) -> String {
+        let Some(terms) = self.replacement(state) else {
+            return sentence;
+        };
+        let allowed = layout::grant(state, terms);
+        match terms.not_before.filter(|start| *start > self.now) {
+            Some(start) => format!(
+                "{sentence} It can switch to {allowed}, but only on {}.",
+                time(start)
+            ),
+            None => format!("{sentence} It has to switch to {allowed}."),
         }
-        (terms.subject == self.subject).then_some(needs)
     }
 
     /// What keeps the work running, or brings it back.
     pub(super) fn remedy(&self, state: &State) -> Option<Advice> {
-        let replacement = match &self.cause {
-            Cause::Certificate => return None,
-            Cause::Token(token) => {
-                return Some(Advice::new(
-                    "Give it a new token",
-                    new_token(&token.name, &token.scopes),
-                ));
+        match (&self.cause, self.replacement(state)) {
+            (Cause::Certificate, _) => None,
+            (Cause::Token(token), _) => Some(Advice::new(
+                "Put a new token in its token file",
+                new_token(&token.name, &token.scopes),
+            )),
+            _ if self.may_start => None,
+            (_, None) => Advice::to_continue(state, self.grant, self.now),
+            // A second grant would defeat the purpose of the vote.
+            (Cause::Vote(vote), Some(terms)) if terms.not_before <= Some(self.now) => {
+                Some(Advice::new(
+                    "If it can't, object",
+                    format!(
+                        "althing vote {} reject --reason TEXT",
+                        layout::id(state, *vote)
+                    ),
+                ))
             }
-            _ if self.may_start => return None,
-            Cause::Vote(vote) => Some(*vote),
-            Cause::Grant(ended) => ended.replaced_by,
-        };
-        match replacement.and_then(|id| self.instead(state, id)) {
-            Some(allowed) => Some(Advice::new(
-                format!("The replacement allows {allowed}. To run it as it is, add a grant"),
+            (_, Some(_)) => Some(Advice::new(
+                "To run it as it is, add a grant",
                 second_grant(state, self.grant, self.now)?,
             )),
-            None => Advice::to_continue(state, self.grant, self.now),
         }
     }
 

@@ -18,6 +18,7 @@ use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, State, Subject, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, IN_USE, OutageCause, WaitingWrapper, Work};
+use althing_views::SettledState;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::standing::has_block;
 use althing_views::model::timeline::Timeline;
@@ -27,6 +28,8 @@ use althing_views::model::timeline::Timeline;
 pub struct LocalWork {
     pub(super) leases: Vec<Work>,
     pub(super) waiting: Vec<WaitingWrapper>,
+    /// The ended grants that those wrappers wait for.
+    awaited: BTreeSet<GrantId>,
     last_uses: BTreeMap<GrantId, Timestamp>,
     /// False if any of it can't be read. Nothing is spare then.
     is_complete: bool,
@@ -38,10 +41,16 @@ impl LocalWork {
         let points = EnforcementPoints::of(situation.node);
         let leases = points.work(situation.authorizer);
         let records = situation.records();
+        let waiting = points.waiting().unwrap_or_default();
+        let awaited = waiting
+            .iter()
+            .filter_map(|it| awaited_grant(&situation.state, it))
+            .collect();
         let mut work = Self {
             is_complete: leases.is_ok() && records.is_ok(),
             leases: leases.unwrap_or_default(),
-            waiting: points.waiting().unwrap_or_default(),
+            waiting,
+            awaited,
             last_uses: records.map(|it| it.last_uses().clone()).unwrap_or_default(),
         };
 
@@ -69,7 +78,8 @@ impl LocalWork {
     /// Demotes the notices of older versions that nothing here uses.
     pub fn mark_spare(&self, notices: &mut [Notice], now: Timestamp) {
         for notice in notices.iter_mut().filter(|it| it.is_older_version) {
-            if self.is_complete && !self.is_in_use(notice.proposal_id, now) {
+            let grant = notice.proposal_id;
+            if self.is_complete && !self.is_in_use(grant, now) && !self.awaited.contains(&grant) {
                 notice.make_spare();
             }
         }
@@ -130,15 +140,13 @@ impl LocalWork {
         }
 
         // Other symptoms have no lease: a wrapper that was started after the end, and callers that are refused.
-        let waiting = self
-            .waiting
-            .iter()
-            .filter_map(|it| awaited_grant(state, it));
+        let waiting = self.waiting.iter();
+        let waiting = waiting.filter_map(|it| Some((awaited_grant(state, it)?, it.since)));
         let records = situation.records().ok();
         let attempts = records.into_iter().flat_map(|it| it.denied_attempts());
         let refused = attempts.filter_map(|it| self.refused_grant(situation, it));
-        for grant in waiting.chain(refused) {
-            if let Some(outage) = self.outage_of(state, grant, state.at) {
+        for (grant, since) in waiting.chain(refused) {
+            if let Some(outage) = self.outage_of(state, grant, since) {
                 outage.add_to(&mut outages);
             }
         }
@@ -149,12 +157,12 @@ impl LocalWork {
         outages
     }
 
-    /// The grant that would have allowed recent refusals, if it expired while it was in use.
+    /// The grant that would have allowed recent refusals, with its end, if it expired while it was in use.
     fn refused_grant(
         &self,
         situation: &Situation<'_>,
         attempts: &DeniedAttempts,
-    ) -> Option<GrantId> {
+    ) -> Option<(GrantId, Timestamp)> {
         let state = &situation.state;
         let request = attempts.request.as_ref()?;
         let question =
@@ -167,13 +175,21 @@ impl LocalWork {
         let grant = admitting(state, question).last()?;
         let ended = EndedGrant::of(&state.grants, grant)?;
         let is_cause = ended.replaced_by.is_none() && ended.at <= attempts.last_at;
-        (is_cause && self.is_in_use(grant, ended.at)).then_some(grant)
+        (is_cause && self.is_in_use(grant, ended.at)).then_some((grant, ended.at))
     }
 
-    /// The outage of a grant that has ended, unless the group has revoked it or another version has run since.
-    fn outage_of(&self, state: &State, id: GrantId, now: Timestamp) -> Option<Interruption> {
+    /// The outage of a grant that has ended, unless the group has revoked it or another version has run `since`.
+    fn outage_of(
+        &self,
+        state: &SettledState<'_>,
+        id: GrantId,
+        since: Timestamp,
+    ) -> Option<Interruption> {
+        let now = state.at;
         let grant = state.grants.get(id)?;
         let ended = EndedGrant::of(&state.grants, id)?;
+        // After a rollback, the wrapper begins to wait long after the grant has ended.
+        let since = since.max(ended.at);
         let is_revoked = grant
             .ended
             .is_some_and(|(by, _)| state.grants.get(by).is_none());
@@ -184,7 +200,7 @@ impl LocalWork {
                 .get(*other)
                 .map(|it| it.terms.scope.without_version());
             *other != id
-                && self.last_uses.get(other) > Some(&ended.at)
+                && self.last_uses.get(other) > Some(&since)
                 && scope.as_ref() == Some(&limits)
         };
         let subject = &grant.terms.subject;
@@ -199,7 +215,7 @@ impl LocalWork {
         Some(Interruption::new(
             subject,
             id,
-            ended.at,
+            since,
             Cause::Grant(ended),
             now,
         ))

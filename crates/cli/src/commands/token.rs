@@ -277,7 +277,7 @@ fn revoke_token(file: &TokenFile, typed: &str, session: &CliSession) -> Result<A
         let stops = BTreeSet::from_iter(leases.iter().map(stop_of));
         let scopes = Vec::from_iter(token.scopes.iter().map(ToString::to_string));
         session.warn(&escaped(&format!(
-            "{} To avoid that, replace the token first: {}",
+            "{} To keep it running, put a new token in its token file: {}",
             Vec::from_iter(stops).join(" "),
             new_token(token.name.as_str(), &scopes)
         )));

@@ -174,9 +174,9 @@ impl Notifier<'_> {
             notice.is_last_call = event.at <= self.end_of_vote(event.proposal, LAST_CALL);
             if notice.is_last_call {
                 notice.key += " soon";
-            } else {
-                notice.is_early = !is_half_over(self.state, id, self.now);
             }
+            // Until then, renewing it again would count as a repeat.
+            notice.is_early = !is_half_over(self.state, id, self.now);
         }
 
         notice.is_older_version =

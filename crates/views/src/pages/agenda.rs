@@ -233,7 +233,7 @@ impl Today<'_> {
     fn to_prepare(&self) -> Markup {
         let is_task = |notice: &&Notice| {
             let is_task = notice.topic.is_about_grant() || notice.topic == Topic::RevocationLapsed;
-            is_task && !notice.is_spare
+            is_task && !notice.is_spare && !notice.is_early
         };
         let tasks = Vec::from_iter(self.notices.iter().filter(is_task));
         let count = self.drafts.len() + tasks.len();
@@ -250,7 +250,7 @@ impl Today<'_> {
     }
 
     fn spare(&self) -> Markup {
-        let spare = Vec::from_iter(self.notices.iter().filter(|notice| notice.is_spare));
+        let spare = Vec::from_iter(self.notices.iter().filter(|it| it.is_spare && !it.is_early));
         html! {
             @if !spare.is_empty() {
                 (heading(SPARE, spare.len(), &html! {}))

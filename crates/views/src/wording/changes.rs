@@ -9,6 +9,7 @@ use crate::layout::duration;
 use crate::model::inventory::short_name;
 use crate::model::standing::covers;
 use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
+use althing::plan::renewal::delegations;
 use althing::plan::{Consequences, GrantChange, TOKEN_NAME, only_retires};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
@@ -467,6 +468,10 @@ fn overlap(
             .is_some_and(|id| state.grants.stands(id) && own.grants.contains(&id));
         is_issued && old.kind == new.kind && old.terms.scope.overlaps(scope) && !is_narrower
     })?;
+    // Replacing it would stop its delegates.
+    if !delegations(state, old.grant?, found.decided_at).is_empty() {
+        return None;
+    }
 
     Some(format!(
         "The {} {} stays in force unless this one replaces it. It holds {}.",

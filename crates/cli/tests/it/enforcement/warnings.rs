@@ -8,6 +8,9 @@ use althing::ledger::clock::system_time;
 
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
 
+/// By then, a grant of nine days is due for renewal.
+const HALFWAY: Seconds = Seconds::days(5);
+
 impl Group {
     fn status_after(&self, time: Seconds) -> Value {
         let now = system_time().saturating_add(time);
@@ -52,12 +55,13 @@ fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
         );
         status["notices"][0]["is_spare"] == true
     };
-    assert!(is_spare(group.status_after(Seconds::ZERO)));
+    assert!(is_spare(group.status_after(HALFWAY)));
 
     group
         .run("run chat --context env=prod --artifact v1 -- /bin/sh -c :")
         .exits(0);
-    let [alert] = &group.alerts("work_ending")[..] else {
+    assert_eq!(group.alerts("work_ending"), [""; 0]);
+    let [alert] = &alerts(&group.status_after(HALFWAY), "work_ending")[..] else {
         panic!("expected one alert");
     };
     assert_eq!(commands(alert), [format!("propose renew {old:.8}")]);
@@ -90,7 +94,7 @@ fn following_the_advice_keeps_a_delegate_running_past_its_parents_end() {
     assert_eq!(wrapper.line(), "up");
 
     for expected in ["propose authorize-agent lead", "propose renew"] {
-        let alerts = group.alerts("work_ending");
+        let alerts = alerts(&group.status_after(HALFWAY), "work_ending");
         let command = commands(&alerts[0])[0];
         assert!(command.starts_with(expected), "{alerts:?}");
         let command = command.replace("--duration 9d", "--duration 90d");
@@ -102,7 +106,11 @@ fn following_the_advice_keeps_a_delegate_running_past_its_parents_end() {
     group
         .run(&format!("check helper --context tool=pay --at {later}"))
         .exits(0);
-    assert_eq!(group.run("status --json").json()["attention"], json!([]));
+    let status = group.status_after(HALFWAY);
+    assert_eq!(
+        [alerts(&status, "work_ending"), alerts(&status, "notice")],
+        [[""; 0]; 2]
+    );
     assert_eq!(wrapper.child.try_wait().unwrap(), None);
 }
 
@@ -128,9 +136,15 @@ fn an_open_vote_that_would_stop_running_work_needs_attention() {
         let alerts = group.alerts("work_ending");
         assert_eq!(alerts.len(), usize::from(stops), "{proposal}: {alerts:?}");
         for command in alerts.iter().flat_map(|alert| commands(alert)) {
-            group.run(&format!("{command} --approve")).exits(0);
+            let approve = if command.starts_with("propose") {
+                "--approve"
+            } else {
+                ""
+            };
+            group.run(&format!("{command} {approve}")).exits(0);
         }
         assert_eq!(group.alerts("work_ending"), [""; 0], "{proposal}");
+        assert_eq!(group.alerts("notice"), [""; 0], "{proposal}");
     }
 }
 
@@ -166,6 +180,26 @@ fn an_outage_lasts_until_the_work_starts_again_or_is_no_longer_wanted() {
         assert_eq!(group.alerts("outage"), [""; 0], "{ending}");
         assert!(!get(&url, "/metrics").contains("althing_outages{"));
     }
+}
+
+#[test]
+fn a_rollback_to_a_version_whose_grant_has_ended_is_an_outage() {
+    let group = Group::granting("authorize-model chat --version 1");
+    group.decide("renew chat --version 2");
+    group
+        .run("run chat --context version=2 -- /bin/sh -c :")
+        .exits(0);
+
+    let wrapper = group.start(&format!(
+        "run chat --context version=1 --resume -- {SERVER}"
+    ));
+    eventually(|| !group.alerts("outage").is_empty());
+    let outage = group.alerts("outage").remove(0);
+    group
+        .run(&format!("{} --approve", commands(&outage)[0]))
+        .exits(0);
+    assert_eq!(wrapper.line(), "up");
+    eventually(|| group.alerts("outage").is_empty());
 }
 
 #[test]

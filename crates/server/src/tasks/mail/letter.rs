@@ -213,7 +213,7 @@ impl News<'_> {
                 .member
                 .is_some_and(|member| notice.concerns(member))
         };
-        let notices = self.notices.iter();
+        let notices = self.notices.iter().filter(|notice| !notice.is_early);
         let notices = notices.filter(|notice| recipient.gets_everything || is_own(notice));
         let (spare, notices): (Vec<_>, Vec<_>) = notices.partition(|notice| notice.is_spare);
 
