@@ -19,14 +19,14 @@ RULES = Path(os.environ.get("ALTHING_ALERTS", ROOT / "examples/prometheus/alerts
 class Letter:
     subject: str
     body: str
-    date: str
+    at: float
 
     @classmethod
     def read(cls, file: Path) -> "Letter":
         message = email.message_from_bytes(file.read_bytes(), policy=email.policy.default)
         body = message.get_body(("plain",))
         assert body, file
-        return cls(str(message["Subject"]), body.get_content().replace("\r", ""), str(message["Date"]))
+        return cls(str(message["Subject"]), body.get_content().replace("\r", ""), message["Date"].datetime.timestamp())
 
 
 @dataclass(frozen=True)
@@ -80,10 +80,8 @@ def commands(screen: str) -> list[list[str]]:
         last_sentence = re.split(r"\. |! ", before.strip())[-1]
         if command and last_sentence.endswith(":") and not last_sentence.startswith("If "):
             found.append(shlex.split(command))
-        if command or not line.strip():
-            before = ""
-        elif line.startswith("  ") and re.match(r" +[0-9a-f]{8}  ", line):
-            # A table's row has no full stop.
+        is_row = re.match(r" +[0-9a-f]{8}  ", line)
+        if command or is_row or not line.strip():
             before = ""
     return found
 

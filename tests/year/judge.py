@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 
 from channels import Letter, Reading, names, paragraphs
-from machines import DAY, Group, Json, Machine, iso, moment_of
+from machines import DAY, MINUTE, Group, Json, Machine, iso, moment_of
 from work import BareCheck, Work, Wrapper
 
 UNANNOUNCED = "unannounced ends"
@@ -14,6 +14,9 @@ SILENT = "silent outages"
 STALE = "stale alarms"
 LOST = "lost processes"
 """Only in the group that follows the advice."""
+
+LEAVE_OUT = "do not replace the old grant"
+"""The one advice that is not a command: to leave `--replaces` out of a scheduled switch."""
 
 IN_USE = 8 * DAY
 LEAD_TIME = 43 * DAY
@@ -49,10 +52,12 @@ class Judge:
         self._began = group.now()
         self._said: list[Said] = []
         self._last_use: dict[tuple[Machine, str], float] = {}
+        self._recovered_at: dict[Work, float] = {}
         self._before_outage: dict[Work, tuple[int, int]] = {}
         """How many letters and posts there had been when the work went down."""
 
     def find(self, count: str, finding: str) -> None:
+        self.group.log(f"FOUND {count}: {finding}")
         self.findings[count].append(f"day {(self.group.now() - self._began) / DAY:5.1f}: {finding}")
 
     def hear(self, machine: Machine, channel: str, text: str) -> None:
@@ -83,6 +88,7 @@ class Judge:
             if not any(names(post["text"], work.subject) for post in outages):
                 self.find(SILENT, f"no post said that {work} was down")
         del self.down[work]
+        self._recovered_at[work] = self.group.now()
 
     def needs_alarm(self, work: Work) -> bool:
         """Without a lease, the only symptom is a refusal, and a server sees none if its clients reject its TLS."""
@@ -103,7 +109,7 @@ class Judge:
         if not names(text, work.subject):
             return False
         if said.channel == "plan":
-            return end.at - said.at < DAY and "althing " in text
+            return end.at - said.at < DAY and ("althing " in text or LEAVE_OUT in text)
         if said.machine is not work.machine or work.files[:8] not in text:
             return False
 
@@ -153,7 +159,9 @@ class Judge:
             if is_about_a_model and ABOUT_AN_END.search(letter.subject) and self._is_false(host, letter.subject):
                 self.find(FALSE, f"subject line: {letter.subject}")
             for work in self.works:
-                if work.machine is host and work not in self.down and _says_down(letter.subject, work.subject):
+                # A letter that was being written during the repair is not stale.
+                is_up = work not in self.down and letter.at > self._recovered_at.get(work, 0) + 5 * MINUTE
+                if work.machine is host and is_up and _says_down(letter.subject, work.subject):
                     self.find(STALE, f"subject line: {letter.subject}")
 
     def _is_false(self, machine: Machine, warning: str) -> bool:

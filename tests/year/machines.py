@@ -153,6 +153,10 @@ class Group:
         if self._offset - before > DAY / 2:
             self.host.output("host", "confirm-time")
 
+    def log(self, text: str) -> None:
+        with (self.directory / "year.log").open("a") as log:
+            log.write(f"{iso(self.now())} {text}\n")
+
     def found(self, certificate_days: int) -> None:
         host = self.host
         host.url = f"https://127.0.0.1:{free_port()}"

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from judge import LOST
-from machines import Group
+from machines import Group, iso
 from year import Year
 
 WEEKS = int(os.environ.get("ALTHING_WEEKS", "52"))
@@ -19,7 +19,8 @@ MAILS = os.environ.get("ALTHING_MAILS")
 def keep_mails(year: Year, directory: Path) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     for number, letter in enumerate(year.judge.letters, 1):
-        (directory / f"{number:03}.txt").write_text(f"Date: {letter.date}\nSubject: {letter.subject}\n\n{letter.body}")
+        text = f"Date: {iso(letter.at)}\nSubject: {letter.subject}\n\n{letter.body}"
+        (directory / f"{number:03}.txt").write_text(text)
 
 
 def play(name: str) -> tuple[bool, str]:

@@ -1,14 +1,13 @@
 """One group's year: what happens when, and what its people do about warnings and outages."""
 
 import hashlib
-import re
 import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from channels import Reading, commands, names
-from judge import LOST, UNANNOUNCED, End, Judge, end_of, files_of, subject_of
+from channels import Reading, commands, names, paragraphs
+from judge import LEAVE_OUT, LOST, UNANNOUNCED, End, Judge, end_of, files_of, subject_of
 from machines import DAY, HOUR, MINUTE, WEEK, Group, Machine, iso
 from support.waiting import wait_until
 from work import TOLERANCE, BareCheck, GatedService, NightlyJob, PythonCaller, Token, Work, Wrapper
@@ -120,7 +119,7 @@ class Year:
     def _step(self, moment: float, events: list[Callable[[], None]]) -> None:
         self.steps += 1
         self.group.go_to(moment)
-        self.log(f"step {self.steps}")
+        self.group.log(f"step {self.steps}")
         self._repair()
         for event in events:
             event()
@@ -186,7 +185,7 @@ class Year:
             if has_news and machine.server:
                 screens[machine] = machine.output("status")
                 self.judge.hear(machine, "status", screens[machine])
-                self.log(screens[machine])
+                self.group.log(screens[machine])
 
         time.sleep(max(0, letter_due - time.monotonic()))
         self.judge.read_mail()
@@ -225,7 +224,7 @@ class Year:
                 return
 
     def _obey(self, machine: Machine, command: list[str]) -> None:
-        self.log(f"{machine.name} runs: althing {' '.join(command)}")
+        self.group.log(f"{machine.name} runs: althing {' '.join(command)}")
         if command[0] == "propose":
             self._propose(machine, *command[1:])
         elif command[:2] == ["token", "create"]:
@@ -303,31 +302,29 @@ class Year:
         self._is_rolled_back = False
         self.second_chat.deploy(version("chat", self._release))
 
-    def _propose_despite_plan(self, *arguments: str) -> None:
-        """A proposal that would stop work. If its plan has advice, the obedient group follows that instead."""
-        host = self.group.host
-        plan = host.attempt("propose", *arguments, "--dry-run")
+    def _plan(self, *arguments: str) -> str:
+        plan = self.group.host.attempt("propose", *arguments, "--dry-run")
         assert plan.returncode == 0, plan.stderr
         screen = plan.stdout + plan.stderr
-        self.log(screen)
-        self.judge.hear(host, "plan", screen)
-        advice = commands(screen)
-        if not self.is_obedient or not advice:
-            self._propose(host, *arguments)
-            return
-        for command in advice:
-            self._obey(host, command)
-        if then := re.search(r"then\s+renew\s+(\w+)", screen):
-            self._obey(host, ["propose", "renew", then[1]])
+        self.group.log(screen)
+        self.judge.hear(self.group.host, "plan", screen)
+        return screen
 
     def _renew_parent(self) -> None:
-        self._propose_despite_plan("renew", "lead")
+        advice = commands(self._plan("renew", "lead"))
+        if self.is_obedient and advice:
+            self._obey(self.group.host, advice[0])
+        else:
+            self._propose(self.group.host, "renew", "lead")
 
     def _schedule_switch(self) -> None:
-        old = self._last_grant[self.switched]
-        terms = [f"--scope={PRODUCTION}", f"--artifact={version('translate', 1)}", "--duration=500d"]
-        switch = [f"--not-before={iso(self.group.now() + WEEK - 2 * HOUR)}", f"--replaces={old}"]
-        self._propose_despite_plan("authorize-model", "translate", *terms, *switch, "--title=Switch translate")
+        switch = ["authorize-model", "translate", f"--scope={PRODUCTION}", f"--artifact={version('translate', 1)}"]
+        switch += [f"--not-before={iso(self.group.now() + WEEK - 2 * HOUR)}", "--duration=500d", "--title=Switch"]
+        replaces = f"--replaces={self._last_grant[self.switched]}"
+        is_warned = any(LEAVE_OUT in part for part in paragraphs(self._plan(*switch, replaces)))
+        if not (self.is_obedient and is_warned):
+            switch.append(replaces)
+        self._propose(self.group.host, *switch)
 
     def _revoke_token(self) -> None:
         host = self.group.host
@@ -338,7 +335,7 @@ class Year:
             result = host.attempt("token", "revoke", old)
             assert result.returncode == 0, result.stderr
             screen = result.stdout + result.stderr
-        self.log(screen)
+        self.group.log(screen)
         self.judge.hear(host, "plan", screen)
 
         if not self.is_obedient or "[y/N]" not in screen:
@@ -359,7 +356,3 @@ class Year:
             self.judge.find(UNANNOUNCED, "the host's server does not start after the rotation, so its clients stop")
             host.options[host.options.index("--sign-as=clinic")] = "--sign-as=clinic-2"
             assert host.serve()
-
-    def log(self, text: str) -> None:
-        with (self.group.directory / "year.log").open("a") as log:
-            log.write(f"{iso(self.group.now())} {text}\n")
