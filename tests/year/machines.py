@@ -62,11 +62,11 @@ class Machine(Runner):
                 stderr=log,
             )
 
-    def serve(self, *more_options: str) -> bool:
+    def serve(self) -> bool:
         """Starts or restarts the server, and returns whether it came up."""
         self.stop_server()
         port = int(self.url.rpartition(":")[2])
-        options = [f"--listen=127.0.0.1:{port}", "--access=tokens", "--grace=1", *self.options, *more_options]
+        options = [f"--listen=127.0.0.1:{port}", "--access=tokens", "--grace=1", *self.options]
         server = self.server = self.start("server", "serve", *options)
         wait_until(lambda: is_listening(port) or server.poll() is not None, f"the server of {self.name}")
         return server.poll() is None
@@ -186,6 +186,14 @@ class Group:
         assert self.second.serve()
         for machine in (host, self.second):
             machine.reader = machine.run("token", "create", "checker", "--scope=read", "--scope=check")["secret"]
+
+    def restart_host(self) -> bool:
+        """Returns whether the server came up."""
+        if not self.host.serve():
+            return False
+        # The host would otherwise wait for the laptop, which is rarely online.
+        self.host.output("host", "confirm-time")
+        return True
 
     def issue_certificate(self, days: int) -> None:
         options = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "subjectAltName=IP:127.0.0.1"]

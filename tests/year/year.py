@@ -263,7 +263,7 @@ class Year:
 
     def _renew_certificate(self) -> None:
         self.group.issue_certificate(500)
-        assert self.group.host.serve()
+        assert self.group.restart_host()
 
     def _repair(self) -> None:
         """Ends each outage that is a week old."""
@@ -352,7 +352,7 @@ class Year:
         self.group.wait_for_second()
         for file in list(host.keys.rglob("clinic.*")):
             file.unlink()
-        if not host.serve():
+        if not self.group.restart_host():
             self.judge.find(UNANNOUNCED, "the host's server does not start after the rotation, so its clients stop")
             host.options[host.options.index("--sign-as=clinic")] = "--sign-as=clinic-2"
-            assert host.serve()
+            assert self.group.restart_host()
