@@ -2,12 +2,14 @@
 
 import json
 import os
+import select
 import shutil
 import ssl
 import subprocess
 import threading
 import time
 import urllib.request
+from contextlib import suppress
 from datetime import datetime, timezone
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -17,7 +19,7 @@ from clock import Clock
 from support import processes
 from support.ports import free_port, is_listening
 from support.program import ALTHING, ROOT, Runner, places
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 Json = dict[str, Any]
 
@@ -92,14 +94,19 @@ class Machine(Runner):
     def decline(self, *arguments: str) -> str:
         """Runs a command on a terminal, answers no if it asks, and returns what it showed."""
         keyboard, device = os.openpty()
-        os.write(keyboard, b"n\n")
         streams = dict.fromkeys(["stdin", "stdout", "stderr"], device)
-        subprocess.run(self.command(*arguments), env=self.env, cwd=self.cwd, timeout=120, **streams)
-        os.set_blocking(keyboard, False)
-        shown = os.read(keyboard, 65536).decode()
-        os.close(keyboard)
+        process = subprocess.Popen(self.command(*arguments), env=self.env, cwd=self.cwd, **streams)
         os.close(device)
-        return shown.replace("\r", "").removeprefix("n\n")
+        shown = b""
+        # Reading fails once the command has exited.
+        with suppress(OSError):
+            while select.select([keyboard], [], [], TIMEOUT_SECONDS)[0]:
+                shown += os.read(keyboard, 4096)
+                if shown.rstrip().endswith(b"[y/N]"):
+                    os.write(keyboard, b"n\n")
+        os.close(keyboard)
+        process.wait(TIMEOUT_SECONDS)
+        return shown.decode().replace("\r", "")
 
 
 class Webhook(HTTPServer):
@@ -136,6 +143,8 @@ class Group:
             "PYTHONPYCACHEPREFIX": str(directory / "bytecode"),
             "ALTHING_CA_FILE": str(directory / "ca.pem"),
             "NO_COLOR": "1",
+            # libfaketime would otherwise leave shared memory behind for many of the year's short processes.
+            "FAKETIME_DISABLE_SHM": "1",
         }
         self.host = Machine("clinic", directory / "clinic", self.environment)
         self.second = Machine("lab", directory / "lab", self.environment)
