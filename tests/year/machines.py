@@ -143,8 +143,6 @@ class Group:
             "PYTHONPYCACHEPREFIX": str(directory / "bytecode"),
             "ALTHING_CA_FILE": str(directory / "ca.pem"),
             "NO_COLOR": "1",
-            # libfaketime would otherwise leave shared memory behind for many of the year's short processes.
-            "FAKETIME_DISABLE_SHM": "1",
         }
         self.host = Machine("clinic", directory / "clinic", self.environment)
         self.second = Machine("lab", directory / "lab", self.environment)

@@ -137,7 +137,8 @@ class Job(Work):
         return self.log.stat().st_size > before
 
     def _after(self, *check: str) -> list[str]:
-        return ["sh", "-c", '"$@" && echo ran >>"$0"', str(self.log), *check]
+        # Dash exits without letting libfaketime remove its shared memory.
+        return ["bash", "-c", '"$@" && echo ran >>"$0"', str(self.log), *check]
 
 
 class NightlyJob(Job):
