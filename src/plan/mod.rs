@@ -227,7 +227,7 @@ pub enum Caution {
     GrantEnded(ProposalId),
     /// This lift has passed since the stop was proposed, and the stop would undo it.
     Lifted(ProposalId),
-    /// This open lift, or this later grant, speaks against revoking the whole subject.
+    /// Since the revocation of a whole subject was proposed, this vote has passed a grant for it, or revoked only one.
     Opposes(ProposalId),
     /// This stop stays open after a lift. It can still pass, but nobody is asked to approve it.
     Leftover(ProposalId),
@@ -281,7 +281,7 @@ impl Plan {
             && pairs.all(|(new, old)| new.is_covered_by(old))
     }
 
-    /// The later lift or grant that speaks against a stop which the plan approves.
+    /// The later decision that speaks against a stop which the plan approves.
     #[doc(hidden)]
     #[must_use]
     pub fn opposing_vote(&self) -> Option<ProposalId> {

@@ -6,7 +6,6 @@
 //! A lift ends no vote, because no rule can tell a false alarm from a faulty version that was rolled back. Althing stops
 //! asking for the votes that are left over, and signs one only for a member who names its id.
 
-use super::dormant::is_dormant;
 use crate::authorization::overtakes;
 use crate::guards::is_leftover;
 use crate::rules::State;
@@ -84,23 +83,19 @@ pub fn lift_since<'a>(state: &'a State, stop: &ProposalState) -> Option<&'a Prop
     overlapping.map(|(lift, _)| lift).last()
 }
 
-/// A vote that speaks against an open revocation of a whole subject: a later grant that is in force, as after a
-/// rollback, or else an open lift.
+/// The latest decision that speaks against an open revocation of a whole subject. Since it was proposed, the group has
+/// chosen to keep some of the subject: it has passed a grant, or has revoked only one. An open vote never counts, or any
+/// member could cast doubt on a stop.
 #[must_use]
-pub fn opposing_vote<'a>(state: &'a State, stop: &'a ProposalState) -> Option<&'a ProposalState> {
-    let action = &stop.content.action;
-    let (_, terms) = action.revokes()?;
+pub fn opposing_vote<'a>(state: &'a State, stop: &ProposalState) -> Option<&'a ProposalState> {
+    let (_, terms) = stop.content.action.revokes()?;
     if stop.ended.is_some() || terms.grant_id.is_some() {
         return None;
     }
-    let mut grants = grants_since(action, stop.content.created_at, state);
-    let target = FreezeTarget::Subject(terms.subject.clone());
-    grants.find(|it| state.grants.stands(it.id)).or_else(|| {
-        state.proposals.about_target(&target).find(|vote| {
-            vote.content.action.kind() == ProposalKind::LiftFreeze
-                && vote.ended.is_none()
-                && !is_dormant(state, vote, state.now)
-        })
+    let mut votes = state.proposals.latest_about(terms.subject.as_str());
+    votes.find(|vote| {
+        let keeps_some = state.grants.stands(vote.id) || is_for_one_grant(&vote.content.action);
+        keeps_some && has_passed_since(vote, stop.content.created_at)
     })
 }
 

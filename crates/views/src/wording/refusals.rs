@@ -30,8 +30,14 @@ pub fn how_often(refusal: &Refusal) -> String {
 pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) -> Vec<String> {
     let mut remarks = Vec::new();
     let revocation = refusal.revoked_by.and_then(|id| state.proposals.get(id));
-    if let Some(end) = revocation.and_then(|vote| vote.ended.as_ref()) {
-        remarks.push(format!("The group revoked it on {}.", time(end.at)));
+    if let Some(vote) = revocation
+        && let (Some(end), Some((_, terms))) = (&vote.ended, vote.content.action.revokes())
+    {
+        // The grant may have been for another version than the refused one.
+        let what = terms
+            .grant_id
+            .map_or_else(|| "it".to_owned(), |id| format!("grant {}", id.short()));
+        remarks.push(format!("The group revoked {what} on {}.", time(end.at)));
     }
     if !refusal.unstated.is_empty() {
         let keys = refusal.unstated.join(", ");
@@ -41,8 +47,8 @@ pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) 
     }
 
     let obstacle = match refusal.remedy {
-        Remedy::Blocked => "It is blocked here, so a new grant would not help.",
-        Remedy::Frozen => "It is frozen, so a new grant would not help.",
+        Remedy::Blocked => "It is blocked here, and would stay so with a new grant.",
+        Remedy::Frozen => "It is frozen, and would stay so with a new grant.",
         Remedy::Stopped => "A stop that is not in the ledger denies it here.",
         Remedy::NotYetValid => "Its grant has not started yet.",
         Remedy::Rejected => "The vote that would allow it is not going to pass.",

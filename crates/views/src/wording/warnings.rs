@@ -88,23 +88,26 @@ pub(super) fn other_vote(state: &State, names: &Names<'_>, id: ProposalId) -> St
     }
 }
 
-/// Warns whoever votes on a stop of a lift or a grant that speaks against it.
-pub(super) fn opposed(names: &Names<'_>, other: &ProposalState) -> String {
-    let id = other.id.short();
-    match (&other.content.action, &other.ended) {
-        (Action::LiftFreeze { target }, Some(end)) => format!(
-            "The group lifted the freeze on {} at {}, after this was proposed.",
-            names.target(target),
-            names.moment(end.at)
-        ),
-        (Action::LiftFreeze { .. }, None) => {
-            format!("Vote {id} would do the opposite, and lift the freeze.")
+/// Warns whoever votes on a stop of a later decision that speaks against it.
+pub(super) fn opposed(names: &Names<'_>, decision: &ProposalState) -> String {
+    let action = &decision.content.action;
+    let noun = names.grant_noun();
+    let revoked = action.revokes().and_then(|(_, terms)| terms.grant_id);
+    let deed = match (action, revoked) {
+        (Action::LiftFreeze { target }, _) => {
+            format!("lifted the freeze on {}", names.target(target))
         }
-        _ => format!(
-            "This also ends {} {id}, which the group approved after this was proposed.",
-            names.grant_noun()
-        ),
-    }
+        (_, Some(grant)) => format!("chose to revoke only {noun} {}", grant.short()),
+        (_, None) => format!("passed {noun} {}", decision.id.short()),
+    };
+    let at = decision
+        .ended
+        .as_ref()
+        .map_or(decision.deadline, |end| end.at);
+    format!(
+        "The group {deed} at {}, after this was proposed.",
+        names.moment(at)
+    )
 }
 
 pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) -> String {

@@ -72,22 +72,26 @@ fn every_member_sees_the_revocation_of_one_grant_that_a_lift_has_left() {
 }
 
 #[test]
-fn a_revocation_of_everything_names_the_lift_or_rollback_that_speaks_against_it() {
-    for is_rollback in [false, true] {
+fn only_a_later_decision_casts_doubt_on_the_revocation_of_a_whole_model() {
+    for is_new_grant in [false, true] {
         let place = Place::founded();
-        place.pass("authorize-model triage --scope version=2");
+        place.pass("authorize-model triage --scope version=1");
+        let faulty = place.pass("authorize-model triage --scope version=2");
         let revocation = opened(&place, "revoke-model triage");
         place.pass(FREEZE);
         let plan = || place.json(&format!("vote {revocation} approve --as dan --dry-run"));
-        assert_eq!(plan()["plan"]["cautions"], json!([]));
-
-        let other = match is_rollback {
-            true => place.pass("authorize-model triage --scope version=1"),
-            false => opened(&place, "lift-freeze triage"),
-        };
-        assert!(has_caution(&plan(), "opposes", &other));
         let command = format!("althing vote {} approve", &revocation[..8]);
-        assert!(!place.ok("status --as dan").stdout.says(&command));
+        let is_urged = || place.ok("status --as dan").stdout.says(&command);
+
+        opened(&place, "lift-freeze triage");
+        let rollback = match is_new_grant {
+            true => opened(&place, "authorize-model triage --scope version=0"),
+            false => opened(&place, &format!("revoke-model triage --grant {faulty}")),
+        };
+        assert!(!has_caution(&plan(), "opposes", &rollback) && is_urged());
+
+        place.ok(&format!("vote {rollback} approve --as dan"));
+        assert!(has_caution(&plan(), "opposes", &rollback) && !is_urged());
     }
 }
 
