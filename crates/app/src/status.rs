@@ -13,6 +13,7 @@ mod subject;
 mod token;
 mod work;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -106,6 +107,8 @@ pub struct OwnFacts<'a> {
     /// The work in use that will stop unless somebody acts.
     pub endings: Vec<Interruption>,
     pub outages: Vec<Interruption>,
+    /// The subjects that may depend on the server.
+    clients: BTreeSet<Subject>,
     unserved_address: Option<String>,
     has_second_server: bool,
     /// The host that signed two histories, and the file that proves it.
@@ -298,6 +301,7 @@ impl<'a> OwnFacts<'a> {
             unretired_originals: points.unretired_originals().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
             outages: work.outages(situation),
+            clients: work.clients(&situation.state),
             work,
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),

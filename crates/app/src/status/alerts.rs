@@ -1,5 +1,6 @@
 //! The one list of what needs attention, and the ways to filter it.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::Serialize;
@@ -50,7 +51,8 @@ pub enum Alert<'a> {
     WaitingWrapper(&'a WaitingWrapper),
     WebhookFailing(&'a StuckWebhook),
     ExpiringToken(&'a ExpiringToken),
-    ExpiringCertificate(Timestamp),
+    /// When it expires, and the subjects that may depend on it.
+    ExpiringCertificate(Timestamp, &'a BTreeSet<Subject>),
     /// The latest of the failures, and how many there are. A relay that is down fails for every address.
     MailNotSent(&'a MailFailure, usize),
     KeptEvidence(&'a str),
@@ -133,7 +135,8 @@ impl Status<'_> {
         // Whether others can reach the server, and hear from it.
         let credentials = &own.credentials;
         alerts.extend(credentials.expiring.iter().map(Alert::ExpiringToken));
-        alerts.extend(credentials.certificate_end.map(Alert::ExpiringCertificate));
+        let certificate_end = credentials.certificate_end;
+        alerts.extend(certificate_end.map(|end| Alert::ExpiringCertificate(end, &own.clients)));
         if let Some(latest) = own.mail_failures.iter().max_by_key(|it| it.since) {
             alerts.push(Alert::MailNotSent(latest, own.mail_failures.len()));
         }
@@ -193,9 +196,6 @@ impl Status<'_> {
         };
         match alert {
             Alert::ExpiringToken(token) => has_token(endings, token),
-            Alert::ExpiringCertificate(_) => {
-                endings.iter().any(|it| it.cause == Cause::Certificate)
-            }
             Alert::WaitingWrapper(wrapper) => wrapper
                 .ended_grant
                 .is_some_and(|it| has_grant(outages, it.grant)),
@@ -258,7 +258,7 @@ impl Alert<'_> {
             Self::Reinstalled(_) => "reinstalled",
             Self::Outage(_) | Self::RefusedToken(_) => "outage",
             Self::WorkEnding(_) => "work_ending",
-            Self::ExpiringCertificate(_) => "expiring_certificate",
+            Self::ExpiringCertificate(..) => "expiring_certificate",
             Self::WaitingWrapper(_) => "waiting_wrapper",
             Self::WebhookFailing(_) => "webhook_failing",
             Self::ExpiringToken(_) => "expiring_token",
@@ -327,7 +327,7 @@ impl Alert<'_> {
             | Self::WebhookFailing(_)
             | Self::ExpiringToken(_)
             | Self::RefusedToken(_)
-            | Self::ExpiringCertificate(_)
+            | Self::ExpiringCertificate(..)
             | Self::MailNotSent(..)
             | Self::KeptEvidence(_)
             | Self::UnrecordedFork(..)

@@ -7,11 +7,11 @@ use althing::{GrantId, GrantTerms, ProposalId, Scope, Seconds, State, Subject, T
 use althing_hosting::internal::{Lease, LeaseToken, Point};
 use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
-use althing_views::wording::advice::{Advice, second_grant};
+use althing_views::wording::advice::Advice;
 use althing_views::wording::answers::how_it_ended;
 use althing_views::wording::words;
 
-/// How long before the end of a token or certificate, or of a vote, operators are told again.
+/// How long before the end of a token or a vote operators are told again.
 const LAST_CALL: Seconds = Seconds::days(3);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,7 +21,6 @@ pub enum Cause {
     /// An open vote that would replace its grant, or a parent.
     Vote(ProposalId),
     Token(LeaseToken),
-    Certificate,
 }
 
 /// The work under one grant, and what ends or has ended it.
@@ -36,6 +35,8 @@ pub struct Interruption {
     pub(super) is_last_call: bool,
     /// True if it is down, but allowed again.
     pub(super) may_start: bool,
+    /// True if a wrapper waits to start it again.
+    pub(super) has_wrapper: bool,
     is_running: bool,
     machines: BTreeSet<String>,
     /// The start of its lease's id. The whole id would let a reader end the lease.
@@ -58,6 +59,7 @@ impl Interruption {
             now,
             is_last_call: at <= now.saturating_add(LAST_CALL),
             may_start: false,
+            has_wrapper: false,
             is_running: false,
             machines: BTreeSet::new(),
             lease: None,
@@ -101,7 +103,6 @@ impl Interruption {
             Cause::Grant(_) | Cause::Vote(_) => "grant-replaced",
             Cause::Token(token) if token.revoked_at.is_some() => "token-revoked",
             Cause::Token(_) => "token-expired",
-            Cause::Certificate => "certificate-expired",
         }
     }
 
@@ -152,9 +153,6 @@ impl Interruption {
             Cause::Grant(ended) => format!("on {at}, when {} expires", self.whose_grant(ended)),
             Cause::Vote(vote) => format!("if vote {} passes", layout::id(state, *vote)),
             Cause::Token(token) => format!("on {at}, when its token, {}, expires", token.name),
-            Cause::Certificate => {
-                format!("on {at}, unless you replace the files of the server's TLS certificate")
-            }
         };
         let name = self.name(state, layout::scope);
         let sentence = if self.is_running {
@@ -214,40 +212,37 @@ impl Interruption {
                 "{sentence} It can switch to {allowed}, but only on {}.",
                 time(start)
             ),
-            None => format!("{sentence} It has to switch to {allowed}."),
+            None => format!("{sentence} It can switch to {allowed}."),
         }
     }
 
     /// What keeps the work running, or brings it back.
     pub(super) fn remedy(&self, state: &State) -> Option<Advice> {
-        match (&self.cause, self.replacement(state)) {
-            (Cause::Certificate, _) => None,
-            (Cause::Token(token), _) => Some(Advice::new(
+        match &self.cause {
+            Cause::Token(token) => Some(Advice::new(
                 "Put a new token in its token file",
                 new_token(&token.name, &token.scopes),
             )),
             _ if self.may_start => None,
-            (_, None) => Advice::to_continue(state, self.grant, self.now),
-            // A second grant would defeat the purpose of the vote.
-            (Cause::Vote(vote), Some(terms)) if terms.not_before <= Some(self.now) => {
-                Some(Advice::new(
-                    "If it can't, object",
-                    format!(
-                        "althing vote {} reject --reason TEXT",
-                        layout::id(state, *vote)
-                    ),
-                ))
-            }
-            (_, Some(_)) => Some(Advice::new(
-                "To run it as it is, add a grant",
-                second_grant(state, self.grant, self.now)?,
+            // A grant for the old terms would defeat the purpose of the vote, and Althing would then warn of that.
+            Cause::Vote(vote) if self.replacement(state).is_some() => Some(Advice::new(
+                "To keep it as it is, object",
+                format!(
+                    "althing vote {} reject --reason TEXT",
+                    layout::id(state, *vote)
+                ),
             )),
+            _ => Advice::to_continue(state, self.grant, self.now),
         }
     }
 
     pub(super) fn dismissal(&self) -> Option<Advice> {
         let command = format!("althing leases --clear {}", self.lease.as_ref()?);
-        Some(Advice::new("If it is no longer needed", command))
+        let lead = match self.has_wrapper {
+            true => "If it is no longer needed, end its wrapper and run",
+            false => "If it is no longer needed",
+        };
+        Some(Advice::new(lead, command))
     }
 
     /// The outage for a webhook, whose receivers may be outside this installation. It names no machine or token.

@@ -8,7 +8,7 @@ use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
 use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
 use althing_hosting::{SentStatement, StopProgress, StopState};
-use althing_views::layout::{shell_word, time};
+use althing_views::layout::{name, shell_word, time};
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::names::Names;
@@ -17,7 +17,7 @@ use althing_views::wording::{answers, members, owners, words};
 impl Alert<'_> {
     pub fn label(self) -> &'static str {
         match self {
-            Self::Unhealthy(..) | Self::ExpiringToken(_) | Self::ExpiringCertificate(_) => {
+            Self::Unhealthy(..) | Self::ExpiringToken(_) | Self::ExpiringCertificate(..) => {
                 "WARNING:"
             }
             Self::Outage(_) | Self::RefusedToken(_) => "DOWN:",
@@ -90,7 +90,10 @@ impl Alert<'_> {
             Self::Outage(work) => work.outage(state),
             Self::WorkEnding(work) => work.ending(state),
             Self::RefusedToken(token) => token.refusal(),
-            Self::ExpiringCertificate(end) => certificate_warning(end),
+            Self::ExpiringCertificate(end, clients) => {
+                let clients = clients.iter().map(|subject| name(state, subject));
+                certificate_warning(end, words::listed(clients))
+            }
             Self::Unhealthy(health, absence) => unhealthy(health, absence),
             Self::Blocked(block) => blocked(block, names),
             Self::LostLease(_) => "a process has gone silent, and may still be running. \

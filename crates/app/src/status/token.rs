@@ -55,10 +55,12 @@ impl ExpiringToken {
     }
 }
 
-pub fn certificate_warning(end: Timestamp) -> String {
+/// `clients` names the models and agents that may depend on the server.
+pub fn certificate_warning(end: Timestamp, clients: Option<String>) -> String {
+    let clients = clients.map_or_else(String::new, |names| format!(" That may stop {names}."));
     format!(
-        "The server's TLS certificate is valid until {}. After that, replicas hear of no stop from this server, and \
-         wrappers that ask it stop their models. Replace its files; the server reloads them.",
+        "The server's TLS certificate is valid until {}. After that, its replicas hear of no stop, and its wrappers, \
+         gates and other clients get no answer.{clients} Replace its files; the server reloads them.",
         time(end)
     )
 }

@@ -17,7 +17,9 @@ use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, State, Subject, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, IN_USE, OutageCause, WaitingWrapper, Work};
+use althing_hosting::internal::{
+    EnforcementPoints, IN_USE, OutageCause, Point, WaitingWrapper, Work,
+};
 use althing_views::SettledState;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::standing::has_block;
@@ -75,14 +77,34 @@ impl LocalWork {
         last.is_some_and(|last| at < last.saturating_add(IN_USE))
     }
 
-    /// Demotes the notices of older versions that nothing here uses.
+    /// Demotes the notices of versions that nothing here uses, if a later one or one that is in use stays allowed.
     pub fn mark_spare(&self, notices: &mut [Notice], now: Timestamp) {
-        for notice in notices.iter_mut().filter(|it| it.is_older_version) {
-            let grant = notice.proposal_id;
-            if self.is_complete && !self.is_in_use(grant, now) && !self.awaited.contains(&grant) {
+        let is_needed =
+            |grant: &GrantId| self.is_in_use(*grant, now) || self.awaited.contains(grant);
+        for notice in notices {
+            let has_other = notice.is_older_version || notice.other_versions.iter().any(is_needed);
+            if self.is_complete && has_other && !is_needed(&notice.proposal_id) {
                 notice.make_spare();
             }
         }
+    }
+
+    /// The subjects in use that may depend on this installation's server: all but those of its own wrappers.
+    pub(super) fn clients(&self, state: &SettledState<'_>) -> BTreeSet<Subject> {
+        let mut is_local = BTreeMap::new();
+        for Work { lease, token, .. } in &self.leases {
+            *is_local.entry(&lease.subject).or_insert(true) &=
+                token.is_none() && lease.point != Point::Gate;
+        }
+        let grants = self
+            .last_uses
+            .keys()
+            .filter(|id| self.is_in_use(**id, state.at));
+        let subjects = grants.filter_map(|id| Some(&state.grants.get(*id)?.terms.subject));
+        subjects
+            .filter(|it| is_local.get(it) != Some(&true))
+            .cloned()
+            .collect()
     }
 
     /// The work in use that will stop unless somebody acts.
@@ -107,8 +129,6 @@ impl LocalWork {
             if let (Some(token), Some(grant)) = (&work.token, lease.grant) {
                 let expiring = credentials.expiring.iter().find(|it| it.id == token.id);
                 ends.extend(expiring.map(|it| (grant, it.expires_at, Cause::Token(token.clone()))));
-                let certificate = credentials.certificate_end.filter(|at| timeline.now < *at);
-                ends.extend(certificate.map(|at| (grant, at, Cause::Certificate)));
             }
             for (grant, at, cause) in ends {
                 let mut ending = Interruption::new(&lease.subject, grant, at, cause, timeline.now);
@@ -136,6 +156,7 @@ impl LocalWork {
             };
             let mut outage = Interruption::new(&lease.subject, grant, end.at, cause, state.at);
             outage.may_start = lease.is_allowed(authorizer);
+            outage.has_wrapper = self.awaited.contains(&grant);
             outage.with_lease(lease).add_to(&mut outages);
         }
 

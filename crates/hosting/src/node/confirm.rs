@@ -584,7 +584,10 @@ impl Node {
 
         let recent = Work::ended(leases, authorizer).into_iter();
         let recent = BTreeMap::from_iter(recent.map(|work| (work.lease.id, work.is_resolved)));
-        for Stored { lease, notes, .. } in old {
+        for stored in old {
+            let notes = &stored.notes;
+            let cut_off = stored.cut_off(authorizer.now());
+            let lease = cut_off.as_ref().unwrap_or(&stored.lease);
             match recent.get(&lease.id) {
                 None => leases::remove(self.dir(), lease.id)?,
                 Some(is_resolved) if notes.is_past && notes.is_resolved == *is_resolved => {}

@@ -16,7 +16,7 @@ pub const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
 pub(crate) const RECENT: Seconds = Seconds::days(30);
 /// The heading of the grants that are [spare](Notice::is_spare).
-pub const SPARE: &str = "Older versions, not seen running here";
+pub const SPARE: &str = "Other versions, not seen running here";
 /// The prefix of an objection's key. The proposal and the member follow it.
 pub(crate) const OBJECTION: &str = "objection:";
 
@@ -143,7 +143,7 @@ pub struct Notice {
     pub headline: String,
     /// What follows unless someone acts.
     pub detail: String,
-    /// Whether it is about an older version that was not seen running at this installation. It may still run elsewhere.
+    /// Whether it is about a version that was not seen running at this installation. It may still run elsewhere.
     pub is_spare: bool,
     #[serde(skip)]
     pub remedies: Vec<Remedy>,
@@ -162,6 +162,9 @@ pub struct Notice {
     /// Whether it is about the end of a grant whose place later files could take.
     #[serde(skip)]
     pub is_older_version: bool,
+    /// The grants with the same limits for other files, which are still allowed at its grant's end.
+    #[serde(skip)]
+    pub other_versions: Vec<GrantId>,
     /// The members whom it concerns, if not all.
     #[serde(skip)]
     pub(crate) audience: Option<Vec<NodeId>>,
@@ -224,6 +227,7 @@ impl Notice {
             is_early: false,
             is_last_call: false,
             is_older_version: false,
+            other_versions: Vec::new(),
             audience: None,
             since: at,
         }
@@ -233,7 +237,7 @@ impl Notice {
     pub fn make_spare(&mut self) {
         self.is_spare = true;
         self.key += " spare";
-        "This older version was not seen running here. Renew it only if it still runs elsewhere."
+        "This version was not seen running here. Renew it only if it still runs elsewhere."
             .clone_into(&mut self.detail);
     }
 

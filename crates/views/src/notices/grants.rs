@@ -181,6 +181,12 @@ impl Notifier<'_> {
 
         notice.is_older_version =
             !allowed.is_empty() && has_later_release(self.timeline.future(), id, &allowed);
+        let limits = grant.terms.scope.without_version();
+        notice.other_versions = allowed;
+        notice.other_versions.retain(|other| {
+            let scope = self.timeline.grant(*other).map(|it| &it.terms.scope);
+            scope.is_some_and(|it| *it != grant.terms.scope && it.without_version() == limits)
+        });
 
         if event.is_past || !self.timeline.has_delegations(id) {
             self.offer_renewal(&mut notice, grant);

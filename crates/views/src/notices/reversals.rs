@@ -157,9 +157,6 @@ impl Notifier<'_> {
     /// Warns that a newer grant will go on allowing what a vote is meant to replace. A replacement ends only the grants
     /// that it names, so it misses a grant that passed while the replacement was still being voted on.
     fn outlasting(&self, event: &Event<'_>, grant: &ProposalState) -> Option<Notice> {
-        if self.starts_later(event.proposal) {
-            return None;
-        }
         let id = layout::id(self.state, grant.id);
         let noun = self.names.grant_noun();
         let headline = format!(
@@ -204,14 +201,8 @@ impl Notifier<'_> {
     /// The replacement that a grant has outlasted. A replacement for a different use of the same model doesn't count.
     pub(super) fn outlasted_replacement(&self, grant: &ProposalState) -> Option<ProposalId> {
         let replacement = self.state.proposals.get(*self.outlasting.get(&grant.id)?)?;
-        (self.share_a_use(grant, replacement) && !self.starts_later(replacement))
+        self.share_a_use(grant, replacement)
             .then_some(replacement.id)
-    }
-
-    /// Until a replacement starts, a second grant for the old version only closes the gap.
-    fn starts_later(&self, replacement: &ProposalState) -> bool {
-        let granted = replacement.content.action.grants();
-        granted.is_some_and(|(_, terms)| terms.not_before > Some(self.now))
     }
 
     fn how_to_end(&self, grant: GrantId) -> Option<String> {

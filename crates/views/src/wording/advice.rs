@@ -61,7 +61,10 @@ impl Advice {
                 )
             }
             RenewalStep::SecondGrant(grant) if delegations(state, grant, now).is_empty() => {
-                Self::new("To allow it again", second_grant(state, grant, now)?)
+                Self::new(
+                    "To allow it again as it is",
+                    second_grant(state, grant, now)?,
+                )
             }
             RenewalStep::SecondGrant(grant) => Self::new(
                 format!(
@@ -82,7 +85,7 @@ impl fmt::Display for Advice {
 }
 
 /// The command that proposes a grant's terms again without replacing it. `None` if `--scope` can't express its limits.
-pub fn second_grant(state: &State, id: GrantId, now: Timestamp) -> Option<String> {
+fn second_grant(state: &State, id: GrantId, now: Timestamp) -> Option<String> {
     let grant = state.grants.get(id)?;
     let terms = &grant.terms;
     let name = layout::argument(state, &terms.subject);

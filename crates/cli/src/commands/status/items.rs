@@ -126,7 +126,7 @@ pub(super) fn alert(
     match alert {
         Alert::Unhealthy(..)
         | Alert::ExpiringToken(_)
-        | Alert::ExpiringCertificate(_)
+        | Alert::ExpiringCertificate(..)
         | Alert::Outage(_)
         | Alert::WorkEnding(_) => text.warning(escaped(&sentence)),
         _ => text.warning(format!("{} {}", alert.label(), escaped(&sentence))),

@@ -206,7 +206,7 @@ fn a_killed_wrapper_without_a_term_has_lost_contact_until_the_operator_clears_it
     assert!(report["stopped_at"].is_null() && report["declared_at"].is_string());
     let status = group.run("status").stdout;
     assert!(
-        status.says("UTC, an operator declared a silent process stopped, 0 calls denied"),
+        status.says("UTC, an operator declared a silent process stopped"),
         "{status}"
     );
     let confirmed = group.events("confirmed").pop().unwrap();

@@ -40,8 +40,17 @@ fn a_wrapper_that_waits_for_the_approved_files_needs_attention_until_it_starts()
             artifact.model_files().digest.short()
         });
         let cause = format!("its files are {old} and the group now allows {new}");
-        for line in ["status", "status ranker", "leases"] {
-            assert!(group.run(line).stdout.says(&cause), "{line}");
+        assert!(group.run("leases").stdout.says(&cause));
+        for line in ["status", "status ranker"] {
+            let screen = group.run(line).stdout;
+            assert!(
+                screen.says(&format!("ranker (files {old}) has been down")),
+                "{screen}"
+            );
+            assert!(
+                screen.says(&format!("switch to ranker, files {new}")),
+                "{screen}"
+            );
         }
         let sample = r#":ranker",cause="out-of-scope"} 1"#;
         assert!(get(&url, "/metrics").contains(sample));

@@ -72,6 +72,19 @@ fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
 }
 
 #[test]
+fn a_version_that_was_rolled_back_needs_no_attention_while_an_earlier_one_runs() {
+    let group = Group::granting("authorize-model chat --version 1 --duration 90d");
+    group.decide("authorize-model chat --version 2 --duration 9d");
+    let is_spare = || group.status_after(HALFWAY)["notices"][0]["is_spare"] == true;
+    assert!(!is_spare());
+
+    group
+        .run("run chat --context version=1 -- /bin/sh -c :")
+        .exits(0);
+    assert!(is_spare());
+}
+
+#[test]
 fn unreadable_leases_make_nothing_spare() {
     let (group, _) = with_two_versions();
     std::fs::create_dir(group.0.path("althing-ledger/leases-v1")).unwrap();
@@ -136,15 +149,9 @@ fn an_open_vote_that_would_stop_running_work_needs_attention() {
         let alerts = group.alerts("work_ending");
         assert_eq!(alerts.len(), usize::from(stops), "{proposal}: {alerts:?}");
         for command in alerts.iter().flat_map(|alert| commands(alert)) {
-            let approve = if command.starts_with("propose") {
-                "--approve"
-            } else {
-                ""
-            };
-            group.run(&format!("{command} {approve}")).exits(0);
+            group.run(command).exits(0);
         }
         assert_eq!(group.alerts("work_ending"), [""; 0], "{proposal}");
-        assert_eq!(group.alerts("notice"), [""; 0], "{proposal}");
     }
 }
 

@@ -45,6 +45,16 @@ impl LeaseNotes {
     }
 }
 
+impl Stored {
+    /// The lease with its end, if it has gone silent for want of a valid token. After a step of the clock, a lease gets
+    /// time to be renewed, but this one never will be.
+    pub(crate) fn cut_off(&self, now: Timestamp) -> Option<Lease> {
+        let at = self.term_end.filter(|at| *at < now)?;
+        self.notes.invalid_token(at)?;
+        Some(self.lease.clone().ended(at, KILLED, false))
+    }
+}
+
 /// The token with which a lease was last renewed. It is copied, because a revoked token leaves no trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseToken {
@@ -89,14 +99,9 @@ pub struct Work {
 impl Work {
     /// Every open lease, and then the ended ones that still matter.
     pub(crate) fn among(mut leases: Vec<Stored>, authorizer: &Authorizer) -> Vec<Self> {
-        // After a step of the clock, a lease gets time to be renewed. Without a valid token, it never will be.
-        for stored in leases
-            .iter_mut()
-            .filter(|stored| stored.lease.end.is_none())
-        {
-            let end = stored.term_end.filter(|at| *at < authorizer.now());
-            if let Some(at) = end.filter(|at| stored.notes.invalid_token(*at).is_some()) {
-                stored.lease = stored.lease.clone().ended(at, KILLED, false);
+        for stored in &mut leases {
+            if let Some(lease) = stored.cut_off(authorizer.now()) {
+                stored.lease = lease;
             }
         }
 

@@ -330,7 +330,7 @@ impl News<'_> {
             if !new.iter().any(|notice| notice.is_last_call) {
                 return;
             }
-            letter.headlines.push("older versions expire".to_owned());
+            letter.headlines.push("unused versions expire".to_owned());
         }
 
         let mut items = Vec::new();
