@@ -202,9 +202,8 @@ fn a_rollback_to_a_version_whose_grant_has_ended_is_an_outage() {
     ));
     eventually(|| !group.alerts("outage").is_empty());
     let outage = group.alerts("outage").remove(0);
-    group
-        .run(&format!("{} --approve", commands(&outage)[0]))
-        .exits(0);
+    group.run(commands(&outage)[0]).exits(0);
+    group.run("vote chat approve").exits(0);
     assert_eq!(wrapper.line(), "up");
     eventually(|| group.alerts("outage").is_empty());
 }
@@ -281,14 +280,11 @@ fn a_server_starts_after_a_rotation_has_taken_its_key() {
         for file in ["ada.pem", "ada.pub.json", "second.pem", "second.pub.json"] {
             std::fs::remove_file(group.0.path(crate::harness::KEYS).join(file)).unwrap();
         }
-        let server = serve(name);
+        let mut server = serve(name);
         server.json();
-        let first_line = server.stderr.recv_timeout(TIMEOUT).unwrap();
-        assert_eq!(
-            first_line.contains("no key for --sign-as"),
-            !signs,
-            "{first_line}"
-        );
+        server.child.kill().unwrap();
+        let log = String::from_iter(server.stderr.iter());
+        assert_eq!(log.contains("no key for --sign-as"), !signs, "{log}");
         drop(server);
         assert_eq!(serve("misspelt").exit_code(), Some(4));
     }

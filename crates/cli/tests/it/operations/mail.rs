@@ -408,7 +408,7 @@ fn a_warning_about_the_server_is_retried_only_for_the_address_that_missed_it() {
     relay.seen.lock().unwrap().refused.clear();
     wait_until("the failure clears", || failures(&place).is_empty());
     for address in [BOARD, OPS] {
-        assert_eq!(relay.count(address, "The certificate is valid until"), 1);
+        assert_eq!(relay.count(address, "certificate is valid until"), 1);
     }
 }
 

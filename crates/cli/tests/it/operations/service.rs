@@ -78,7 +78,7 @@ fn an_expired_certificate_has_a_warning_and_a_gauge() {
     let gauge = "\nalthing_tls_certificate_expiry_timestamp_seconds 1577923200\n";
     assert!(metrics.contains(gauge), "{metrics}");
 
-    let kind = || run_now(&place, "status --json").json()["attention"][0]["kind"].take();
+    let kind = || run_now(&place, "status --json").json()["attention"][0]["kind"].clone();
     assert_eq!(kind(), "expiring_certificate");
     drop(server);
     assert!(kind().is_null());
