@@ -63,6 +63,13 @@ written."
     Create(CreateReceiptArgs),
     /// Check a subject against a receipt, like `althing check --receipt`. `receipt verify FILE` is `receipt show FILE`.
     #[command(group(ArgGroup::new("asked").arg("receipt").required(true)))]
+    #[command(after_long_help = help!(
+        "  althing receipt verify triage --kind model --receipt receipt.json \\
+      --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
+
+Exit code 0 means allowed and 3 means denied. Any other code means that the answer is
+unavailable: treat it as a denial."
+    ))]
     Verify(CheckArgs),
     /// Verify a receipt of any kind, and say what it proves and whom that trusts.
     #[command(after_long_help = help!(

@@ -331,7 +331,10 @@ impl WordedPlan {
         let vote = |id: &ProposalId| warnings::other_vote(state, names, *id);
         let warning = match caution {
             Caution::Repeat(id) if self.plan.steps.iter().any(|step| step.vote.is_some()) => {
-                if state.proposals.get(*id).is_some_and(|open| has_other_members(state, open)) {
+                let is_stuck = |open| {
+                    has_other_members(state, open) && !matches!(Prospect::of(state, open), Prospect::PassesAtDeadline { .. })
+                };
+                if state.proposals.get(*id).is_some_and(is_stuck) {
                     self.hints.push("The members have changed since. To put it to today's members, give it another title.".to_owned());
                 }
                 format!("An identical proposal, {}, is already open, so no second vote is opened.", id.short())
