@@ -120,6 +120,9 @@ class Year:
         self.steps += 1
         self.group.go_to(moment)
         self.group.log(f"step {self.steps}")
+        # The wrappers have run until now, even if an event is about to replace their files.
+        for wrapper in filter(Wrapper.runs, self.wrappers):
+            self.judge.ran(wrapper)
         self._repair()
         for event in events:
             event()

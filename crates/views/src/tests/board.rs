@@ -29,7 +29,7 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     let freeze = group.propose(2, actions::freeze("second", 1));
     let status = |group: &TestGroup| {
         freeze_status(
-            &super::settled(&group),
+            &super::settled(group),
             group.proposal(freeze),
             group.now,
             &Names::of(&group.state),
@@ -73,7 +73,7 @@ fn a_freeze_tells_of_a_new_members_twin_that_is_in_force() {
     approve(&mut group, &[6, 1], second);
     let status = |group: &TestGroup, id| {
         freeze_status(
-            &super::settled(&group),
+            &super::settled(group),
             group.proposal(id),
             group.now,
             &Names::of(&group.state),

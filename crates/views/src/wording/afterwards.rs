@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use super::changes;
 use super::names::Names;
-use super::offers::deed;
 use super::words::{self, allows_any_tool};
 use crate::layout;
 use althing::plan::dormant::is_dormant;
@@ -149,10 +148,10 @@ fn open_vote(
     let vote = state.proposals.get(forecast.proposal)?;
     let what = match vote.content.action.grants() {
         Some((kind, terms)) => extent(names, action, kind, terms, None),
-        None if names.is_for_terminal() && vote.content.action.is_stop() => {
-            deed(names, &vote.content.action)
-        }
-        None if names.is_for_terminal() => vote.content.action.kind().to_string(),
+        None if names.is_for_terminal() => match vote.content.action.revokes() {
+            Some(_) => "a revocation".to_owned(),
+            None => vote.content.action.kind().to_string(),
+        },
         None => words::effect(state, names, vote),
     };
 

@@ -363,7 +363,7 @@ impl WordedPlan {
                     self.hints.push(format!("To approve the revocation too: althing vote {} approve", id.short()));
                 }
                 let revoked = state.proposals.get(*id).and_then(|open| open.content.action.revokes()?.1.grant_id);
-                let what = revoked.map_or_else(|| "it".to_owned(), |grant| format!("{} {}", names.grant_noun(), grant.short()));
+                let what = revoked.map_or_else(|| "all its grants".to_owned(), |grant| format!("{} {}", names.grant_noun(), grant.short()));
                 format!("Vote {} would revoke {what}. This does not approve that.", vote(id))
             }
             Caution::OpenStop(id) => {
@@ -376,7 +376,7 @@ impl WordedPlan {
                 let Some(stop) = state.proposals.get(*id) else { return };
                 self.suggest_before_lift(stop, state, names);
                 format!(
-                    "{} has proposed to {}. That vote, {}, stays open after the lift, but nobody is asked to approve it.",
+                    "{} has proposed to {}. That vote, {}, stays open, but after the lift nobody is asked to approve it.",
                     names.person(stop.content.proposer),
                     deed(names, &stop.content.action),
                     id.short()

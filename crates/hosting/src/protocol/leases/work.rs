@@ -36,22 +36,14 @@ impl LeaseNotes {
     pub(crate) fn has_token(&self, id: &str) -> bool {
         self.token.as_ref().is_some_and(|token| token.id == id)
     }
-
-    fn invalid_token(&self, at: Timestamp) -> Option<&LeaseToken> {
-        self.token.as_ref().filter(|token| {
-            let ends = [token.expires_at, token.revoked_at];
-            ends.into_iter().flatten().any(|end| end <= at)
-        })
-    }
 }
 
 impl Stored {
     /// The lease with its end, if it has gone silent for want of a valid token. After a step of the clock, a lease gets
     /// time to be renewed, but this one never will be.
     pub(crate) fn cut_off(&self, now: Timestamp) -> Option<Lease> {
-        let at = self.term_end.filter(|at| *at < now)?;
-        self.notes.invalid_token(at)?;
-        Some(self.lease.clone().ended(at, KILLED, false))
+        let at = self.term_end?.max(self.notes.token.as_ref()?.end()?);
+        (at < now).then(|| self.lease.clone().ended(at, KILLED, false))
     }
 }
 
@@ -68,6 +60,16 @@ pub struct LeaseToken {
     pub expires_at: Option<Timestamp>,
     /// When `althing token revoke` ended it.
     pub revoked_at: Option<Timestamp>,
+}
+
+impl LeaseToken {
+    /// When it stops being valid.
+    fn end(&self) -> Option<Timestamp> {
+        [self.expires_at, self.revoked_at]
+            .into_iter()
+            .flatten()
+            .min()
+    }
 }
 
 /// Why work is down although nobody has stopped or blocked it.
@@ -199,8 +201,8 @@ fn outage(stored: &Stored, authorizer: &Authorizer) -> Option<OutageCause> {
     if !end.denied {
         // Without a valid token, a holder can't report its end, or does so only with its next token.
         let is_cut_off = end.cause == KILLED || end.cause == "unavailable";
-        let token = stored.notes.invalid_token(end.at)?;
-        return is_cut_off.then(|| OutageCause::Token(token.clone()));
+        let token = stored.notes.token.clone()?;
+        return (is_cut_off && token.end()? <= end.at).then_some(OutageCause::Token(token));
     }
 
     // The clocks of the holder and the host may differ a little.

@@ -14,12 +14,15 @@ use crate::blocking::blocking;
 use crate::service::Service;
 use althing::authorization::{Answer, Authorizer, Block, DroppedDecision, Question};
 use althing::ledger::clock::system_time;
-use althing::{GrantId, Head, Timestamp};
+use althing::{GrantId, Head, Seconds, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, Lease, Point};
 use althing_hosting::{Node, NodeError};
 
 /// How long after its last allowed request a gate counts as active.
 const IDLE: Duration = Duration::from_secs(60);
+
+/// After a pause this long, as when the machine has slept, the leases may have been taken for ended.
+const PAUSE: Seconds = Seconds::MINUTE;
 
 type GateKey = (Option<GrantId>, Arc<str>);
 
@@ -178,10 +181,18 @@ pub(crate) async fn keep_gates(service: Arc<Service>) {
     let mut answers = service.answers.subscribe();
     let mut judged_on = None;
     let mut has_failed = false;
+    let mut last_round = Timestamp::MAX;
     while answers.changed().await.is_ok() {
         let Some(now) = answers.borrow_and_update().clone() else {
             continue;
         };
+        if now.now() > last_round.saturating_add(PAUSE) {
+            for gate in service.gates.lock().values_mut() {
+                gate.is_stored = false;
+            }
+        }
+        last_round = now.now();
+
         if service.gates.lock().is_empty() {
             continue;
         }
