@@ -175,8 +175,9 @@ impl Notifier<'_> {
             if notice.is_last_call {
                 notice.key += " soon";
             }
-            // Until then, renewing it again would count as a repeat.
-            notice.is_early = !is_half_over(self.state, id, self.now);
+            // Before half of its term, renewing a renewal would count as a repeat.
+            let is_pressing = notice.is_last_call && grant.terms.replaces.is_empty();
+            notice.is_early = !is_pressing && !is_half_over(self.state, id, self.now);
         }
 
         notice.is_older_version =

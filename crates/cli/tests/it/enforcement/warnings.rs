@@ -60,7 +60,6 @@ fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
     group
         .run("run chat --context env=prod --artifact v1 -- /bin/sh -c :")
         .exits(0);
-    assert_eq!(group.alerts("work_ending"), [""; 0]);
     let [alert] = &alerts(&group.status_after(HALFWAY), "work_ending")[..] else {
         panic!("expected one alert");
     };
@@ -69,6 +68,21 @@ fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
     assert!(is_spare(
         group.status_after(Seconds::new(8 * 86_400 + 60).unwrap())
     ));
+}
+
+#[test]
+fn a_short_grant_needs_attention_only_when_renewing_it_opens_a_vote() {
+    let group = Group::granting("authorize-model chat --duration 9d");
+    let run = || group.run("run chat -- /bin/sh -c :").exits(0);
+    run();
+    let alert = group.alerts("work_ending").remove(0);
+    group
+        .run(&format!("{} --approve", commands(&alert)[0]))
+        .exits(0);
+
+    run();
+    assert_eq!(group.alerts("work_ending"), [""; 0]);
+    assert_eq!(alerts(&group.status_after(HALFWAY), "work_ending").len(), 1);
 }
 
 #[test]
