@@ -179,6 +179,19 @@ fn a_delegation_is_renewed_after_its_parent() {
 }
 
 #[test]
+fn a_delegate_is_not_told_to_check_the_kind_that_ignores_its_revocation() {
+    let place = Place::founded();
+    let parent = place.pass("authorize-agent porter");
+    place.pass(&format!("delegation helper --parent {parent}"));
+    let denied = place.run("check helper --kind agent").exits(3);
+    assert!(denied.stdout.says("leave the kind out"), "{denied:?}");
+
+    place.ok("check helper");
+    place.pass("revoke-agent helper");
+    place.run("check helper").exits(3);
+}
+
+#[test]
 fn a_preview_compares_a_grant_with_those_in_force() {
     let place = Place::founded();
     let old = place.pass("authorize-model triage --scope environment=prod");
