@@ -5,6 +5,7 @@
 
 mod alerts;
 mod document;
+mod forecast;
 mod interruption;
 mod overdue;
 mod pending;
