@@ -153,12 +153,10 @@ class Group:
         return time.time() + self._offset
 
     def go_to(self, moment: float) -> None:
-        before = self._offset
-        self._offset = max(before, int(moment - time.time()))
+        self._offset = max(self._offset, int(moment - time.time()))
         self._clock.set(self._offset)
-        # A host distrusts a clock that has jumped by a day.
-        if self._offset - before > DAY / 2:
-            self.host.output("host", "confirm-time")
+        # A host distrusts a clock that has jumped by a day, or just after a restart.
+        self.host.output("host", "confirm-time")
 
     def log(self, text: str) -> None:
         with (self.directory / "year.log").open("a") as log:

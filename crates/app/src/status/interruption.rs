@@ -226,7 +226,7 @@ impl Interruption {
             _ if self.may_start => None,
             // A grant for the old terms would defeat the purpose of the vote, and Althing would then warn of that.
             Cause::Vote(vote) if self.replacement(state).is_some() => Some(Advice::new(
-                "To keep it as it is, object",
+                "To keep it as it is, enough members have to object",
                 format!(
                     "althing vote {} reject --reason TEXT",
                     layout::id(state, *vote)

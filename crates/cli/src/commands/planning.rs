@@ -157,7 +157,7 @@ pub fn agree(
     let gap = if asks { "\n" } else { "" };
     let text = format!("{}{gap}", shown.text);
     match plan.steps.first() {
-        Some(stop) if plan.opposing_vote().is_some() && !intent.is_stop() => {
+        Some(stop) if plan.opposing_vote().is_some() => {
             let state = present_state(session)?;
             let deed = deed(&Names::of(&state).for_terminal(), &stop.action);
             session.confirm_warily(&text, &format!("{}?", capitalized(&escaped(&deed))))?;

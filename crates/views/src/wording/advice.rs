@@ -43,7 +43,7 @@ impl Advice {
 
         Some(match RenewalStep::of(state, id, now)? {
             RenewalStep::Vote(vote) => Self::new(
-                "A vote to continue it is open",
+                "A vote to continue it is open. Members approve with",
                 format!("althing vote {} approve", layout::id(state, vote)),
             ),
             RenewalStep::OtherVote(vote) => Self::new(
