@@ -196,6 +196,7 @@ impl<'de> Deserialize<'de> for AuditEntry {
 /// An audit entry draws on earlier entries, such as the proposal that a vote is on. So the default log has to start with
 /// the founding. To start after a cursor, use [`resume`](Self::resume).
 #[derive(Debug, Default)]
+#[doc(alias = "GovernanceAuditLog")]
 pub struct AuditLog {
     state: Option<State>,
 }

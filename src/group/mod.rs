@@ -47,6 +47,7 @@ use crate::{
 ///
 /// A service uses `Node`, from the crate `althing-hosting`, where each member keeps its own key.
 #[derive(Debug)]
+#[doc(alias = "ConsensusRound")]
 pub struct Group {
     writer: LedgerWriter<MemoryStore>,
     entries: Vec<Entry>,
@@ -144,6 +145,7 @@ impl Group {
     ///
     /// # Errors
     /// If the proposal is unknown or its deadline has passed, or `member` was not a member when it was opened.
+    #[doc(alias = "cast_vote")]
     pub fn vote(
         &mut self,
         member: &str,
@@ -252,6 +254,7 @@ impl Group {
     ///
     /// # Errors
     /// As [`check`](Self::check).
+    #[doc(alias = "is_authorized")]
     pub fn allows(&self, subject: &str) -> Result<bool, StatementFailure> {
         Ok(self.check(subject, &Context::default())?.is_allowed())
     }

@@ -21,6 +21,7 @@ const MAX_PATH: usize = 53;
 
 /// A proof that a grant was valid, not verified yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "ConsensusResult")]
 pub struct Receipt {
     /// The grant.
     pub grant: GrantId,

@@ -4,9 +4,9 @@
 //! a call has the ledger's verdict on whether the call was allowed. From time to time the member signs an anchor of its
 //! records into the ledger, so that no earlier record can be changed or removed unnoticed (SIGN-7).
 //!
-//! [`Records`] writes records, and [`RecordLog`] searches and verifies them. The code has four parts: `import` turns
-//! the rows of a log into records, `usage` judges and counts them, `privacy` pseudonymizes and encrypts them, and
-//! `store` keeps them on disk.
+//! [`PredictionLog`] records a model's predictions, [`Records`] imports the lines of a log, and [`RecordLog`] searches
+//! and verifies the records. The code has four parts: `import` turns the rows of a log into records, `usage` judges and
+//! counts them, `privacy` pseudonymizes and encrypts them, and `store` keeps them on disk.
 
 mod error;
 mod import;

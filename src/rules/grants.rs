@@ -24,6 +24,7 @@ use crate::values::time::{Seconds, Timestamp};
 
 /// Every grant that was ever issued, and the freezes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[doc(alias = "AuthorizationChain")]
 pub struct Grants {
     all: SharedLog<GrantId, Grant>,
     /// One map for each [`GrantKind`].

@@ -17,6 +17,7 @@ use crate::values::weight::{TotalWeight, Weight};
 
 /// All current and former members, in order of admission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[doc(alias = "NodeRegistry")]
 pub struct Members {
     all: IndexMap<NodeId, Arc<Member>>,
     /// The hashes of all keys that were ever registered, so that no key is registered twice (CON-18).
@@ -25,6 +26,7 @@ pub struct Members {
 
 /// A current or former member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[doc(alias = "GovernanceNode")]
 pub struct Member {
     /// Its name, which is unique among current members.
     pub name: Slug,

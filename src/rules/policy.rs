@@ -106,6 +106,7 @@ impl Constitution {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(transparent)]
+#[doc(alias = "QuorumPolicy")]
 pub struct Policy {
     /// The requirements, with unique names.
     pub requirements: Vec<Requirement>,

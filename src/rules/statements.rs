@@ -93,6 +93,7 @@ pub struct Host {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
+#[doc(alias = "GovernanceProposal")]
 pub struct Proposal {
     /// What happens if it passes.
     pub action: Action,

@@ -372,6 +372,32 @@ proptest! {
 }
 
 #[test]
+fn a_recorded_prediction_has_the_hash_of_its_line_even_if_it_is_a_repeat() {
+    let machine = Machine::new();
+    let append = |requests: &[&str]| {
+        let predictions = Vec::from_iter(requests.iter().map(|request| {
+            let (model, version) = (actions::model("triage"), "1".parse().unwrap());
+            Prediction::new(model, version, Digest::of(b"input"), "positive".to_owned())
+                .with_request(Some(request.parse().unwrap()))
+        }));
+        let mut log = PredictionLog::open(machine.path(), WAIT).unwrap();
+        let recorded = log.append_once(&predictions, &machine.ledger).unwrap();
+        Vec::from_iter(recorded.iter().map(|record| record.hash))
+    };
+    let first = append(&["a", "b"]);
+    let second = append(&["c", "a", "d"]);
+
+    let mut stored = Vec::new();
+    let found = RecordQuery::default().search::<RecordsError>(machine.path(), |record| {
+        stored.push(record.line.computed_hash());
+        Ok(())
+    });
+    found.unwrap();
+    assert_eq!(first, stored[..2]);
+    assert_eq!(second, [stored[2], stored[0], stored[3]]);
+}
+
+#[test]
 fn a_prediction_of_an_erased_person_stays_erased_when_the_tombstones_were_lost() {
     let machine = Machine::new();
     let called_at = *machine.clock.lock().unwrap();

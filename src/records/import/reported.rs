@@ -43,6 +43,7 @@ pub struct Prediction {
 impl Prediction {
     /// A model's output for the input with this digest.
     #[must_use]
+    #[doc(alias = "input_hash")]
     pub fn new(subject: Subject, version: Label, input: Digest, output: String) -> Self {
         Self {
             subject,
@@ -64,12 +65,14 @@ impl Prediction {
 
     /// Sets the request id.
     #[must_use]
+    #[doc(alias = "request_id")]
     pub fn with_request(self, request: Option<Label>) -> Self {
         Self { request, ..self }
     }
 
     /// Sets the person, who is stored as a pseudonym.
     #[must_use]
+    #[doc(alias = "user_id")]
     pub fn with_person(self, person: Option<Label>) -> Self {
         Self { person, ..self }
     }
@@ -153,13 +156,15 @@ impl PredictionBatch {
         Ok(())
     }
 
-    fn write(mut self, book: &mut RecordBook, now: Timestamp) -> Result<(), RecordsError> {
+    /// Writes the records, and returns their hashes in order.
+    fn write(mut self, book: &mut RecordBook, now: Timestamp) -> Result<Vec<Digest>, RecordsError> {
         self.persons.sync()?;
-        let lines = self.drafts.chain(&mut book.tip(), now)?;
-        lines.map_or(Ok(()), |lines| {
-            check_reserve(&book.dir, lines.bytes().len())?;
-            book.write(&lines)
-        })
+        let Some(lines) = self.drafts.chain(&mut book.tip(), now)? else {
+            return Ok(Vec::new());
+        };
+        check_reserve(&book.dir, lines.bytes().len())?;
+        book.write(&lines)?;
+        Ok(lines.entries().iter().map(|entry| entry.hash).collect())
     }
 }
 
@@ -169,6 +174,9 @@ impl PredictionBatch {
 pub struct RecordedPrediction {
     /// The record's number.
     pub number: u64,
+    /// The record's hash, which covers all earlier records too.
+    #[doc(alias = "entry_hash")]
+    pub hash: Digest,
     /// The grant that allowed it, if any did.
     pub grant: Option<GrantId>,
     /// False if the record already existed.
@@ -178,6 +186,9 @@ pub struct RecordedPrediction {
 }
 
 /// Writes predictions to the records beside a ledger, and reports on each one. Every call is one durable write.
+///
+/// The records are a hash chain, which [`verify`](crate::records::verify) checks. A prediction that the group has not
+/// allowed is recorded too, without a [`grant`](RecordedPrediction::grant). See `examples/predictions.rs`.
 ///
 /// [`Records`](crate::records::Records) is much faster for concurrent callers.
 pub struct PredictionLog {
@@ -203,6 +214,7 @@ impl PredictionLog {
     ///
     /// # Errors
     /// [`RecordsError`] if the records can't be written; likewise for the other methods.
+    #[doc(alias = "log_path")]
     pub fn open(dir: &Path, wait: LockTimeout) -> Result<Self, RecordsError> {
         let mut book = RecordBook::open(dir, wait)?;
         book.release();
@@ -261,7 +273,8 @@ impl PredictionLog {
                 };
                 batch.push(prediction, at, &judgement, Marks::default())?;
             }
-            batch.write(&mut log.book, now)
+            batch.write(&mut log.book, now)?;
+            Ok(())
         })
     }
 
@@ -313,13 +326,19 @@ impl PredictionLog {
             let grant = judgement["grant"].as_str().and_then(|id| id.parse().ok());
             results.push(RecordedPrediction {
                 number: self.last_number() + batch.drafts.count() as u64,
+                // Filled in below, once the batch is chained.
+                hash: Digest::ZERO,
                 grant: grant.filter(|_| ruling.judgement.reason == CheckReason::Granted),
                 is_new: true,
                 is_conflict: false,
             });
         }
 
-        batch.write(&mut self.book, now)?;
+        let hashes = batch.write(&mut self.book, now)?;
+        let written = results.iter_mut().filter(|result| result.is_new);
+        for (result, hash) in written.zip(hashes) {
+            result.hash = hash;
+        }
         Ok(results)
     }
 
@@ -360,6 +379,7 @@ impl PredictionLog {
 
         let known = RecordedPrediction {
             number: record.line.seq,
+            hash: record.line.entry_hash,
             grant: record
                 .grant()
                 .filter(|_| record.reason == Some(CheckReason::Granted)),
