@@ -53,6 +53,10 @@ class Manual(unittest.TestCase):
         _, service = (ROOT / "crates/hosting/examples/nodes/service.rs").read_text().split("\n\n", 1)
         self.assertIn(service, (ROOT / "docs/guides/rust.md").read_text())
 
+    def test_the_rust_guide_shows_the_event_loop_as_it_is(self):
+        _, loop = (ROOT / "crates/hosting/examples/nodes/events.rs").read_text().split("\n\n/// ", 1)
+        self.assertIn(loop, (ROOT / "docs/guides/rust.md").read_text())
+
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()
         self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/reference/error-codes.md")

@@ -2,14 +2,15 @@
 //!
 //! A node's methods can wait for the disk or the network, so they run on blocking threads.
 
+#[path = "../../../crates/hosting/examples/nodes/events.rs"]
+mod events;
+
 use std::sync::Arc;
-use std::time::Duration;
 
 use althing::authorization::PinnedHeads;
 use althing::testing::{TestGroup, actions};
-use althing::{Context, Entry, Event, Head, LedgerError, Subscription};
+use althing::{Context, Event, Head};
 use althing_hosting::Node;
-use tokio::sync::mpsc::Sender;
 use tokio::task::spawn_blocking;
 
 #[tokio::main(flavor = "current_thread")]
@@ -28,8 +29,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     // This stream ends after `close` or a lasting error, but not when the follower is dropped.
     let (sender, mut entries) = tokio::sync::mpsc::channel(64);
-    let events = node.events(Head::GENESIS);
-    let stream = spawn_blocking(move || forward(events, &sender));
+    let source = Arc::clone(node);
+    let stream = spawn_blocking(move || {
+        events::project(&source, Head::GENESIS, |entry| {
+            // Sending fails only during the shutdown below.
+            let _ = sender.blocking_send(entry);
+        })
+    });
 
     while let Some(entry) = entries.recv().await {
         println!("{}", entry.event.operation());
@@ -45,25 +51,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     stream.await??;
     spawn_blocking(|| drop(follower)).await?;
     Ok(())
-}
-
-fn forward(mut events: Subscription, sender: &Sender<Entry>) -> Result<(), Arc<LedgerError>> {
-    loop {
-        match events.next_within(Duration::from_secs(60)) {
-            Ok(Some(entry)) => {
-                if sender.blocking_send(entry).is_err() {
-                    return Ok(());
-                }
-            }
-            Ok(None) => {}
-            Err(error) if error.code() == "ledger.behind" => {
-                eprintln!("waiting: {error}");
-                std::thread::sleep(Duration::from_secs(1));
-            }
-            Err(error) if error.code() == "ledger.closed" => return Ok(()),
-            Err(error) => return Err(error),
-        }
-    }
 }
 
 /// Any error is a denial.

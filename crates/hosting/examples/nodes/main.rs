@@ -5,6 +5,7 @@
     reason = "a service has threads, and waits"
 )]
 
+mod events;
 mod service;
 mod table;
 
@@ -99,7 +100,7 @@ fn main() -> Result<()> {
     let cy = open("cy")?;
     // A service closes its node when it shuts down. The stream then ends after the last fetched entry.
     cy.close();
-    service::project(&cy, cursor, |entry| {
+    events::project(&cy, cursor, |entry| {
         println!("  {:2} {}", entry.seq, entry.event.operation())
     })?;
     Ok(())

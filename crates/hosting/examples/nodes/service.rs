@@ -8,7 +8,6 @@ use std::time::Duration;
 use althing::authorization::PinnedHeads;
 use althing::ledger::signing::JournaledKey;
 use althing::storage::Upstream;
-use althing::{Entry, Head, LedgerError};
 use althing_hosting::{Node, NodeBuilder, NodeError, StopOutcome, StopRequest};
 
 const PAUSE: Duration = Duration::from_secs(1);
@@ -19,28 +18,6 @@ pub fn builder(dir: &Path, store: Arc<dyn Upstream>) -> NodeBuilder {
     Node::builder(dir.join("ledger"))
         .pinned_heads(PinnedHeads::new(dir.join("state")))
         .database(store)
-}
-
-/// Passes each entry after `cursor` to `apply`, until the node is closed.
-pub fn project(
-    node: &Node,
-    cursor: Head,
-    mut apply: impl FnMut(Entry),
-) -> Result<(), Arc<LedgerError>> {
-    let mut events = node.events(cursor).read_only();
-    loop {
-        match events.next_within(PAUSE) {
-            Ok(Some(entry)) => apply(entry),
-            Ok(None) => {}
-            // The store is down, or the disk has stalled. The stream goes on where it was.
-            Err(error) if error.code() == "ledger.behind" => {
-                eprintln!("waiting: {error}");
-                std::thread::sleep(PAUSE);
-            }
-            Err(error) if error.code() == "ledger.closed" => return Ok(()),
-            Err(error) => return Err(error),
-        }
-    }
 }
 
 /// Closes the votes whose deadline has passed, until the sender of `end` is dropped. Run it on one node only.
@@ -67,6 +44,7 @@ pub fn stop(
         eprintln!("signing without the latest votes: {error}");
     }
 
+    // Several types of error have this code, so match the code, which is stable.
     let writable = node.check_writable();
     if writable.is_err_and(|error| error.code() == "clock.unconfirmed") && is_clock_right() {
         node.confirm_time()?;

@@ -170,6 +170,17 @@ impl NodeBuilder {
 
     /// Treats the directory as a cache of `database`, which takes the writes. The first start fetches the ledger from
     /// there. Later starts work without the database: its outage shows in the health, and freshness limits apply.
+    ///
+    /// An `Arc<MyStore>` is not converted implicitly here, so cast it:
+    ///
+    /// ```
+    /// # use std::sync::Arc;
+    /// # use althing::storage::Upstream;
+    /// # use althing_hosting::Node;
+    /// # fn example<MyStore: Upstream + 'static>(store: Arc<MyStore>) {
+    /// let builder = Node::builder("cache").database(store as Arc<dyn Upstream>);
+    /// # }
+    /// ```
     pub fn database(mut self, database: impl Into<Option<Arc<dyn Upstream>>>) -> Self {
         self.database = database.into();
         self
