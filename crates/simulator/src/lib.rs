@@ -68,6 +68,7 @@ pub use host_attack::{HostAction, HostAdversary, HostTurn};
 pub use plan::{Opinion, PlannedAction};
 pub use promise::{Breach, CustomPromise, Promise};
 pub use replica::Engine;
+pub use report::tally::VoteTally;
 pub use report::{Report, ReportRow, VoteReport};
 pub use rule_set::RuleSet;
 pub use scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, ScenarioError, VotePlan};

@@ -12,6 +12,7 @@ mod outages;
 mod page;
 mod quorum;
 mod story;
+pub(crate) mod tally;
 mod terminal;
 mod verdict;
 pub(crate) mod votes;
@@ -131,7 +132,7 @@ impl PlayedLedger {
     }
 }
 
-/// The outcome of a planned vote.
+/// The outcome of a planned vote. [`Report::tally`] has its numbers and ballots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct VoteReport {
     /// Its title.

@@ -1,5 +1,7 @@
 //! Scenarios that say who votes how.
 
+use althing::Decision::{Approve, Reject};
+
 use super::*;
 
 fn group(votes: &str) -> String {
@@ -13,6 +15,18 @@ fn ballots_count_alike_in_every_mode() {
     for mode in ["rules", "host", "cluster"] {
         let report = shared_run(&format!("mode = '{mode}'\n{}", text("close-vote")));
         assert_eq!(report.votes[0].reason, "65 for and 20 against, of 100");
+        let tally = report.tally(0).unwrap();
+        assert_eq!((tally.approve, tally.reject, tally.total), (65, 20, 100));
+        assert_eq!(
+            Vec::from_iter(tally.ballots.iter().map(|(name, it)| (name.as_str(), *it))),
+            [
+                ("hospital", Approve),
+                ("insurer", Reject),
+                ("university", Approve),
+                ("vendor", Reject)
+            ]
+        );
+        assert_eq!(report.tally(1), None);
         assert_eq!((&report.breach, &report.warning), (&None, &None));
         assert_says(
             report,
