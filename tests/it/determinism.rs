@@ -10,12 +10,12 @@ use std::process::Command as Program;
 use std::sync::Arc;
 
 use althing::ledger::{LedgerWriter, replay_on_all_cores};
-use althing::replay::replay;
+use althing::replay::{ReplayResult, replay};
 use althing::rules::DatedEvent;
 use althing::storage::{FileStore, LockTimeout, MemoryStore};
 use althing::testing::strategies::{histories_with_grants, stories};
-use althing::testing::{SignatureMode, StandInVerifier};
-use althing::{Event, Seconds, decide};
+use althing::testing::{SignatureMode, StandInVerifier, TestGroup, actions};
+use althing::{Command, Event, Seconds, decide};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::{RngSeed, TestRunner};
@@ -82,10 +82,7 @@ proptest! {
 
         for bytes in ledgers {
             let serial = replay(&bytes[..], &StandInVerifier).unwrap();
-            // The bytes can be read only once, because a parallel replay that fails starts again serially.
-            let unread = Cell::new(Some(&bytes[..]));
-            let open = || unread.take().ok_or_else(|| io::Error::other("the parallel replay failed"));
-            let parallel = replay_on_all_cores(open, &StandInVerifier, None).unwrap();
+            let parallel = replay_only_in_parallel(&bytes);
             prop_assert_eq!(&parallel.state, &group.state);
             prop_assert_eq!((parallel.head, parallel.merkle), (serial.head, serial.merkle));
         }
@@ -194,6 +191,29 @@ proptest! {
     }
 }
 
+/// The second seed in `proptest-regressions/it.txt`. Evidence is tried against each key that its member has had, so a
+/// signature check that fails there must not end the parallel replay.
+#[test]
+fn the_parallel_replay_accepts_evidence_against_a_member_that_has_rotated_its_key() {
+    for is_signed_with_old_key in [true, false] {
+        let mut group = TestGroup::of(&[1; 4]);
+        let vote = group.propose(0, actions::authorize("triage"));
+        let with_old_key = group.contradiction(1, vote);
+        group.rotate(1).unwrap();
+        let with_new_key = group.contradiction(1, vote);
+        let evidence = if is_signed_with_old_key {
+            with_old_key
+        } else {
+            with_new_key
+        };
+        group.submit(&Command::Accuse(Box::new(evidence))).unwrap();
+
+        let parallel = replay_only_in_parallel(&group.bytes());
+        assert_eq!(parallel.state.evidence.len(), 1);
+        assert_eq!(parallel.state, group.state);
+    }
+}
+
 #[test]
 fn the_same_events_give_the_same_state_from_files() {
     let mut runner = TestRunner::new(seeded(1));
@@ -268,6 +288,17 @@ fn second_process() {
         let ledger = open(&Path::new(&dir).join(number.to_string()));
         println!("{number} {}", ledger.state().hash());
     }
+}
+
+/// Lets the bytes be read only once, because a parallel replay that fails starts again serially.
+fn replay_only_in_parallel(bytes: &[u8]) -> ReplayResult {
+    let unread = Cell::new(Some(bytes));
+    let open = || {
+        unread
+            .take()
+            .ok_or_else(|| io::Error::other("the parallel replay failed"))
+    };
+    replay_on_all_cores(open, &StandInVerifier, None).unwrap()
 }
 
 fn open(dir: &Path) -> LedgerWriter<FileStore> {

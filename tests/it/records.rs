@@ -20,9 +20,14 @@ use althing::records::{
     RecordQuery, RecordsError, StoredRecord, forget, pseudonym, verify,
 };
 use althing::storage::LockTimeout;
-use althing::testing::{TestGroup, actions, strategies};
+use althing::testing::{
+    GeneratedHistory, HistoryStep, ProposedMatter, TestGroup, actions, strategies,
+};
 use althing::values::time::Seconds;
-use althing::{Context, Digest, GrantKind, Ledger, Records, Timestamp};
+use althing::{
+    Context, Decision, Digest, Event, GrantKind, Ledger, Policy, ProposalKind, Records,
+    Requirement, Scope, Timestamp,
+};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -334,41 +339,106 @@ proptest! {
         prop_assert_eq!(machine.column("output").len(), lines);
     }
 
-    /// The writer caches verdicts. Around each event, in both time orders, they must match the rules.
     #[test]
     fn each_record_has_the_answer_of_its_own_instant(history in strategies::histories_with_grants(10)) {
-        let mut group = history.play();
-        let (all, start) = (group.present(), group.now.saturating_add(Seconds::days(1)));
-        let terms = althing::GrantTerms {
-            not_before: Some(start),
-            duration_seconds: Some(Seconds::days(9)),
-            ..althing::GrantTerms::unlimited(actions::model("timed"))
-        };
-        for action in [althing::Action::AuthorizeModel(terms), actions::freeze("timed", 2)] {
-            if let Ok(id) = group.try_propose(all[0], action) {
-                all.iter().for_each(|it| drop(group.vote(*it, id, althing::Decision::Approve)));
-            }
-            group.wait_days(3);
-        }
-        let (machine, grants) = (Machine::of(&group), &group.state.grants);
-        let events = group.history.iter().map(|it| it.at.as_micros());
-        let days = (0..15).map(|it| start.saturating_add(Seconds::days(it)).as_micros());
-        let instants: Vec<_> = events.chain(days).flat_map(|it| [it - 1, it]).filter_map(Timestamp::from_micros).collect();
-        let subjects = grants.iter().map(|(_, it)| it.terms.subject.clone());
-        let subjects: BTreeSet<_> = subjects.chain([actions::model("none")]).collect();
-        let mut expected = Vec::new();
-        for instants in [instants.clone(), instants.into_iter().rev().collect()] {
-            let mut log = String::new();
-            for (at, subject) in instants.iter().flat_map(|at| subjects.iter().map(move |it| (*at, it))) {
-                log += &format!("{}\n", json!({"at": at, "model": subject}));
-                let verdict = grants.check(GrantKind::Model, subject, &Context::default(), at);
-                expected.push(json!([verdict.reason, verdict.grant]));
-            }
-            machine.records.append(LogForm::new(RecordKind::Prediction, None), log).unwrap();
-        }
-        let found = machine.column("judgement").into_iter().map(|it| json!([it["reason"], it["grant"]]));
-        prop_assert_eq!(found.collect::<Vec<_>>(), expected);
+        assert_verdicts_match_the_rules(&history);
     }
+}
+
+/// The first seed in `proptest-regressions/it.txt`.
+#[test]
+fn a_cached_verdict_is_not_reused_across_a_grant_or_its_revocation() {
+    let three_approvers = Requirement {
+        approvers: 3,
+        early: true,
+        kinds: [ProposalKind::AuthorizeModel].into(),
+        name: "own".parse().unwrap(),
+        roles: [].into(),
+        scope: Scope::unrestricted(),
+        voting_seconds: Seconds::ZERO,
+        weight: None,
+    };
+    let grant = ProposedMatter::Authorize {
+        model: 1,
+        days: None,
+        renews: false,
+    };
+    let history = GeneratedHistory {
+        weights: vec![4, 759_048, 502_793, 4, 3, 784_484],
+        policy: Policy {
+            requirements: vec![three_approvers],
+        },
+        steps: vec![
+            HistoryStep::Vote(4, 1, Decision::Approve),
+            HistoryStep::Propose(0, grant),
+            HistoryStep::Agree(0),
+            HistoryStep::WaitHours(200),
+            HistoryStep::Propose(0, ProposedMatter::Revoke(1)),
+            HistoryStep::Agree(0),
+            HistoryStep::WaitHours(200),
+            HistoryStep::Vote(0, 2, Decision::Abstain),
+        ],
+    };
+
+    let events = history.play().history;
+    assert!(
+        events
+            .iter()
+            .any(|it| matches!(it.event, Event::AuthorizationRevoked { .. }))
+    );
+    assert_verdicts_match_the_rules(&history);
+}
+
+/// The writer caches verdicts. Around each event, in both time orders, they must match the rules.
+fn assert_verdicts_match_the_rules(history: &GeneratedHistory) {
+    let mut group = history.play();
+    let (all, start) = (group.present(), group.now.saturating_add(Seconds::days(1)));
+    let terms = althing::GrantTerms {
+        not_before: Some(start),
+        duration_seconds: Some(Seconds::days(9)),
+        ..althing::GrantTerms::unlimited(actions::model("timed"))
+    };
+    for action in [
+        althing::Action::AuthorizeModel(terms),
+        actions::freeze("timed", 2),
+    ] {
+        if let Ok(id) = group.try_propose(all[0], action) {
+            all.iter()
+                .for_each(|it| drop(group.vote(*it, id, Decision::Approve)));
+        }
+        group.wait_days(3);
+    }
+    let (machine, grants) = (Machine::of(&group), &group.state.grants);
+    let events = group.history.iter().map(|it| it.at.as_micros());
+    let days = (0..15).map(|it| start.saturating_add(Seconds::days(it)).as_micros());
+    let instants: Vec<_> = events
+        .chain(days)
+        .flat_map(|it| [it - 1, it])
+        .filter_map(Timestamp::from_micros)
+        .collect();
+    let subjects = grants.iter().map(|(_, it)| it.terms.subject.clone());
+    let subjects: BTreeSet<_> = subjects.chain([actions::model("none")]).collect();
+    let mut expected = Vec::new();
+    for instants in [instants.clone(), instants.into_iter().rev().collect()] {
+        let mut log = String::new();
+        for (at, subject) in instants
+            .iter()
+            .flat_map(|at| subjects.iter().map(move |it| (*at, it)))
+        {
+            log += &format!("{}\n", json!({"at": at, "model": subject}));
+            let verdict = grants.check(GrantKind::Model, subject, &Context::default(), at);
+            expected.push(json!([verdict.reason, verdict.grant]));
+        }
+        machine
+            .records
+            .append(LogForm::new(RecordKind::Prediction, None), log)
+            .unwrap();
+    }
+    let found = machine
+        .column("judgement")
+        .into_iter()
+        .map(|it| json!([it["reason"], it["grant"]]));
+    assert_eq!(found.collect::<Vec<_>>(), expected);
 }
 
 #[test]

@@ -184,6 +184,28 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().unwrap().iter()
 }
 
+/// What a notice tells its reader about the model.
+enum Promise {
+    RunsNow,
+    RunsLater,
+}
+
+/// Where only the sentence tells, an unknown sentence fails, so that a rewording can't turn a check off.
+fn promise_of(topic: &str, detail: &str) -> Option<Promise> {
+    match topic {
+        "freeze_ended" => Some(Promise::RunsNow),
+        // These have a detail only if something may run after the freeze.
+        "frozen" | "freeze_ending" if !detail.is_empty() => Some(Promise::RunsLater),
+        "review_failed" if detail.contains("may run until") => Some(Promise::RunsNow),
+        "review_failed" if detail.contains("may run again") => Some(Promise::RunsLater),
+        "review_failed" => {
+            assert!(detail.contains("is stopped here"), "{detail}");
+            None
+        }
+        _ => None,
+    }
+}
+
 struct Reader {
     server: Server,
     place: Place,
@@ -299,17 +321,20 @@ impl Reader {
             let notices = rows(&status["notices"]).chain(rows(&served["notices"]));
             for notice in notices.filter(|notice| notice["subject"] == subject.as_str()) {
                 let topic = notice["topic"].as_str().unwrap();
-                if notice["detail"].as_str().unwrap().contains("may run again") {
-                    let is_true = if topic == "freeze_ended" {
-                        is_allowed
-                    } else {
-                        will_start
-                    };
-                    assert!(is_true, "{notice} {standing}");
+                match promise_of(topic, notice["detail"].as_str().unwrap()) {
+                    Some(Promise::RunsNow) => assert!(is_allowed, "{notice} {standing}"),
+                    Some(Promise::RunsLater) => {
+                        assert!(will_start, "{notice} {standing}");
+                        seen.insert("a promise to run later".to_owned());
+                    }
+                    None => {}
                 }
                 seen.insert(topic.to_owned());
             }
-            assert!(is_allowed || !today.contains(&format!("{model} is no longer frozen")));
+            if today.contains(&format!("{model} is no longer frozen")) {
+                assert!(is_allowed, "{standing}");
+                seen.insert("an ended freeze on Today".to_owned());
+            }
         }
         seen
     }
@@ -343,6 +368,8 @@ fn check_status_the_inventory_the_pages_and_the_report_agree() {
         "revoked",
         "freeze_ended",
         "vote_open",
+        "a promise to run later",
+        "an ended freeze on Today",
     ] {
         assert!(seen.contains(expected), "no story has {expected}: {seen:?}");
     }

@@ -4,7 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use proptest::collection::vec;
+use proptest::option;
 use proptest::prelude::*;
+use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use super::{draft, key};
@@ -77,7 +80,8 @@ fn runner(cases: u32) -> TestRunner {
         cases: asked.unwrap_or(cases),
         rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
-        max_shrink_iters: 16,
+        // The default is four times the number of cases, which is too few to shrink a history.
+        max_shrink_iters: 2_000,
         ..Config::default()
     })
 }
@@ -86,62 +90,151 @@ fn ballot(vote: ProposalId, decision: Decision) -> Intent {
     Intent::vote(vote, decision, Prose::default())
 }
 
-fn subjects() -> [Subject; 3] {
-    [
-        actions::model("fraud"),
-        actions::agent("porter"),
-        actions::agent("helper"),
+/// The model `fraud`, the agent `porter`, and `helper`, to which `porter` delegates.
+#[derive(Debug, Clone, Copy)]
+enum System {
+    Fraud,
+    Porter,
+    Helper,
+}
+
+impl System {
+    const ALL: [Self; 3] = [Self::Fraud, Self::Porter, Self::Helper];
+
+    fn subject(self) -> Subject {
+        match self {
+            Self::Fraud => actions::model("fraud"),
+            Self::Porter => actions::agent("porter"),
+            Self::Helper => actions::agent("helper"),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Validity {
+    starts_in_days: Option<u32>,
+    lasts_days: Option<u32>,
+}
+
+/// One of the model's grants.
+#[derive(Debug, Clone, Copy)]
+enum Which {
+    Oldest,
+    Second,
+    Newest,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Matter {
+    GrantModel(Validity),
+    ReplaceGrant(Which, Validity),
+    RevokeGrant(Which),
+    RevokeModel,
+    FreezeEverything { days: u32 },
+    Freeze { system: System, days: u32 },
+    LiftFreeze,
+    Delegate(Validity),
+    RevokeAgent(System),
+}
+
+#[derive(Debug, Clone)]
+struct Step {
+    matter: Matter,
+    /// Besides the proposer. One passes a grant at its deadline, and two at once.
+    approvals: usize,
+    hours_until_next: u64,
+}
+
+fn validity() -> impl Strategy<Value = Validity> {
+    let starts = option::weighted(0.2, Just(4));
+    let lasts = option::weighted(0.75, select(vec![2, 9, 20]));
+    (starts, lasts).prop_map(|(starts_in_days, lasts_days)| Validity {
+        starts_in_days,
+        lasts_days,
+    })
+}
+
+fn matter() -> impl Strategy<Value = Matter> {
+    let which = || select(vec![Which::Oldest, Which::Second, Which::Newest]);
+    let frozen = select(vec![System::Fraud, System::Fraud, System::Porter]);
+    prop_oneof![
+        4 => validity().prop_map(Matter::GrantModel),
+        4 => (which(), validity()).prop_map(|(old, new)| Matter::ReplaceGrant(old, new)),
+        2 => which().prop_map(Matter::RevokeGrant),
+        2 => Just(Matter::RevokeModel),
+        1 => (1..=3_u32).prop_map(|days| Matter::FreezeEverything { days }),
+        3 => (frozen, 1..=3_u32).prop_map(|(system, days)| Matter::Freeze { system, days }),
+        2 => Just(Matter::LiftFreeze),
+        4 => validity().prop_map(Matter::Delegate),
+        2 => select(vec![System::Porter, System::Helper]).prop_map(Matter::RevokeAgent),
     ]
 }
 
-/// An action from a few random numbers. Each grant has a version of its own, so that a check can ask about it alone.
-fn action(state: &State, now: Timestamp, [kind, pick, days]: [usize; 3]) -> Option<Action> {
-    let [fraud, porter, helper] = subjects();
-    let grant_of = |kind, subject| {
-        let grants = Vec::from_iter(state.grants.standing(kind, subject));
-        grants.get(pick % grants.len().max(1)).copied()
+fn step() -> impl Strategy<Value = Step> {
+    let approvals = select(vec![0, 1, 1, 2, 2, 2]);
+    (matter(), approvals, 0..40_u64).prop_map(|(matter, approvals, hours_until_next)| Step {
+        matter,
+        approvals,
+        hours_until_next,
+    })
+}
+
+/// `None` if the grant or freeze that the matter refers to does not exist, so any list of steps can be played.
+fn action(state: &State, now: Timestamp, matter: Matter) -> Option<Action> {
+    let model = System::Fraud.subject();
+    let grants = Vec::from_iter(state.grants.standing(GrantKind::Model, &model));
+    let grant = |which| match which {
+        Which::Oldest => grants.first().copied(),
+        Which::Second => grants.get(1).copied(),
+        Which::Newest => grants.last().copied(),
     };
-    let terms = |subject: &Subject| {
-        let mut terms = GrantTerms::unlimited(subject.clone());
+    // Each grant has a version of its own, so that a check can ask about it alone.
+    let terms = |system: System, validity: Validity| {
+        let mut terms = GrantTerms::unlimited(system.subject());
         terms
             .scope
             .allow("version", &state.entries.to_string())
             .unwrap();
-        terms.duration_seconds = [None, Some(2), Some(9), Some(20)][days % 4].map(Seconds::days);
-        terms.not_before = (days % 5 == 0).then(|| now.saturating_add(Seconds::days(4)));
+        terms.duration_seconds = validity.lasts_days.map(Seconds::days);
+        terms.not_before = validity
+            .starts_in_days
+            .map(|days| now.saturating_add(Seconds::days(days)));
         terms
     };
-    let target = match pick % 4 {
-        0 => FreezeTarget::Everything,
-        1 => FreezeTarget::Subject(porter.clone()),
-        _ => FreezeTarget::Subject(fraud.clone()),
-    };
 
-    Some(match kind % 12 {
-        0 | 1 => Action::AuthorizeModel(terms(&fraud)),
-        2 | 3 => Action::AuthorizeModel(GrantTerms {
-            replaces: [grant_of(GrantKind::Model, &fraud)?].into(),
-            ..terms(&fraud)
+    Some(match matter {
+        Matter::GrantModel(validity) => Action::AuthorizeModel(terms(System::Fraud, validity)),
+        Matter::ReplaceGrant(which, validity) => Action::AuthorizeModel(GrantTerms {
+            replaces: [grant(which)?].into(),
+            ..terms(System::Fraud, validity)
         }),
-        4 => Action::RevokeModel(RevocationTerms {
-            grant_id: grant_of(GrantKind::Model, &fraud),
-            subject: fraud.clone(),
+        Matter::RevokeGrant(which) => Action::RevokeModel(RevocationTerms {
+            grant_id: Some(grant(which)?),
+            subject: model.clone(),
         }),
-        5 => actions::revoke("fraud"),
-        6 | 7 => Action::EmergencyFreeze {
-            target,
-            duration_seconds: Seconds::days(1 + days as u32 % 3),
+        Matter::RevokeModel => actions::revoke("fraud"),
+        Matter::FreezeEverything { days } => Action::EmergencyFreeze {
+            target: FreezeTarget::Everything,
+            duration_seconds: Seconds::days(days),
         },
-        8 => Action::LiftFreeze {
+        Matter::Freeze { system, days } => Action::EmergencyFreeze {
+            target: FreezeTarget::Subject(system.subject()),
+            duration_seconds: Seconds::days(days),
+        },
+        Matter::LiftFreeze => Action::LiftFreeze {
             target: state.grants.freezes(now).next()?.0.clone(),
         },
-        9 | 10 => Action::Delegation {
-            parent: grant_of(GrantKind::Agent, &porter)?,
-            terms: terms(&helper),
-        },
-        _ => Action::RevokeAgent(RevocationTerms {
+        Matter::Delegate(validity) => {
+            let porter = System::Porter.subject();
+            let parent = state.grants.standing(GrantKind::Agent, &porter).next()?;
+            Action::Delegation {
+                parent,
+                terms: terms(System::Helper, validity),
+            }
+        }
+        Matter::RevokeAgent(system) => Action::RevokeAgent(RevocationTerms {
             grant_id: None,
-            subject: [&porter, &helper][pick % 2].clone(),
+            subject: system.subject(),
         }),
     })
 }
@@ -276,7 +369,7 @@ fn carry_out(
 
 fn assert_forecasts_equal_full_settling(state: &State) {
     let full = state.settled(Timestamp::MAX);
-    for subject in &subjects() {
+    for subject in &System::ALL.map(System::subject) {
         let forecast = state.forecast([subject]);
         for (id, _) in full
             .grants
@@ -297,28 +390,23 @@ fn a_committed_plan_changes_exactly_what_it_showed() {
     let mut start = TestGroup::of(&[2, 1, 1, 1]);
     start.pass(&[0, 1, 2], actions::authorize_agent("porter"));
     let seen = RefCell::new(BTreeSet::new());
-    let step = (
-        [0..60_usize, 0..60, 0..60],
-        prop::sample::select(&[0, 1, 1, 2, 2, 2][..]),
-        0..40_u64,
-    );
 
-    let result = runner(10).run(&prop::collection::vec(step, 14), |steps| {
+    let result = runner(12).run(&vec(step(), 0..28), |steps| {
         let mut group = Group::of(&start);
         let seen = &mut seen.borrow_mut();
-        for (numbers, voters, hours) in steps {
-            let Some(action) = action(&group.state(), group.now, numbers) else {
+        for step in steps {
+            let Some(action) = action(&group.state(), group.now, step.matter) else {
                 continue;
             };
             let intent = Intent::propose_and_approve(draft(action), Prose::default());
             let Some(id) = carry_out(&mut group, 0, &intent, seen) else {
                 continue;
             };
-            for member in 1..=voters {
+            for member in 1..=step.approvals {
                 carry_out(&mut group, member, &ballot(id, Decision::Approve), seen);
             }
             assert_forecasts_equal_full_settling(&group.state());
-            group.wait(hours * 3_600);
+            group.wait(step.hours_until_next * 3_600);
         }
         Ok(())
     });
@@ -338,7 +426,8 @@ fn a_committed_plan_changes_exactly_what_it_showed() {
 fn no_revoked_model_returns_among_honest_members_in_any_order_of_votes() {
     let seen = RefCell::new(BTreeSet::new());
     // Every member tries to approve both votes.
-    let ballots = Just(Vec::from_iter(0..10_usize)).prop_shuffle();
+    let ballots = (0..5_usize).flat_map(|member| [(member, 0_usize), (member, 1)]);
+    let ballots = Just(Vec::from_iter(ballots)).prop_shuffle();
     let case = (prop::array::uniform5(1..3_u64), ballots, any::<[bool; 3]>());
 
     let result = runner(32).run(
@@ -369,8 +458,8 @@ fn no_revoked_model_returns_among_honest_members_in_any_order_of_votes() {
                     .is_allowed()
             };
             let mut was_revoked = false;
-            for number in ballots {
-                match group.act(number / 2, &ballot(votes[number % 2], Decision::Approve)) {
+            for (member, vote) in ballots {
+                match group.act(member, &ballot(votes[vote], Decision::Approve)) {
                     Ok(done) => seen
                         .borrow_mut()
                         .extend(done.also_signed.first().map(|_| "abstained")),

@@ -424,9 +424,9 @@ fn of_an_agent_and_a_graph_within_it_the_worse_verdict_counts() {
         let log = export(&[(&[], &[&call, &chains[1], &chains[0]])]);
         assert_eq!(judge(&place, "action", &log), expected, "{outer} {inner}");
         let ran = place.run("record action log");
-        let judged = format!("judged as urn:{}", expected.split(' ').next().unwrap());
-        let mut warnings = ran.stderr.lines().filter(|it| it.contains("judged as"));
-        assert!(warnings.all(|it| it.contains(&judged)), "{ran:?}");
+        // Only a call without a listed agent gets a warning.
+        let is_listed = expected.starts_with("agent:");
+        assert_eq!(ran.stderr.is_empty(), is_listed, "{ran:?}");
         take_verdicts(&place);
     }
     for (inner, expected) in [

@@ -98,6 +98,10 @@ impl Findings {
         );
 
         let decides = item.contains("Your vote decides it") || item.contains("passes it now");
+        assert!(
+            decides || item.contains("To vote:") || item.contains("Before you vote:"),
+            "this test does not know whether these words promise a decision: {shown}"
+        );
         self.require(
             !decides || copy.group.status(vote.id) == ProposalStatus::Passed,
             "1. An approval that is said to decide makes the vote take effect.",
