@@ -5,7 +5,9 @@
 
 pub(crate) mod erasures;
 pub(crate) mod follow_ups;
+mod key_file;
 pub(crate) mod persons;
+mod recent_keys;
 pub(crate) mod restored;
 pub(crate) mod sealing;
 pub(crate) mod tombstones;

@@ -46,7 +46,10 @@ pub(crate) fn promised_term(dir: &Path) -> io::Result<Option<u64>> {
     Ok(own.max(ELECTION.load::<Endorsed>(dir)?.map(|vote| vote.term)))
 }
 
-/// A member's bid to become the host, stored beside its replica while it collects signatures.
+/// The steps of a member's bid to become the host.
+///
+/// This type holds nothing. The bid is a [`HostElection`], which these functions store in the replica's directory while
+/// it collects signatures.
 #[derive(Debug)]
 pub struct Candidacy;
 
@@ -169,7 +172,9 @@ impl Candidacy {
         queue::change(dir, |queue| {
             queue.enter_term(election.statement.content().term, system_time());
             let waiting = queue.waiting_commands();
-            waiting.iter().for_each(|command| queue.answered(command));
+            for command in &waiting {
+                queue.answered(command);
+            }
             waiting
         })
     }
@@ -209,6 +214,7 @@ impl Candidacy {
             return Ok(());
         };
         match connect(&news.url)?.elect(&news.election) {
+            // The old host is probably down, which is why it was replaced. A later call tries again.
             Err(error) if !error.is_refusal() || error.is_login_refused() => {}
             _ => SUCCESSION.remove(dir)?,
         }
@@ -239,9 +245,12 @@ fn sign(
     };
     let proof = |from| {
         let is_here = root_at(&files, change.size).is_ok_and(|it| it == tree);
-        let own = is_here.then(|| consistency(&files, from, change.size));
-        own.flatten()
-            .or_else(|| candidate?.consistency(from, change.size).ok())
+        if is_here && let Some(own) = consistency(&files, from, change.size) {
+            return Some(own);
+        }
+        // A failed request counts as no proof, which is safe: the journal then refuses to sign and stores nothing, so
+        // the member can try again.
+        candidate?.consistency(from, change.size).ok()
     };
 
     let discarded = Discarded::load(dir)?;

@@ -25,9 +25,16 @@ pub struct SignedHeads {
     pub(crate) key: Option<JournaledKey>,
     /// The latest checkpoint. Its signatures are all verified, so a request has to verify only the new one.
     last: Option<Checkpoint>,
-    /// The head, number of signatures and minute of the last write. Newer dates alone are stored only once a minute, to
-    /// save fsyncs.
-    stored: Option<(TreeHead, usize, u64)>,
+    /// What was last written to disk.
+    stored: Option<CheckpointSummary>,
+}
+
+/// A checkpoint is written again only when its summary changes. So newer dates alone cost one fsync a minute.
+#[derive(Debug, PartialEq, Eq)]
+struct CheckpointSummary {
+    head: TreeHead,
+    signatures: usize,
+    minute: u64,
 }
 
 impl SignedHeads {
@@ -87,16 +94,23 @@ impl SignedHeads {
 
     /// Replaces the stored checkpoint with one that this host signed before it was restored.
     pub(crate) fn return_to(&mut self, checkpoint: &Checkpoint) -> io::Result<()> {
-        (self.last, self.stored) = (None, None);
+        self.last = None;
+        self.stored = None;
         CHECKPOINT.write(&self.dir, &checkpoint.to_string())
     }
 
     fn keep(&mut self, checkpoint: Checkpoint, now: Timestamp) -> Checkpoint {
-        let signatures = checkpoint.note().signatures().len();
-        let summary = Some((*checkpoint.head(), signatures, seconds(now) / 60));
-        // If the write fails, the worst outcome is that members cosign again after a restart.
-        if self.stored != summary && CHECKPOINT.write(&self.dir, &checkpoint.to_string()).is_ok() {
-            self.stored = summary;
+        let summary = CheckpointSummary {
+            head: *checkpoint.head(),
+            signatures: checkpoint.note().signatures().len(),
+            minute: seconds(now) / 60,
+        };
+        if self.stored.as_ref() != Some(&summary) {
+            // If the write fails, the worst outcome is that members cosign again after a restart.
+            let written = CHECKPOINT.write(&self.dir, &checkpoint.to_string());
+            if written.is_ok() {
+                self.stored = Some(summary);
+            }
         }
         self.last = Some(checkpoint.clone());
         checkpoint
@@ -209,11 +223,13 @@ fn add_best(
     others: &[Checkpoint],
     now: Timestamp,
 ) -> Result<Checkpoint, SignError> {
-    let head = &{ *all.head() };
+    let head = *all.head();
     for member in signers {
         let signature_in = |checkpoint: &Checkpoint| {
-            let found = checkpoint.cosignature_of(member.node, &member.key);
-            found.filter(|_| checkpoint.head() == head)
+            if *checkpoint.head() != head {
+                return None;
+            }
+            checkpoint.cosignature_of(member.node, &member.key)
         };
         let known = verified.and_then(signature_in);
         let mut found: Vec<_> = others.iter().filter_map(signature_in).collect();

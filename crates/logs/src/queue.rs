@@ -19,6 +19,9 @@ const WAITING_BYTES: usize = 4 << 20;
 /// new rows.
 const RECALLED_ROWS: u64 = 1_024;
 
+/// The limit on the memory for those rows.
+const RECALLED_BYTES: usize = 4 << 20;
+
 struct Submitted {
     rows: u64,
     bytes: usize,
@@ -30,6 +33,7 @@ pub(crate) struct Queue<'a> {
     source: Option<Source>,
     /// The options for this input, from the first submission on.
     options: Option<Arc<LogOptions>>,
+    /// The last rows that an earlier import has recorded, as lines.
     recorded: Vec<u8>,
     lines: Vec<u8>,
     rows: u64,
@@ -62,12 +66,9 @@ impl<'a> Queue<'a> {
         if let Some(source) = &mut self.source
             && !source.admit(row)?
         {
-            if self.options.is_none() && source.first_wanted() < source.rows_read() + RECALLED_ROWS
-            {
-                if self.recorded.len() > WAITING_BYTES {
-                    self.recorded.clear();
-                }
-                self.recorded.extend(row.iter().chain(b"\n"));
+            let is_near_new_rows = source.first_wanted() < source.rows_read() + RECALLED_ROWS;
+            if self.options.is_none() && is_near_new_rows {
+                self.recall(row);
             }
             return Ok(());
         }
@@ -79,6 +80,18 @@ impl<'a> Queue<'a> {
         } else {
             Ok(())
         }
+    }
+
+    /// Keeps an already recorded row, so that duplicate detection pairs it with its record before any new row can.
+    fn recall(&mut self, row: &[u8]) {
+        // Very long rows must not use up the memory, so start again with the rows that are nearest to the new ones.
+        // The cost is that a new call that equals a dropped row can be taken for its duplicate, as can one that equals
+        // a row before the last `RECALLED_ROWS`.
+        if self.recorded.len() > RECALLED_BYTES {
+            self.recorded.clear();
+        }
+        self.recorded.extend_from_slice(row);
+        self.recorded.push(b'\n');
     }
 
     /// Submits the rows so far, and reports any write that has failed.

@@ -9,6 +9,7 @@ mod evidence;
 mod fetch;
 mod health;
 mod omitted;
+mod replacement;
 mod resend;
 mod submit;
 mod switch;

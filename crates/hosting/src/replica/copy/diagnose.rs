@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::LedgerCopy;
 use super::fetch::split_lines;
+use super::replacement::may_succeed;
 use crate::error::CopyError;
 use crate::history::{replay_after, tip};
 use crate::store::place::lacks_attestations;
@@ -88,18 +89,6 @@ impl SignedHistory {
             && may_succeed(&self.state, &view.state)
             && (self.state.term, self.head.tree.size) > (view.state.term, view.head.seq)
     }
-}
-
-/// Returns whether the history of `theirs` may replace that of `ours`: it is in a later term, or has the same host. A
-/// history that branches off before the host's last key change may not, because a thief of the retired key could have
-/// written it.
-pub(super) fn may_succeed(theirs: &State, ours: &State) -> bool {
-    let host = ours.members.get(ours.host.node);
-    let key = host.and_then(|host| host.head_key());
-    let is_same_host = theirs.term == ours.term
-        && theirs.host.node == ours.host.node
-        && key.is_some_and(|key| theirs.members.knows_key(key));
-    theirs.ledger == ours.ledger && (theirs.term > ours.term || is_same_host)
 }
 
 /// Downloads and replays the host's entries from `start` up to the checkpoint `shown`, in memory. Returns `None` unless

@@ -2,13 +2,14 @@
 //!
 //! The other history is assembled and verified in `next/`, moved to `ledger-next/`, and exchanged with `ledger/` in one
 //! system call. So a crash leaves the old history or the new one. The old one is kept as `ledger-of-term-N/`.
+//! `replacement` decides whether the other history is acceptable.
 
 use std::fs;
 use std::io;
 use std::path::Path;
 
 use super::LedgerCopy;
-use super::diagnose::may_succeed;
+use super::replacement::LocalHistory;
 use crate::error::CopyError;
 use crate::history::contains;
 use crate::protocol::codes;
@@ -73,20 +74,15 @@ impl LedgerCopy {
         old: &LedgerView,
         now: Timestamp,
     ) -> Result<(), CopyError> {
-        let is_same_term = shown.head().origin.term == old.state.term;
-        if is_same_term
-            && !self.discards_history
-            && host_signature(shown, &old.state).is_some()
-            && let fork @ CopyError::OtherHistory { proof: Some(_) } =
-                self.two_histories(Some(host), shown, &old.state)
-        {
+        if let Some(fork) = self.proven_fork(host, shown, old) {
             return Err(fork);
         }
 
         let mut staged = self.stage()?;
         staged.copy.group = Some(old.state.ledger);
         staged.copy.fetch(host)?;
-        let (new, files) = (staged.copy.existing()?, staged.copy.files());
+        let new = staged.copy.existing()?;
+        let files = staged.copy.files();
         let is_signed = |new: &LedgerView| {
             shown.head().origin == new.tree_head().origin
                 && vouched_at(shown, &new.state, &MlDsaVerifier).is_some()
@@ -99,27 +95,35 @@ impl LedgerCopy {
         };
 
         if !self.discards_history {
-            if !may_succeed(&new.state, &old.state) {
-                return Err(CopyError::unverified(
-                    "a different history signed with a key that the host has retired. If the host was restored from \
-                     a backup, `althing join URL --discard-history` accepts it",
-                ));
-            }
-            // A host may drop only what it never signed, and its successor only what no majority cosigned.
-            let known = place::checkpoint(&self.dir, CHECKPOINT);
-            if let Some(known) = known.filter(|known| known.head().origin == shown.head().origin)
-                && !contains(&new, &files, known.head().tree)?
-            {
-                return Err(CopyError::OtherHistory { proof: None });
-            }
-            if let Some(settled) = place::checkpoint(&self.dir, SETTLED)
-                && !contains(&new, &files, settled.head().tree)?
-            {
-                return Err(CopyError::LostSettled(settled.head().tree.size));
-            }
+            let stored_head = |file| place::checkpoint(&self.dir, file).map(|it| *it.head());
+            let local = LocalHistory {
+                state: &old.state,
+                signed: stored_head(CHECKPOINT),
+                majority_cosigned: stored_head(SETTLED),
+            };
+            local.check_replacement(&new.state, shown.head(), |tree| {
+                contains(&new, &files, tree)
+            })?;
         }
 
         self.adopt(staged, old, now)
+    }
+
+    /// The error to return if the host has signed both histories in one term, and that can be proved.
+    fn proven_fork(
+        &self,
+        host: &dyn HostConnection,
+        shown: &Checkpoint,
+        old: &LedgerView,
+    ) -> Option<CopyError> {
+        let is_same_term = shown.head().origin.term == old.state.term;
+        if self.discards_history || !is_same_term || host_signature(shown, &old.state).is_none() {
+            return None;
+        }
+        match self.two_histories(Some(host), shown, &old.state) {
+            fork @ CopyError::OtherHistory { proof: Some(_) } => Some(fork),
+            _ => None,
+        }
     }
 
     pub(crate) fn stage(&self) -> io::Result<Staged> {
@@ -174,7 +178,9 @@ impl LedgerCopy {
         fs::rename(staged.copy.dir.join(LEDGER), &verified)?;
         files::sync_dir(&self.dir)?;
 
-        (self.view, self.writer, self.checked) = (None, None, Some(new.head));
+        self.view = None;
+        self.writer = None;
+        self.checked = Some(new.head);
         self.began_anew.set(true);
         self.has_switched = true;
 
