@@ -300,6 +300,8 @@ fn a_server_starts_after_a_rotation_has_taken_its_key() {
         let log = String::from_iter(server.stderr.iter());
         assert_eq!(log.contains("no key for --sign-as"), !signs, "{log}");
         drop(server);
-        group.run("serve --listen 127.0.0.1:0 --sign-as misspelt").exits(4);
+        group
+            .run("serve --listen 127.0.0.1:0 --sign-as misspelt")
+            .exits(4);
     }
 }

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::harness::{Place, Says as _};
+use crate::history::approve;
 
 const FREEZE: &str = "emergency-freeze triage --duration 1d";
 
@@ -90,7 +91,7 @@ fn only_a_later_decision_casts_doubt_on_the_revocation_of_a_whole_model() {
         };
         assert!(!has_caution(&plan(), "opposes", &rollback) && is_urged());
 
-        place.ok(&format!("vote {rollback} approve --as dan"));
+        approve(&place, &rollback, &["bea", "dan"]);
         assert!(has_caution(&plan(), "opposes", &rollback) && !is_urged());
     }
 }
