@@ -9,6 +9,8 @@
 
 #[path = "embedded/clocks.rs"]
 mod clocks;
+#[path = "../examples/nodes/events.rs"]
+mod events;
 #[path = "embedded/example.rs"]
 mod example;
 #[path = "../examples/nodes/service.rs"]

@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 
 use super::site::{Failure, Site, Store};
 use super::support::waiting::{TIMEOUT, eventually};
-use super::{is_allowed, service};
+use super::{events, is_allowed, service};
 use althing::ledger::LedgerOptions;
 use althing::ledger::clock::system_time;
 use althing::replay::replay;
@@ -33,7 +33,7 @@ fn project(node: &Arc<Node>, seen: &[Entry]) -> (JoinHandle<()>, Receiver<Entry>
     let (sender, entries) = channel();
     let apply = move |entry| sender.send(entry).unwrap();
     (
-        thread::spawn(move || service::project(&node, cursor, apply).unwrap()),
+        thread::spawn(move || events::project(&node, cursor, apply).unwrap()),
         entries,
     )
 }
