@@ -1,5 +1,10 @@
 //! A tamper-evident log of a model's predictions: `cargo run --example predictions`.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "only the library must keep files out of its core"
+)]
+
 use std::fs;
 
 use althing::records::{Prediction, PredictionLog, RecordsError, verify};

@@ -127,7 +127,7 @@ pub fn wait_for(path: &Path, text: &str) -> String {
 
 fn expiring() -> Action {
     Action::AuthorizeModel(GrantTerms {
-        duration_seconds: Some(Seconds::days(20)),
+        duration_seconds: Some(Seconds::days(9)),
         ..GrantTerms::unlimited(actions::model("triage"))
     })
 }

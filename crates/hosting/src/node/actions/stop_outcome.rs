@@ -64,7 +64,7 @@ impl StopOutcome {
     }
 
     /// While the subject may still run, or its freeze ends within a day, the other open votes that would stop it. Those
-    /// that the member's approval would pass come first. [`Node::vote`] approves one.
+    /// that the member's approval would pass come first. [`Node::vote`](crate::Node::vote) approves one.
     #[must_use]
     pub fn other_stops(&self) -> &[OtherStop] {
         &self.summary.other_stops
