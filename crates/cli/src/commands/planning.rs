@@ -148,7 +148,7 @@ pub fn agree(
     let shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
     let signs_something = plan.all_steps().any(|step| step.draft.is_some());
     if !session.has_shown() || !signs_something {
-        for warning in shown.plan.warnings.iter().chain(&shown.plan.hints) {
+        for warning in shown.plan.warnings.iter().chain(shown.plan.shown_hints()) {
             session.warn(&escaped(warning));
         }
         return Ok(shown.plan);

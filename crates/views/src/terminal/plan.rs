@@ -47,7 +47,7 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text
     for warning in &worded.warnings {
         text.warning(escaped(warning));
     }
-    for hint in &worded.hints {
+    for hint in worded.shown_hints() {
         text.indented(Text::of(escaped(hint)));
     }
     text

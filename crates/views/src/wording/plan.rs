@@ -44,6 +44,9 @@ pub struct WordedPlan {
     pub warnings: Vec<String>,
     /// Commands that deal with the warnings.
     pub hints: Vec<String>,
+    /// The hints that a terminal leaves out, because the offers after an incomplete freeze have the same commands.
+    #[serde(skip)]
+    offered: Vec<String>,
     /// The warnings that name other votes on the same subject. A page has the rest on its card.
     #[serde(skip)]
     pub other_votes: Vec<(ProposalId, String)>,
@@ -61,6 +64,7 @@ impl WordedPlan {
             also_signs: Vec::new(),
             warnings: Vec::new(),
             hints: Vec::new(),
+            offered: Vec::new(),
             other_votes: Vec::new(),
         };
         for step in plan.steps.iter().map(|step| plan.effective(step)) {
@@ -88,6 +92,11 @@ impl WordedPlan {
         }
         worded.add_rival_votes(plan, state, names);
         worded
+    }
+
+    /// The hints that a terminal shows.
+    pub fn shown_hints(&self) -> impl Iterator<Item = &String> {
+        self.hints.iter().filter(|it| !self.offered.contains(it))
     }
 
     /// Points out the other votes on grants that are going to pass, or that would defeat this decision.
@@ -357,11 +366,12 @@ impl WordedPlan {
             Caution::Restoring(id) => format!("Vote {} stays open. If it passes, it allows again what this revokes.", vote(id)),
             Caution::OtherGrant(id) => format!("Vote {} stays open. It is about another version or use.", vote(id)),
             Caution::OpenRevocation(id) => {
-                // A freeze that lacks approvals is followed by offers, which have this command.
+                let hint = format!("To approve the revocation too: althing vote {} approve", id.short());
                 let mut steps = self.plan.steps.iter().map(|step| self.plan.effective(step));
-                if !steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. })) {
-                    self.hints.push(format!("To approve the revocation too: althing vote {} approve", id.short()));
+                if steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. })) {
+                    self.offered.push(hint.clone());
                 }
+                self.hints.push(hint);
                 let revoked = state.proposals.get(*id).and_then(|open| open.content.action.revokes()?.1.grant_id);
                 let what = revoked.map_or_else(|| "all its grants".to_owned(), |grant| format!("{} {}", names.grant_noun(), grant.short()));
                 format!("Vote {} would revoke {what}. This does not approve that.", vote(id))
