@@ -108,7 +108,7 @@ pub struct OwnFacts<'a> {
     /// The work in use that will stop unless somebody acts.
     pub endings: Vec<Interruption>,
     pub outages: Vec<Interruption>,
-    /// The subjects that may depend on the server.
+    /// The subjects that may depend on the server, if its certificate needs attention.
     clients: BTreeSet<Subject>,
     unserved_address: Option<String>,
     has_second_server: bool,
@@ -302,7 +302,10 @@ impl<'a> OwnFacts<'a> {
             unretired_originals: points.unretired_originals().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
             outages: work.outages(situation),
-            clients: work.clients(&situation.state),
+            clients: match credentials.certificate_end {
+                Some(_) => work.clients(&situation.state),
+                None => BTreeSet::new(),
+            },
             work,
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),
