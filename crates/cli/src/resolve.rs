@@ -140,7 +140,7 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
 /// open vote, or else its latest one.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
     preferred_proposal(state, text, |vote| {
-        // Whoever means a lift whose freeze has just run out must not get a stop instead.
+        // A member who means a lift whose freeze has just run out must not get a stop instead.
         let is_late_lift = matches!(state.failure_of(vote, state.now), Some(Refusal::NotFrozen));
         let is_alive = !is_lost(state, vote, state.now) && !is_moot_stop(state, vote);
         is_alive || is_late_lift

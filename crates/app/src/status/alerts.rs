@@ -340,9 +340,8 @@ impl Alert<'_> {
         }
     }
 
-    /// The key that ensures the server's operators are mailed this alert only once, or once a day during an
-    /// outage. `None` if the alert may still clear
-    /// by itself, is mailed separately as notices are, or was caused by the operator.
+    /// The key that ensures the server's operators are mailed this alert only once, or once a day during an outage.
+    /// `None` if the alert may still clear by itself, is mailed separately as notices are, or was caused by the operator.
     pub fn mail_key(self, now: Timestamp) -> Option<String> {
         let days_since =
             |at: Timestamp| now.as_micros().saturating_sub(at.as_micros()) / 86_400_000_000;

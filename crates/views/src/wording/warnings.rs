@@ -88,7 +88,7 @@ pub(super) fn other_vote(state: &State, names: &Names<'_>, id: ProposalId) -> St
     }
 }
 
-/// Warns whoever votes on a stop of a later decision that speaks against it.
+/// Warns the voters on a stop that a later decision speaks against it.
 pub(super) fn opposed(names: &Names<'_>, decision: &ProposalState) -> String {
     let action = &decision.content.action;
     let noun = names.grant_noun();
