@@ -116,7 +116,12 @@ impl Output<'_> {
         calls.try_for_each(|span| self.add_call(span))
     }
 
-    fn add_call(&mut self, span: Span) -> Result {
+    fn add_call(&mut self, mut span: Span) -> Result {
+        // If the mapping leaves a wrapper out, the span inside it has to count.
+        if span.response.is_some() && self.options.leaves_out(&span.row) {
+            span.response = None;
+        }
+
         // Without a preset, filters may say which spans are calls.
         let is_recorded =
             span.is_call() || !self.options.has_preset() && !self.options.selection().is_empty();

@@ -123,6 +123,13 @@ const INPUTS: &[&str] = &[
     "input",
 ];
 
+/// Operations that are not calls, although their spans often name a model. They group the spans of calls, or
+/// only read or store data.
+const NO_CALLS: &str = "create_agent invoke_workflow plan \
+    fetch_response retrieval search_memory create_memory update_memory upsert_memory delete_memory \
+    create_memory_store delete_memory_store \
+    workflow chain task retriever parser memory guardrail evaluator prompt span event";
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
     Model,
@@ -154,6 +161,24 @@ impl Snapshot {
     }
 }
 
+/// Identifies a model's answer. Several tracers may each write a span for it.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Response {
+    id: String,
+    requested_model: Option<String>,
+    answering_model: Option<String>,
+}
+
+impl Response {
+    fn of(span: &Value) -> Option<Self> {
+        Some(Self {
+            id: text(span, &["attributes.gen_ai.response.id"])?,
+            requested_model: text(span, MODELS),
+            answering_model: text(span, &["attributes.gen_ai.response.model"]),
+        })
+    }
+}
+
 /// A span, with the fields that a record needs.
 #[derive(Clone)]
 pub(crate) struct Span {
@@ -170,6 +195,8 @@ pub(crate) struct Span {
     /// An earlier copy of the span counts in place of this one.
     pub(crate) is_repeat: bool,
     pub(crate) model: Option<String>,
+    /// Set for a model call that can count in place of a span inside it.
+    pub(crate) response: Option<Response>,
     pub(crate) agent: Option<String>,
     pub(crate) aliases: Vec<String>,
     /// The LangChain agent that the span is part of.
@@ -197,11 +224,13 @@ impl Span {
                 .find_map(|start| name.strip_prefix(start));
             Some(bare.unwrap_or(&name).to_owned())
         };
-        let named = |paths, own| text(&row, paths).or_else(|| (operation == own).then(name)?);
+        let names_agent = operation == Operation::Agent && !is_named_freely(&row);
+        let named = |paths, is_own: bool| text(&row, paths).or_else(|| is_own.then(name)?);
 
         // A graph or a traced function is often named after its agent.
         let is_name = |name: &String| name.len() <= MAX_ALIAS_BYTES && !name.contains('/');
-        let chain = (operation == Operation::Other)
+        let is_anonymous = operation == Operation::Agent && named(AGENTS, names_agent).is_none();
+        let chain = (operation == Operation::Other || is_anonymous)
             .then(name)
             .flatten()
             .filter(is_name);
@@ -219,10 +248,14 @@ impl Span {
             snapshot: (!trace.is_empty()).then(|| Snapshot::of(&row)),
             is_repeat: false,
             model: text(&row, MODELS),
-            agent: named(AGENTS, Operation::Agent).or_else(|| chain.clone().filter(is_agent)),
+            response: (operation == Operation::Model)
+                .then(|| Response::of(&row))
+                .flatten(),
+            agent: named(AGENTS, names_agent).or_else(|| chain.clone().filter(is_agent)),
             aliases: aliases_of(&row).into_iter().chain(chain).collect(),
             within,
-            tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
+            tool: named(TOOLS, operation == Operation::Tool)
+                .filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
             request: first(&row, REQUESTS).or_else(|| first(&row, IDS)),
@@ -237,10 +270,19 @@ impl Span {
     }
 }
 
+fn invokes_agent(span: &Value) -> bool {
+    text(span, &["attributes.gen_ai.operation.name"]).is_some_and(|name| name == "invoke_agent")
+}
+
+/// The GenAI conventions call an agent's span `invoke_agent NAME`. Any other name may be that of a library's function.
+fn is_named_freely(span: &Value) -> bool {
+    let name = text(span, NAMES).unwrap_or_default();
+    invokes_agent(span) && !name.starts_with("invoke_agent ")
+}
+
 fn is_remote_agent(span: &Value) -> bool {
     let kind = text(span, &["kind", "attributes.span.kind"]).unwrap_or_default();
-    text(span, &["attributes.gen_ai.operation.name"]).is_some_and(|name| name == "invoke_agent")
-        && (kind == "3" || kind.to_ascii_uppercase().ends_with("CLIENT"))
+    invokes_agent(span) && (kind == "3" || kind.to_ascii_uppercase().ends_with("CLIENT"))
 }
 
 /// Returns the HTTP status or `error.type` of a span that failed, or else the type of its last exception.
@@ -358,10 +400,8 @@ fn operation_of(span: &Value) -> Operation {
         "agent" if metadata(span, "ls_model_type").is_some() => Operation::Model,
         "agent" if metadata(span, "langgraph_node").is_some() => Operation::Other,
         "invoke_agent" | "agent" => Operation::Agent,
-        // These often repeat the model of the calls below them.
-        "create_agent" | "invoke_workflow" | "workflow" | "chain" | "task" | "retrieval"
-        | "retriever" | "parser" | "memory" | "guardrail" | "evaluator" | "prompt" | "span"
-        | "event" => Operation::Other,
+        other if NO_CALLS.split(' ').any(|known| known == other) => Operation::Other,
+        _ if counts_tokens(span, &stated) => Operation::Other,
         _ if first(span, TOOLS).is_some() => Operation::Tool,
         _ if first(span, MODELS).is_some() => Operation::Model,
         _ if first(
@@ -377,6 +417,14 @@ fn operation_of(span: &Value) -> Operation {
         }
         _ => Operation::Other,
     }
+}
+
+/// The conventions have no operation for counting tokens, so SDKs name the span after their method.
+fn counts_tokens(span: &Value, operation: &str) -> bool {
+    let name = text(span, NAMES).unwrap_or_default().to_ascii_lowercase();
+    let method = name.split(' ').next().unwrap_or_default();
+    let is_count = |word: &str| word.replace('_', "").ends_with("counttokens");
+    is_count(operation) || is_count(method) && first(span, TOOLS).is_none()
 }
 
 /// A quick test that every row with a span passes, and few others.

@@ -10,7 +10,7 @@ use super::mapping::rules::CallRule;
 use super::mapping::values::List;
 use super::obstacles::{Text, has_wrong_shape, is_damaged, is_serialized};
 use super::paths::{children, first, list_of, select, split};
-use super::presets::{CALL, DISTINCT, REPEAT};
+use super::presets::{CALL, DISTINCT, REPEAT, WRAPPED};
 use super::report::Problem;
 use super::row::{Doubt, Row};
 use crate::records::{LogMember, LogOptions, LogReport, Preset, RecordKind};
@@ -101,7 +101,12 @@ impl<'a> CallReader<'a> {
         let parsed = fields_of(line);
         let fields = parsed.as_deref().unwrap_or_default();
         let row_type = self.type_of(fields);
-        if row_type.is_span && fields.get(1).is_some_and(|field| field.name == REPEAT) {
+        let is_marked = |mark| row_type.is_span && fields.get(1).is_some_and(|it| it.name == mark);
+        if is_marked(WRAPPED) {
+            report.skipped += 1;
+            return Ok(());
+        }
+        if is_marked(REPEAT) {
             report.skipped += 1;
             report.note(Problem::RepeatedSpan, "", || {
                 "the log lists this span more than once; each such span counts once".to_owned()

@@ -10,7 +10,7 @@ use toml::Spanned;
 
 use super::calls::CallReader;
 use super::layout::INPUT_NAMES;
-use super::log_line::{lines_of, unquoted};
+use super::log_line::{fields_of, lines_of, unquoted};
 use super::log_reader::Judge;
 use super::mapping::rules::Rules;
 use super::mapping::values::{Constant, List};
@@ -386,6 +386,22 @@ impl LogOptions {
             .into_iter()
             .map(|(path, values)| serde_json::json!((path, sorted(values))));
         filters.map(|filter| format!("{filter} ")).collect()
+    }
+
+    /// Returns whether a filter or `skip` applies to a row.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leaves_out(&self, row: &serde_json::Value) -> bool {
+        let of_mapping = self.mapping.iter().map(|file| &*file.rules);
+        of_mapping.chain([&self.flags]).any(|rules| {
+            if rules.filter.0.is_empty() && rules.skip.0.is_empty() {
+                return false;
+            }
+            let text = row.to_string();
+            let fields = fields_of(&text).unwrap_or_default();
+            !rules.filter.may_all_hold(&text, &fields, |_| false)
+                || rules.skip.any_holds(&text, &fields)
+        })
     }
 
     #[must_use]

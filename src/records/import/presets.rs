@@ -53,6 +53,8 @@ pub(crate) const CALL: &str = "althing.call";
 pub(crate) const ORPHAN: &str = "althing.orphan";
 /// The second field of a span that the log repeats. Such a span is skipped, because its other copy is counted.
 pub(crate) const REPEAT: &str = "althing.repeat";
+/// The second field of a span inside another for the same response. SDKs send these routinely, so they get no warning.
+pub(crate) const WRAPPED: &str = "althing.wrapped";
 pub(crate) const SPAN_FIELDS: [&str; 10] = [
     CALL,
     ORPHAN,

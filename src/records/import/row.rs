@@ -280,7 +280,8 @@ impl<'a> Row<'a> {
                 (self.marks.with(RecordMark::MissingField, true)).with(RecordMark::Conflict, true);
             let why = "the parent span of this tool call is missing, and with it the agent";
             let advice = "if the trace continues in other files, join them, as with `cat FILES > all.json`; \
-                otherwise name the agent's field, as with --model resource.attributes.service.name";
+                otherwise add the agent's field, such as resource.attributes.gen_ai.agent.name, to a mapping's `agent`, \
+                or pass it to --model";
             self.doubt(Doubt::Subject, Problem::Orphan, why, advice, report);
         }
     }

@@ -13,6 +13,7 @@ mod once;
 mod overlaps;
 mod retraction;
 mod saved;
+mod sdks;
 mod traces;
 
 use std::fs;

@@ -2,14 +2,14 @@
 //!
 //! A span is exported when it ends, so its ancestors usually come after it. Calls wait for them in a single queue,
 //! which keeps the order of the rows independent of how long they wait. A saved position counts rows, so a second copy
-//! of a span also keeps its row, and is only marked as a repeat.
+//! of a span also keeps its row, and is only marked as a repeat. So does a span inside another for the same response.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::spans::{Operation, Snapshot, Span};
+use crate::spans::{Operation, Response, Snapshot, Span};
 
 /// A call is emitted without its ancestors after this time in a live log, or once `MAX_WAITING_BYTES` are queued.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(120);
@@ -34,6 +34,7 @@ pub(crate) fn own_part(row: &[u8]) -> &[u8] {
 #[derive(Clone)]
 struct Lineage {
     is_model_call: bool,
+    response: Option<Response>,
     snapshot: Option<Snapshot>,
     parent: Option<String>,
     agent: Option<String>,
@@ -47,6 +48,8 @@ struct Call {
     /// The id of a span that has not ended, for which a later copy may arrive.
     running: Option<String>,
     is_repeat: bool,
+    /// An ancestor has the same response, and counts in place of this span.
+    is_wrapped: bool,
     model: Option<String>,
     error: Option<String>,
     lineage: Lineage,
@@ -69,7 +72,8 @@ pub(crate) struct Traces {
     /// The queued rows. Each is either a complete row, or a call's own fields that still lack the inherited ones.
     waiting: VecDeque<(String, Option<Call>)>,
     waiting_bytes: usize,
-    /// The number of calls whose span shares its id with a different span, or is nested with another model call.
+    /// The number of calls that count although their span shares its id with a different span, or is nested with
+    /// another model call.
     pub(crate) doubled: u64,
     /// No call waits, because only its own fields are needed.
     pub(crate) is_hurried: bool,
@@ -160,6 +164,7 @@ impl Traces {
         let lineage = Lineage {
             is_model_call: span.operation == Operation::Model
                 || span.is_remote_agent && span.model.is_some(),
+            response: span.response,
             snapshot: span.snapshot,
             parent: span.parent,
             agent: span.agent,
@@ -199,6 +204,7 @@ impl Traces {
             operation: span.operation,
             running,
             is_repeat: span.is_repeat,
+            is_wrapped: false,
             model: span.model,
             error: span.error,
             lineage,
@@ -233,6 +239,7 @@ impl Traces {
         if let Some(Call {
             operation,
             is_repeat,
+            is_wrapped,
             model,
             error,
             lineage,
@@ -253,6 +260,9 @@ impl Traces {
             };
             let repeat = if is_repeat {
                 "\"althing.repeat\":true,"
+            } else if is_wrapped {
+                self.doubled = self.doubled.saturating_sub(1);
+                "\"althing.wrapped\":true,"
             } else {
                 ""
             };
@@ -273,13 +283,14 @@ impl Traces {
         Some(row)
     }
 
-    /// Fills in a call's missing agent and person from its nearest ancestors. Returns `false` if an ancestor has not
-    /// arrived.
+    /// Fills in a call's missing agent and person from its nearest ancestors, and finds out whether one of them has the
+    /// same response. Returns `false` if an ancestor has not arrived.
     fn inherit(&self, call: &mut Call) -> bool {
         let own = &mut call.lineage;
         for _ in 0..MAX_ANCESTORS {
-            let is_complete =
-                own.person.is_some() && (own.agent.is_some() || call.operation == Operation::Model);
+            let is_complete = own.person.is_some()
+                && (own.agent.is_some() || call.operation == Operation::Model)
+                && own.response.is_none();
             let Some(parent) = own.parent.as_ref().filter(|_| !is_complete) else {
                 break;
             };
@@ -299,10 +310,13 @@ impl Traces {
                 own.aliases.dedup();
             }
 
+            call.is_wrapped |= own.response.is_some() && own.response == ancestor.response;
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);
         }
         own.agent = own.agent.take().or(own.within.take());
+        // In a cycle of parents, every span would leave the counting to another.
+        call.is_wrapped &= own.parent.is_none();
         true
     }
 }

@@ -121,7 +121,7 @@ fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
 fn tool_and_agent(place: &Place, agent: &str) -> [String; 2] {
     [("2", Some("1"), "execute_tool", "refill"), ("1", None, "invoke_agent", agent)].map(|(id, parent, operation, name)| {
         let attributes = json!({"gen_ai.operation.name": operation});
-        json!({"spanId": id, "parentSpanId": parent, "name": name, "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
+        json!({"spanId": id, "parentSpanId": parent, "name": format!("{operation} {name}"), "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
     })
 }
 
@@ -130,14 +130,14 @@ fn attributes(pairs: &[(&str, &str)]) -> Value {
     pairs.iter().map(pair).collect()
 }
 
-fn span(id: u8, parent: Option<u8>, pairs: &[(&str, &str)]) -> Value {
+pub(super) fn span(id: u8, parent: Option<u8>, pairs: &[(&str, &str)]) -> Value {
     json!({"spanId": id, "parentSpanId": parent, "startTimeUnixNano": "1772619330000000000", "attributes": attributes(pairs)})
 }
 
 type Attributes<'a> = &'a [(&'a str, &'a str)];
 
 /// An OTLP export with the spans of each resource.
-fn export(resources: &[(Attributes<'_>, &[&Value])]) -> Value {
+pub(super) fn export(resources: &[(Attributes<'_>, &[&Value])]) -> Value {
     let resources = resources.iter().map(|(pairs, spans)| {
         let mut own = json!({"scopeSpans": [{"spans": spans}]});
         if !pairs.is_empty() {
