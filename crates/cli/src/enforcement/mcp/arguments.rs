@@ -78,7 +78,7 @@ impl Mappings {
             .map(Self)
     }
 
-    /// Adds a call's values to `base`. Also returns advice, if the call leaves a limited argument to the server.
+    /// Adds a call's values to `base`. Also returns what to add to a denial, if a value is missing or can't be used.
     pub fn context(
         &self,
         base: &Context,
@@ -86,21 +86,21 @@ impl Mappings {
         limits: &BTreeSet<String>,
     ) -> Result<(Context, Option<String>), String> {
         let (mut context, mut advice) = (base.clone(), None);
+
+        for key in self.0.iter().map(|(key, _)| key).collect::<BTreeSet<_>>() {
+            if limits.iter().any(|limit| is_for(limit, key)) {
+                continue;
+            }
+            // The key then stays unset, so only a grant that restricts it denies the call.
+            if let Err(problem) = self.set_mapped(&mut context, input, key) {
+                advice = Some(format!("It was checked without {key}: {problem}."));
+            }
+        }
+
         let mut set = |key: &str, value: &str| {
             let set = context.set(key, value);
             set.map_err(|error| error.to_string())
         };
-
-        for key in self.0.iter().map(|(key, _)| key).collect::<BTreeSet<_>>() {
-            let values = self.mapped(input, |mapped| mapped == key)?;
-            // With several values the key stays unset, so a grant that restricts the key denies the call.
-            if let (Some(value), 1) = (values.first(), values.len())
-                && !limits.iter().any(|limit| is_for(limit, key))
-            {
-                set(key, value)?;
-            }
-        }
-
         for limit in limits {
             let name = limited(limit);
             // A limit applies to both `amount` and `max_amount`. If the fixed context has the first, put the call's
@@ -118,6 +118,29 @@ impl Mappings {
         }
 
         Ok((context, advice))
+    }
+
+    /// Fails for a value that no grant could list, such as `Übersicht.txt` or several files.
+    fn set_mapped(
+        &self,
+        context: &mut Context,
+        input: &Input<'_>,
+        key: &str,
+    ) -> Result<(), String> {
+        // A server ignores an argument that it does not know, so an agent could add one only to satisfy a grant.
+        if let Some(tool) = &input.declared {
+            let is_unknown = |mapped: &str, path: &str| mapped == key && !tool.may_have(path);
+            if !self.mapped(input, is_unknown)?.is_empty() {
+                return Err("this tool has no such argument".to_owned());
+            }
+        }
+
+        let values = Vec::from_iter(self.mapped(input, |mapped, _| mapped == key)?);
+        match values.as_slice() {
+            [] => Ok(()),
+            [value] => context.set(key, value).map_err(|error| error.to_string()),
+            _ => Err("the call has several values for it".to_owned()),
+        }
     }
 
     /// The declared arguments that a limit applies to: those of its `--map`, or else those with its name.
@@ -148,10 +171,10 @@ impl Mappings {
     fn mapped(
         &self,
         input: &Input<'_>,
-        is_wanted: impl Fn(&str) -> bool,
+        is_wanted: impl Fn(&str, &str) -> bool,
     ) -> Result<BTreeSet<String>, String> {
         let mut values = BTreeSet::new();
-        for (_, path) in self.0.iter().filter(|(key, _)| is_wanted(key)) {
+        for (_, path) in self.0.iter().filter(|(key, path)| is_wanted(key, path)) {
             // A star may stand for an object's keys or for an array's items.
             for path in BTreeSet::from([path.clone(), without_stars(path)]) {
                 let nested: Vec<_> = path.split('.').map(str::to_owned).collect();
@@ -164,7 +187,7 @@ impl Mappings {
     }
 
     fn amounts(&self, input: &Input<'_>, limit: &str) -> Result<BTreeSet<String>, String> {
-        let mut values = self.mapped(input, |key| is_for(limit, key))?;
+        let mut values = self.mapped(input, |key, _| is_for(limit, key))?;
         let declared = input.declared.iter().flat_map(|tool| &tool.paths);
         let mapped: Vec<_> = declared.filter(|path| self.maps(limit, path)).collect();
         for (value, path, _) in input.occurrences(&mapped)? {

@@ -24,6 +24,18 @@ pub struct Declared {
     pub strings: BTreeSet<String>,
 }
 
+impl Declared {
+    /// Returns whether the tool may take the argument at which a `--map` path starts. A tool that declares none may take
+    /// any.
+    pub fn may_have(&self, path: &str) -> bool {
+        let start = path.split('.').next().unwrap_or_default();
+        let mut arguments = self.paths.iter().filter_map(|declared| declared.first());
+        self.paths.is_empty()
+            || start == ANY_KEY
+            || arguments.any(|name| [path, start, ANY_KEY].contains(&name.as_str()))
+    }
+}
+
 /// The tools in one page of a listing. Those whose schema is too large, or refers to another document, are left out.
 pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
     let tools = listing["tools"].as_array().into_iter().flatten();

@@ -170,6 +170,37 @@ fn actions(group: &Group) -> usize {
 }
 
 #[test]
+fn a_mapped_value_that_no_grant_could_list_matters_only_where_it_is_restricted() {
+    let group = Group::granting("authorize-agent booker --scope tool=read");
+    group.decide("authorize-agent booker --scope tool=write --scope path=notes.txt");
+    group.decide("authorize-agent booker --scope tool=pay --scope max_path=5");
+    let mut mcp = group.start("mcp booker --map path -- cat");
+    let with = |tool: &str, path: &Value| {
+        call(&json!({"name": tool, "arguments": {"path": path}}).to_string())
+    };
+
+    let allowed = with("write", &json!("notes.txt"));
+    assert_eq!(mcp.send(&allowed).line(), allowed);
+    let paths = json!([
+        "Übersicht.txt",
+        "",
+        "two\nlines",
+        "long".repeat(100),
+        ["notes.txt", "b"]
+    ]);
+    for path in paths.as_array().unwrap() {
+        let read = with("read", path);
+        assert_eq!(mcp.send(&read).line(), read);
+        for tool in ["write", "pay"] {
+            let response = mcp.send(&with(tool, path)).json();
+            assert_eq!(response["result"]["isError"], true, "{tool} {path}");
+            let reason = response["result"]["content"][0]["text"].to_string();
+            assert!(tool == "pay" || reason.contains("without path"), "{reason}");
+        }
+    }
+}
+
+#[test]
 fn a_limit_applies_wherever_the_amount_is() {
     const MAP: &str = "--map amount=order.total";
     const STAR: &str = "--map amount=to.*.sum";
@@ -315,6 +346,18 @@ fn a_limit_applies_wherever_the_amount_is() {
 }
 
 #[test]
+fn an_argument_that_the_tool_does_not_declare_satisfies_no_grant() {
+    let group = Group::granting("authorize-agent booker --scope city=Oslo");
+    let mut mcp = connect(&group, "--map city --map city=text");
+    let search = |arguments: &str| call(&format!(r#"{{"name":"search","arguments":{arguments}}}"#));
+
+    let response = mcp.send(&search(r#"{"city":"Oslo"}"#)).json();
+    assert_eq!(response["result"]["isError"], true, "{response}");
+    let declared = search(r#"{"text":"Oslo"}"#);
+    assert_eq!(mcp.send(&declared).line(), declared);
+}
+
+#[test]
 fn a_limit_that_no_argument_reaches_gets_a_warning() {
     let group =
         Group::granting("authorize-agent booker --scope max_amount=100 --scope max_nights=3");
@@ -329,8 +372,8 @@ fn a_limit_that_no_argument_reaches_gets_a_warning() {
     let group = Group::granting(
         "authorize-agent booker --scope city=Oslo --scope max_beds=2 --scope max_nights=3",
     );
-    let mut mcp = connect(&group, "--map city --context beds=1");
-    mcp.send(&call(r#"{"name":"search","arguments":{"city":"Oslo"}}"#));
+    let mut mcp = connect(&group, "--map city --map city=text --context beds=1");
+    mcp.send(&call(r#"{"name":"search","arguments":{"text":"Oslo"}}"#));
     for expected in ["declares the argument city", "max_nights is not enforced"] {
         let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
         assert!(warning.contains(expected), "{warning}");
