@@ -2,8 +2,9 @@
 
 use std::cell::RefCell;
 use std::ffi::OsString;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,6 +20,8 @@ const FOR_LEADER: [Signal; 4] = [Signal::TERM, Signal::USR1, Signal::USR2, Signa
 
 /// Signals that end the wrapper itself while no command runs.
 const ENDING: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+
+const NOHUP: &str = "/usr/bin/nohup";
 
 /// Lets a signal end the wrapper in the middle of work that may take long, such as hashing a model.
 ///
@@ -111,8 +114,18 @@ impl Signals {
         if !(self.is_under_nohup && has_handler) {
             return command.to_vec();
         }
-        let shell = ["/bin/sh", "-c", "trap '' HUP; exec \"$@\"", "sh"].map(OsString::from);
-        [&shell, command].concat()
+
+        // A shell drops the variables whose names it can't use, such as `server.port`. `nohup` keeps them, but it would
+        // redirect a terminal, which is still there if the user has only run `trap '' HUP`.
+        let has_terminal =
+            io::stdin().is_terminal() || io::stdout().is_terminal() || io::stderr().is_terminal();
+        let start: &[&str] = if Path::new(NOHUP).exists() && !has_terminal {
+            &[NOHUP]
+        } else {
+            &["/bin/sh", "-c", "trap '' HUP; exec \"$@\"", "sh"]
+        };
+        let start = start.iter().map(OsString::from);
+        start.chain(command.iter().cloned()).collect()
     }
 
     pub fn add(&self, signal: Signal) -> io::Result<()> {

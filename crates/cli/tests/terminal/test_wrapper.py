@@ -37,6 +37,19 @@ class Wrapper(GroupTest):
         self.assertEqual(wrapper.wait(TIMEOUT_SECONDS), 3)
         self.assertTrue(termios.tcgetattr(keyboard)[3] & termios.ECHO)
 
+    def test_a_command_is_resumed_under_nohup_with_its_whole_environment(self):
+        script = """trap ": > stopped; exit" TERM; printenv server.port >> found; : > started
+            while :; do sleep 0.1; done"""
+        command = self.host.command(f"run chat --resume -- bash -c '{script}'")
+        quiet = dict.fromkeys(["stdout", "stderr"], subprocess.DEVNULL)
+        with background("env", "server.port=8000", "nohup", *command, **quiet, **self.place) as wrapper:
+            self.take("started", wrapper)
+            self.host.run("block chat")
+            self.take("stopped", wrapper)
+            self.host.run("unblock chat")
+            self.take("started", wrapper)
+        self.assertEqual((self.home / "found").read_text(), "8000\n8000\n")
+
     def test_a_resumed_command_ignores_a_hangup_only_under_nohup(self):
         # The shell outlives its own hangup only if it has inherited that the signal is ignored.
         script = """trap ": > stopped; exit" TERM; : > started
