@@ -142,11 +142,13 @@ fn client_config(roots: Option<&Path>) -> io::Result<ClientConfig> {
     }
 
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
+    let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?
         .with_root_certificates(store)
         .with_no_client_auth();
+    // With `sslnegotiation=direct`, the server refuses a client that does not name the protocol.
+    config.alpn_protocols = vec![b"postgresql".to_vec()];
     Ok(config)
 }
 

@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::io::ErrorKind;
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
+use std::thread;
 
 use althing::storage::{EntryStore as _, Upstream as _};
 use althing::testing::stores::{batch, fill};
@@ -109,6 +111,28 @@ fn a_server_is_believed_by_its_certificate_and_name() {
             "{host} {mode}: {error}"
         );
     }
+}
+
+/// PostgreSQL has direct TLS only from version 17 on, so this reads the greeting that such a server would check.
+#[test]
+fn a_direct_handshake_names_the_protocol() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let server = thread::spawn(move || {
+        let mut acceptor = rustls::server::Acceptor::default();
+        let (mut socket, _) = listener.accept().unwrap();
+        loop {
+            assert!(acceptor.read_tls(&mut socket).unwrap() > 0);
+            if let Some(accepted) = acceptor.accept().unwrap() {
+                let protocols = accepted.client_hello().alpn();
+                return Vec::from_iter(protocols.into_iter().flatten().map(<[u8]>::to_vec));
+            }
+        }
+    });
+    failure(&format!(
+        "postgres://althing@127.0.0.1:{port}/db?sslmode=require&sslnegotiation=direct"
+    ));
+    assert_eq!(server.join().unwrap(), [b"postgresql"]);
 }
 
 #[test]
