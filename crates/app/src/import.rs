@@ -117,6 +117,8 @@ pub struct ImportPlan {
     pub known: usize,
     /// The mail addresses in those rows.
     pub known_addresses: Vec<(KnownOwner, String)>,
+    /// The number of rows whose open vote waits for the member who imports.
+    pub awaiting_vote: usize,
     /// Rows that are deliberately not proposed, each with its place and the reason.
     pub skipped: Vec<String>,
     /// Rows that are in use according to the spreadsheet, but that the group has refused or no longer approves.
@@ -252,8 +254,8 @@ impl ImportPlan {
                         None if register.revokes(cells) => history.retire(&row),
                         None => history.retire(&row).map(|_| {
                             Outcome::Skip(format!(
-                                "a column suggests “{status}”, but it stays approved; only a status column that is \
-                                 certain revokes, so choose that column, or propose the revocation yourself"
+                                "a column suggests “{status}”, but it stays approved, because a guess never revokes; \
+                                 write “retired” in a column called Status, or propose the revocation yourself"
                             ))
                         }),
                     }
@@ -276,6 +278,9 @@ impl ImportPlan {
                 },
             };
 
+            if earlier.is_none() && member.is_some_and(|member| history.awaits(&row, member)) {
+                plan.awaiting_vote += 1;
+            }
             history.note_name(&row.facts.name);
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
             match outcome.unwrap_or_else(|| {
@@ -303,8 +308,12 @@ impl ImportPlan {
                 }
                 Outcome::Propose(change, actions, changes) => {
                     for action in actions {
-                        let planned =
+                        let mut planned =
                             PlannedRow::new(&history, &row, terms, change, action, &changes);
+                        if matches!(change, Change::New | Change::Again) {
+                            let doubts = register.possible_denials(cells);
+                            planned.notes.extend(doubts.map(may_be_unused));
+                        }
                         plan.add(state, &place, planned);
                     }
                 }
@@ -364,6 +373,12 @@ impl ImportPlan {
                 text += &format!(" {} {what}.", plural(rows, "row"));
             }
         }
+        if self.awaiting_vote > 0 {
+            text += &format!(
+                " You have yet to vote on {}: an import votes only on what it proposes.",
+                plural(self.awaiting_vote, "row")
+            );
+        }
         if self.deferred > 0 {
             text += &format!(
                 " {} must wait, to leave {RESERVE} of your daily signatures unused: import the same file again after midnight UTC.",
@@ -393,9 +408,16 @@ fn reading(register: &Register) -> String {
     let unread = header.headings.iter().enumerate();
     let unread =
         unread.filter(|(column, heading)| !heading.label.is_empty() && !header.is_read(*column));
-    let unread = Vec::from_iter(unread.map(|(_, heading)| short(&heading.label))).join(", ");
-    if !unread.is_empty() {
-        text += &format!(" These columns are ignored: {}.", shortened(&unread, 200));
+    let (asking, ignored): (Vec<_>, Vec<_>) =
+        unread.partition(|(_, heading)| heading.parts().any(Stage::is_asked_by));
+    for (columns, what) in [
+        (asking, "These columns say which rows to leave out"),
+        (ignored, "These columns are ignored"),
+    ] {
+        let labels = Vec::from_iter(columns.iter().map(|(_, heading)| short(&heading.label)));
+        if !labels.is_empty() {
+            text += &format!(" {what}: {}.", shortened(&labels.join(", "), 200));
+        }
     }
 
     let mut cells = register.rows.iter().flat_map(|(_, cells)| {
@@ -408,6 +430,13 @@ fn reading(register: &Register) -> String {
         text += &format!(" Cells are cut after {MAX_CELL_CHARS} characters.");
     }
     text
+}
+
+fn may_be_unused(heading: &str) -> String {
+    format!(
+        "it is proposed as in use, but says no under “{}”; to leave such rows out, rename that column to “In use”",
+        shortened(&one_line(heading), 60)
+    )
 }
 
 /// Why a row is skipped, and what the ledger says about its system in spite of that.

@@ -20,4 +20,4 @@ pub mod subjects;
 pub mod switch_off;
 pub mod system_uses;
 pub mod timeline;
-pub(crate) mod voters;
+pub mod voters;

@@ -412,6 +412,20 @@ impl Register {
             .unwrap_or((stage, status))
     }
 
+    /// The headings of the ignored columns in which a row says no, if that may mean that it is not in use.
+    pub(crate) fn possible_denials<'a>(
+        &'a self,
+        cells: &'a [String],
+    ) -> impl Iterator<Item = &'a str> {
+        let columns = self.header.headings.iter().zip(cells).enumerate();
+        columns
+            .filter(|(column, _)| !self.header.is_read(*column))
+            .filter(|(_, (heading, cell))| {
+                heading.parts().any(|part| Stage::may_deny_use(part, cell))
+            })
+            .map(|(_, (heading, _))| heading.label.as_str())
+    }
+
     /// Where the user finds a system in their spreadsheet: "row 12" or "column AB".
     pub(crate) fn place(&self, mut number: u64) -> String {
         if !self.is_turned {

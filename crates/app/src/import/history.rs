@@ -10,15 +10,17 @@ use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
 use althing::{
-    Action, Grant, GrantId, GrantKind, GrantTerms, ProposalId, ProposalStatus, Scope, State,
-    Subject, Timestamp,
+    Action, Grant, GrantId, GrantKind, GrantTerms, NodeId, ProposalId, ProposalStatus, Scope,
+    State, Subject, Timestamp,
 };
+use althing_views::SettledState;
 use althing_views::model::facts::{FactChange, SystemFacts, system_name};
 use althing_views::model::inventory::{short_name, system_kind};
 use althing_views::model::outcome::Outcome as VoteOutcome;
 use althing_views::model::register::same_again;
 use althing_views::model::subjects::slug;
 use althing_views::model::system_uses::{Identity, Use, is_same_name};
+use althing_views::model::voters::awaited;
 use althing_views::wording::names::{Names, appearance};
 use althing_views::wording::words;
 
@@ -43,6 +45,7 @@ pub(super) enum Outcome {
 /// What the group has done about each system so far.
 pub(super) struct History<'a> {
     state: &'a State,
+    settled: SettledState<'a>,
     now: Timestamp,
     /// Every spelling under which a system was proposed.
     spellings: BTreeMap<String, Vec<(GrantKind, &'a Subject)>>,
@@ -58,6 +61,7 @@ impl<'a> History<'a> {
     pub(super) fn of(state: &'a State, now: Timestamp) -> Self {
         let mut history = Self {
             state,
+            settled: SettledState::new(state, now),
             now,
             spellings: BTreeMap::new(),
             latest: BTreeMap::new(),
@@ -137,6 +141,12 @@ impl<'a> History<'a> {
         } else {
             None
         }
+    }
+
+    /// Whether the open vote on a row waits for `member`.
+    pub(super) fn awaits(&self, row: &Row, member: NodeId) -> bool {
+        let vote = self.latest_about(row);
+        vote.is_some_and(|vote| awaited(&self.settled, vote).contains(&member))
     }
 
     /// Clears the row's review date if a later approval has replaced that date. Otherwise an outdated spreadsheet would

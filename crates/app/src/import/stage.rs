@@ -19,6 +19,14 @@ impl Stage {
     const REFUSED: &str = "rejected|denied|refused|not approved|revoked|withdrawn|suspended";
     const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
         operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
+    /// The headings under which a no means that a system is not in use. Under "Pilot" or "Approved", it does not.
+    const ASKS_USE: &str = "in use|use|used|active|deployed|live|in production|operational|in operation|running|\
+        in gebruik|in betrieb";
+    /// The words of such a heading that don't change its meaning, as in "Is it currently in use? (Y/N)".
+    const FILLERS: &str = "is it this the system tool agency currently now still already being y n yes no ja nee nein";
+    /// Words that suggest that a heading may ask the same, as in "Rolled out to all wards?".
+    const MAY_ASK_USE: &str = "use used active activated deployed deployment live production prod operational \
+        operation running enabled implemented launched released rolled gebruik betrieb";
 
     /// Classifies a status. "In use" leads to an approval, so a prefix is not enough for it: "Pilot ended" is unknown,
     /// although "Pilot" is in use.
@@ -37,19 +45,30 @@ impl Stage {
 
     /// Interprets a yes or no under a heading such as "Retired" or "In use?". Returns the stage and its name.
     pub(super) fn answered(heading: &str, cell: &str) -> Option<(Self, &'static str)> {
-        let is_yes = match cell.trim().to_lowercase().as_str() {
-            "yes" | "y" | "true" | "x" | "1" | "ja" => true,
-            "no" | "n" | "false" | "0" | "nee" | "nein" => false,
-            _ => return None,
-        };
+        let is_yes = is_yes(cell)?;
         let heading = words(&heading.replace('?', ""));
-        let asks_use = ["in use", "active", "in gebruik", "in betrieb"].contains(&heading.as_str());
-        match (Self::named(&heading)?, is_yes) {
-            (Self::Retired, true) => Some((Self::Retired, "retired")),
-            (Self::Planned, true) => Some((Self::Planned, "planned")),
-            (_, false) if asks_use => Some((Self::Retired, "not in use")),
+        let question = heading
+            .split(' ')
+            .filter(|word| !is_among(word, Self::FILLERS));
+        let question = Vec::from_iter(question).join(" ");
+        let asks_use = Self::ASKS_USE.split('|').any(|phrase| phrase == question);
+        let named = Self::named(&heading).or(Self::named(&question));
+        match (named, is_yes) {
+            (Some(Self::Retired), true) => Some((Self::Retired, "retired")),
+            (Some(Self::Planned), true) => Some((Self::Planned, "planned")),
+            (None | Some(Self::InUse), false) if asks_use => Some((Self::Retired, "not in use")),
             _ => None,
         }
+    }
+
+    /// Whether a cell says no under a heading that Althing can't read, but that may ask whether the system is in use.
+    pub(super) fn may_deny_use(heading: &str, cell: &str) -> bool {
+        if is_yes(cell) != Some(false) || Self::is_asked_by(heading) {
+            return false;
+        }
+        let heading = words(&heading.replace('?', "")).replace("use case", "");
+        let mut heading = heading.split(' ');
+        heading.any(|word| is_among(word, Self::MAY_ASK_USE))
     }
 
     /// Whether a yes or no under this heading would say that a system is out of use.
@@ -93,6 +112,18 @@ impl Stage {
         let found = known.into_iter().find(|(phrases, _)| is_listed(phrases));
         found.map(|(_, stage)| stage)
     }
+}
+
+fn is_yes(cell: &str) -> Option<bool> {
+    match cell.trim().to_lowercase().as_str() {
+        "yes" | "y" | "true" | "x" | "1" | "ja" => Some(true),
+        "no" | "n" | "false" | "0" | "nee" | "nein" => Some(false),
+        _ => None,
+    }
+}
+
+fn is_among(word: &str, list: &str) -> bool {
+    list.split(' ').any(|known| known == word)
 }
 
 /// Normalizes a cell to lowercase words, without punctuation or a list marker such as "a)".

@@ -73,7 +73,7 @@ pub struct InventoryImportArgs {
     /// The key to sign with [default: your only key]
     #[arg(long = "as", value_name = "NAME")]
     signer: Option<String>,
-    /// Also vote for each proposal
+    /// Also vote for each new proposal
     #[arg(long)]
     approve: bool,
     /// Only show what would be proposed
@@ -95,6 +95,7 @@ struct ImportedRow<'a> {
 struct ImportReport<'a> {
     proposed: Vec<ImportedRow<'a>>,
     known: usize,
+    awaiting_vote: usize,
     deferred: usize,
     skipped: Vec<String>,
     refused: &'a [Difference],
@@ -118,7 +119,11 @@ impl CommandReport for ImportReport<'_> {
             summary += " Nothing was signed.";
         }
         text.gap().append(notes(self.plan));
-        text.gap().line(summary).to_string()
+        text.gap().line(summary);
+        if self.awaiting_vote > 0 {
+            text.line("To see the open votes: althing proposal list --status open");
+        }
+        text.to_string()
     }
 }
 
@@ -132,26 +137,31 @@ fn listed(notes: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The rows that are not proposed as they were written, and why.
-fn notes(plan: &ImportPlan) -> Text {
+fn section(heading: &str, notes: &[String]) -> Text {
+    let mut text = Text::new();
+    if !notes.is_empty() {
+        text.heading(heading)
+            .indented(Text::of(listed(notes).join("\n")));
+    }
+    text
+}
+
+/// The proposed rows that may not mean what the user thinks.
+fn rows_to_check(plan: &ImportPlan) -> Text {
     let adjusted = plan.today.iter().flat_map(|row| {
         row.notes
             .iter()
             .map(|note| format!("{}: {note}", row.facts.name))
     });
-    let adjusted = Vec::from_iter(adjusted);
+    section("Check these rows:", &Vec::from_iter(adjusted))
+}
 
-    let mut text = Text::new();
-    for (heading, notes) in [
-        ("Check these rows:", &adjusted),
-        ("Left out:", &plan.skipped),
-        ("Could not be read:", &plan.problems),
-    ] {
-        if !notes.is_empty() {
-            text.heading(heading)
-                .indented(Text::of(listed(notes).join("\n")));
-        }
-    }
+/// The rows that are not proposed as they were written, and why.
+fn notes(plan: &ImportPlan) -> Text {
+    let mut text = rows_to_check(plan);
+    text.gap().append(section("Left out:", &plan.skipped));
+    text.gap()
+        .append(section("Could not be read:", &plan.problems));
     // Each of these needs someone's attention, so none is left out.
     for (heading, uses) in plan.differences() {
         if !uses.is_empty() {
@@ -363,7 +373,8 @@ pub fn run(
     }
 
     if !import.dry_run && !plan.today.is_empty() {
-        session.confirm(&preview(&plan, &terms).to_string())?;
+        let mut shown = preview(&plan, &terms);
+        session.confirm(&shown.gap().append(rows_to_check(&plan)).to_string())?;
         session.writable_node()?;
         // Another import may have run while the user read the preview.
         let current = plan_in(&session.view()?.state, &terms);
@@ -401,6 +412,7 @@ pub fn run(
     output.report(&ImportReport {
         proposed: rows.collect(),
         known: plan.known,
+        awaiting_vote: plan.awaiting_vote,
         deferred: plan.deferred,
         skipped: plan.skipped.iter().cloned().chain(refused).collect(),
         refused: &plan.refused,

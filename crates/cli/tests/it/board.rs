@@ -388,6 +388,61 @@ fn a_doubtful_status_is_never_taken_for_in_use() {
 }
 
 #[test]
+fn a_no_leaves_a_row_out_or_gets_a_note_by_its_heading() {
+    let place = Place::founded();
+    let import = |heading: &str| {
+        place.file(
+            "list.csv",
+            format!("Name,Owner,{heading}\na,Ward,N\nb,Ward,Y"),
+        );
+        let report = place.json("inventory import list.csv --as ada --dry-run");
+        let rows = report["proposed"].as_array().unwrap().iter();
+        json!(Vec::from_iter(rows.map(|row| {
+            (&row["name"], row["notes"].as_array().unwrap().len())
+        })))
+    };
+
+    let read = "In use (Y/N)|Agency Use (Y/N)?|Currently in use?|Deployed|In production|Live?|\
+                Is the system still used? (yes/no)|3. In gebruik (ja/nee)";
+    for heading in read.split('|') {
+        assert_eq!(import(heading), json!([["b", 0]]), "{heading}");
+    }
+    for heading in ["Rolled out?", "Used on the wards?", "Live data"] {
+        assert_eq!(import(heading), json!([["a", 1], ["b", 0]]), "{heading}");
+    }
+    for heading in [
+        "Pilot",
+        "Uses personal data?",
+        "Does the use case need consent?",
+    ] {
+        assert_eq!(import(heading), json!([["a", 0], ["b", 0]]), "{heading}");
+    }
+    assert_eq!(import("Retired (Y/N)"), json!([["a", 0]]));
+
+    place.pass("authorize-model a");
+    assert_eq!(import("In use (Y/N)"), json!([["b", 0]]));
+}
+
+#[test]
+fn a_second_members_import_counts_the_rows_that_wait_for_it_and_casts_no_vote() {
+    let place = Place::founded();
+    place.file("list.csv", "Name\nscribe\nporter\nplanner");
+    let import = |member: &str| {
+        place.json(&format!(
+            "inventory import list.csv --approve --as {member}"
+        ))["awaiting_vote"]
+            .clone()
+    };
+    assert_eq!(import("ada"), 0);
+    let entries = place.json("verify");
+    assert_eq!([import("ada"), import("bea")], [0, 3]);
+    assert_eq!(place.json("verify"), entries);
+
+    place.ok("vote scribe approve --as bea");
+    assert_eq!(import("bea"), 2);
+}
+
+#[test]
 fn a_sheet_of_retired_systems_and_a_formula_without_a_value_are_not_in_use() {
     let place = Place::founded();
     place.file("sheets.xlsx", include_bytes!("sheets.xlsx"));
