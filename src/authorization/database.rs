@@ -6,15 +6,17 @@
 
 use super::{Fault, Unavailable};
 use crate::ledger_files::LedgerError;
+use crate::storage::closing::{CLOSED_HINT, is_closed};
 use crate::storage::{OpenError, UpstreamError};
 
 /// Why a cache is not being updated from its database.
 #[derive(Debug, Clone)]
 pub(crate) struct DatabaseProblem {
     /// The health state.
-    pub(super) fault: Fault,
+    pub(crate) fault: Fault,
     pub(crate) error: Unavailable,
     pub(crate) makes_unavailable: bool,
+    pub(crate) is_closed: bool,
 }
 
 impl DatabaseProblem {
@@ -25,6 +27,7 @@ impl DatabaseProblem {
             fault: Fault::Unreachable,
             error: Unavailable::new(code, message, "check the database and the connection to it"),
             makes_unavailable: false,
+            is_closed: false,
         }
     }
 
@@ -38,6 +41,11 @@ impl DatabaseProblem {
                 Fault::Fork,
                 "the database contradicts this machine's cache",
                 "if the database was restored on purpose, run `althing verify --forget` here, and restart this program",
+            ),
+            Some(upstream) if is_closed(upstream) => (
+                Fault::LoginRefused,
+                "this machine can't hear of a stop",
+                CLOSED_HINT,
             ),
             Some(upstream) if upstream.is_refusal() => (
                 Fault::LoginRefused,
@@ -55,6 +63,7 @@ impl DatabaseProblem {
             fault,
             error: Unavailable::new(error.code(), format!("{summary} ({error})"), hint),
             makes_unavailable: true,
+            is_closed: upstream.is_some_and(is_closed),
         }
     }
 }

@@ -259,6 +259,18 @@ impl Installation {
         Ok(blocks.collect())
     }
 
+    /// Copies the blocks of `other` that this installation lacks, and returns them.
+    #[doc(hidden)]
+    pub fn copy_blocks(&self, other: &Self) -> io::Result<Vec<Block>> {
+        let own = self.markers()?;
+        let mut blocks = other.blocks()?;
+        blocks.retain(|block| !own.contains(&Marker::Block(block.digest)));
+        for marker in blocks.iter().map(|block| Marker::Block(block.digest)) {
+            marker.create(&self.dir, &marker.note(&other.dir))?;
+        }
+        Ok(blocks)
+    }
+
     /// Enforces `denials`, and removes the other pending stops for which `is_judged` returns true. A stop that the
     /// caller does not know stays in force, because another process may have been unable to store its statements.
     #[doc(hidden)]

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use super::freshness::CacheFreshness;
 use super::live::{LiveView, lock};
 use super::{Ledger, LedgerError};
-use crate::authorization::{DatabaseProblem, Unavailable};
+use crate::authorization::{DatabaseProblem, Fault, Installation, Role, Unavailable};
 use crate::storage::Upstream;
 use crate::storage::backend::Storage;
 use crate::storage::stalls::Receiving;
@@ -90,6 +90,14 @@ impl<S: Storage + Clone + Send + Sync + 'static> LiveView<S> {
         self.cache.freshness().record(begun_at, outcome);
         *last = Some((begun, result.clone()));
         result
+    }
+
+    /// Returns whether the directory follows a host, and its database is closed. Any other directory goes on polling,
+    /// so that it notices if the database is opened again.
+    fn has_left_database(&self) -> bool {
+        let problem = self.cache.freshness().problem();
+        problem.is_some_and(|it| it.is_closed)
+            && Installation::at(self.files.dir()).role() == Role::Replica
     }
 
     /// Calls `refresh` on a thread of its own until this view is dropped.
@@ -186,8 +194,12 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         if !self.is_cache() || live.cache.is_followed.swap(true, SeqCst) {
             return Ok(());
         }
-        // A failure shows in the health.
-        let started = live.refresh_with(|live| drop(live.read_database()));
+        let started = live.refresh_with(|live| {
+            if !live.has_left_database() {
+                // A failure shows in the health.
+                let _ = live.read_database();
+            }
+        });
         Ok(started.inspect_err(|_| live.cache.is_followed.store(false, SeqCst))?)
     }
 
@@ -208,6 +220,14 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     #[must_use]
     pub fn database_age(&self) -> Option<Duration> {
         self.live().cache.freshness().age()
+    }
+
+    /// Returns whether the database, when it last answered, lacked entries that the cache has.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn contradicts_database(&self) -> bool {
+        let problem = self.live().cache.freshness().problem();
+        problem.is_some_and(|it| it.fault == Fault::Fork)
     }
 
     /// Why the cache is not being refreshed from its database, if it isn't.

@@ -22,6 +22,8 @@
 pub mod backend;
 pub(crate) mod bookmark;
 mod cache;
+#[doc(hidden)]
+pub mod closing;
 mod contents;
 pub(crate) mod copying;
 pub(crate) mod diagnosis;

@@ -14,6 +14,7 @@ use memchr::memchr;
 
 use super::AppendError;
 use super::backend::{Storage, StorageFile as _};
+use super::closing::ClosingStatements;
 use super::file::FileStore;
 use super::{EntryStore as _, LockTimeout, io_code, tip_after};
 use crate::chain::batches::BatchAssembler;
@@ -93,6 +94,22 @@ pub trait Upstream: Debug + Send + Sync {
 
     /// The store's name for messages. It must not contain secrets.
     fn name(&self) -> String;
+
+    /// Makes every later read and write fail, without losing a row. With `last`, it fails with
+    /// [`UpstreamError::InUse`] unless that is the head. It is idempotent. By default it is unsupported.
+    #[doc(hidden)]
+    fn close_ledger(&self, _last: Option<&Head>) -> Result<(), UpstreamError> {
+        Err(UpstreamError::Failed {
+            name: self.name(),
+            source: io::ErrorKind::Unsupported.into(),
+        })
+    }
+
+    /// `None` if the store can't be closed.
+    #[doc(hidden)]
+    fn closing_statements(&self) -> Option<ClosingStatements> {
+        None
+    }
 }
 
 /// Turns a panic in a store into an error. The panic would otherwise end the thread that polls or writes, and the ledger

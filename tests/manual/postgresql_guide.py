@@ -24,6 +24,7 @@ def follow(directory, db1, db2, db3):
     with Reader(directory, program()) as reader:
         reader.stand_ins = {
             "--host db1": f"--host 127.0.0.1 --port {db1}",
+            "--final": "--final --keys lab",
             "db1": f"127.0.0.1:{db1}",
             "db2": f"127.0.0.1:{db2}",
             "db3": f"127.0.0.1:{db3}",
@@ -32,7 +33,7 @@ def follow(directory, db1, db2, db3):
         # The existing ledger that the guide moves.
         reader.run("althing key new lab --keys lab && althing init --name Labs --founder lab --keys lab")
         reader.follow(GUIDE)
-        reader.run("cmp althing-ledger/ledger/*.jsonl exported/ledger/*.jsonl")
+        reader.run("cmp althing-ledger/ledger/*.jsonl new-ledger/ledger/*.jsonl")
 
 
 def main():

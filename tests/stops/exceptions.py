@@ -69,7 +69,9 @@ EXCEPTIONS = (
     ),
     Exemption(
         3,
-        "An entrance that reaches the host or the database does not warn of a stop that has not arrived there.",
+        "An entrance that reaches the host or the database does not warn of a stop that has not arrived there."
+        " After an election, that includes the former host's database, until it is"
+        " [closed](../guides/postgresql.md#after-another-member-becomes-the-host).",
         "The host can't know what members have signed while they could not reach it.",
         "unaware without a warning",
         _anywhere,

@@ -31,7 +31,8 @@ use althing::records::{
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId, Subject};
 use althing_hosting::internal::{
-    ConfirmedStop, EnforcementPoints, HostAbsence, OtherMachine, Replication, WaitingWrapper,
+    AbandonedDatabase, ConfirmedStop, EnforcementPoints, HostAbsence, OtherMachine, Replication,
+    WaitingWrapper,
 };
 use althing_hosting::{NodeError, NodeReport};
 use althing_views::evidence::{EvidenceSummary, open_conflicts};
@@ -102,6 +103,7 @@ pub struct OwnFacts<'a> {
     has_silent_machine: bool,
     is_retired: bool,
     unretired_originals: Vec<Uuid>,
+    unretired_database: Option<Uuid>,
     /// The installations that this server may have replaced.
     predecessors: Vec<OtherMachine>,
     work: LocalWork,
@@ -112,6 +114,7 @@ pub struct OwnFacts<'a> {
     clients: BTreeSet<Subject>,
     unserved_address: Option<String>,
     has_second_server: bool,
+    abandoned_database: Option<AbandonedDatabase>,
     /// The host that signed two histories, and the file that proves it.
     unrecorded_fork: Option<(NodeId, PathBuf)>,
     pub credentials: Credentials,
@@ -300,6 +303,7 @@ impl<'a> OwnFacts<'a> {
             has_silent_machine,
             is_retired: points.stays_retired(authorizer.state()),
             unretired_originals: points.unretired_originals().unwrap_or_default(),
+            unretired_database: points.unretired_database().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
             outages: work.outages(situation),
             clients: match credentials.certificate_end {
@@ -309,6 +313,7 @@ impl<'a> OwnFacts<'a> {
             work,
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),
+            abandoned_database: Replication::of(node).abandoned_database(authorizer.state()),
             unrecorded_fork: Replication::of(node).unrecorded_fork(authorizer.state()),
             credentials,
             mail_failures: MailLog::read(situation.dir()).unwrap_or_default().failures,

@@ -1,6 +1,7 @@
 //! Backups: one archive with everything that an installation can't fetch again.
 
 pub mod archive;
+pub mod database;
 pub mod install;
 pub mod snapshot;
 

@@ -15,6 +15,7 @@ use althing::names::NameError;
 use althing::records::RecordsError;
 use althing::replay::ReplayError;
 use althing::rules::Refusal;
+use althing::storage::closing::{CLOSED_HINT, is_closed};
 use althing::storage::files;
 use althing::storage::{AppendError, OpenError, UpstreamError};
 use althing_hosting::internal::codes;
@@ -279,6 +280,7 @@ fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
             "the database's history was rewritten or rolled back, and this machine's cache still has the earlier \
              entries. If it was restored from a backup, run `althing verify --forget`, which keeps the lost stops",
         ),
+        _ if is_closed(error) => Some(CLOSED_HINT),
         _ => crate::upstream::hint(error),
     }
 }

@@ -30,6 +30,7 @@ use althing::keys::{KeyStore, KeyStoreError, PublicKeyExport};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::records::RecordLog;
+use althing::side_files::HOST;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;
@@ -78,7 +79,7 @@ impl CliSession {
         let named = global.ledger.clone();
         let named = named.unwrap_or_else(|| PathBuf::from("./althing-ledger"));
         let is_quiet = global.quiet;
-        let upstream = upstream::named(&named, wait_of(global), urgency, move |text| {
+        let mut upstream = upstream::named(&named, wait_of(global), urgency, move |text| {
             if !is_quiet {
                 // A failed write loses only the note.
                 let _ = writeln!(io::stderr(), "note: {}", escaped(text));
@@ -94,8 +95,12 @@ impl CliSession {
             Some(upstream) => {
                 upstream::copy_of(upstream.as_ref(), memory.dir().ok_or_else(no_state_dir)?)
             }
-            None => named,
+            None => named.clone(),
         };
+        // A replica gets its entries from the host, so it does not wait for a database that may be gone for good.
+        if upstream.is_some() && HOST.exists(&ledger) {
+            upstream = upstream::named(&named, LockTimeout::No, urgency, |_| {})?;
+        }
 
         if global.offline {
             althing::storage::forbid_writes(&ledger);

@@ -212,6 +212,25 @@ pub(crate) fn read_batches(
     Ok((lines, last))
 }
 
+/// The end of the batch that began the term of the entry `head`; `None` in the first term.
+pub(crate) fn start_of_term(files: &LedgerFiles, head: u64) -> io::Result<Option<Head>> {
+    let mut start = None;
+    let mut is_in_batch = false;
+    for raw in files.range(1, head)? {
+        let raw = raw?;
+        let line = Line::decode(&raw).map_err(io::Error::other)?;
+        is_in_batch |= line.operation == "host_changed";
+        if is_in_batch && line.batch.is_last() {
+            is_in_batch = false;
+            start = Some(Head {
+                seq: line.seq,
+                hash: line.entry_hash,
+            });
+        }
+    }
+    Ok(start)
+}
+
 /// Every key with which `member` has signed heads, up to the entry `head`.
 pub(crate) fn head_keys_of(
     member: NodeId,

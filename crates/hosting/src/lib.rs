@@ -72,14 +72,14 @@ pub mod internal {
     pub use crate::changes::Changes;
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::node::cosigning::CheckpointKeeper;
+    pub use crate::node::{AbandonedDatabase, HostAbsence, StopSummary, UnrecordedAnchor};
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Plans, Replication,
         Serving, SyncOptions, check_address, ledger_dir,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
-    pub use crate::node::{HostAbsence, StopSummary, UnrecordedAnchor};
-    pub use crate::node::{Original, OtherMachine, set_original};
+    pub use crate::node::{Original, OtherMachine, note_move_to_database, set_original};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;
     pub use crate::protocol::exchange::Summary;

@@ -29,6 +29,7 @@
 //! | --- | --- |
 //! | [`builder`] | opens an installation, or joins a group |
 //! | [`database`] | fills the cache of a database, and delivers the statements that the database has not taken yet |
+//! | [`former_database`] | closes a database that the group has left in an election |
 //! | [`second_server`] | warns when two servers are active on one database |
 //! | [`snapshot`] | updates the snapshot, and replays a server's whole ledger in the background |
 //! | [`report`] | lists the unrecorded statements, the pending stops and the members that a stop would reach |
@@ -100,6 +101,7 @@ mod database;
 mod election;
 mod error;
 mod exchange;
+mod former_database;
 mod freshness;
 mod gate;
 mod gossip;
@@ -146,9 +148,10 @@ pub use actions::{
 };
 pub use anchors::UnrecordedAnchor;
 pub use builder::{JoinOptions, NodeBuilder, Serving};
-pub use confirm::{Original, OtherMachine, set_original};
+pub use confirm::{Original, OtherMachine, note_move_to_database, set_original};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
+pub use former_database::AbandonedDatabase;
 pub(crate) use freshness::HEARTBEAT;
 pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;

@@ -58,6 +58,8 @@ pub(super) enum Cause {
     UnknownAuthority,
     /// The server rejected the login, or has no ledger that the role may use.
     Refused,
+    /// The ledger's table does not exist, perhaps because it is closed.
+    NoTable,
 }
 
 impl Cause {
@@ -73,12 +75,14 @@ impl Cause {
         if error.as_db_error().is_some_and(is_pooler_refusal) {
             return Self::Refused;
         }
+        if *code == SqlState::UNDEFINED_TABLE {
+            return Self::NoTable;
+        }
 
         let refusals = [
             SqlState::INSUFFICIENT_PRIVILEGE,
             SqlState::INVALID_CATALOG_NAME,
             SqlState::INVALID_SCHEMA_NAME,
-            SqlState::UNDEFINED_TABLE,
         ];
         let is_in = |class| code.code().starts_with(class);
         let is_standby = *code == SqlState::READ_ONLY_SQL_TRANSACTION;
@@ -130,9 +134,10 @@ impl ServerError {
     /// The source of an [`UpstreamError::Failed`], whose kind tells a refusal from an outage.
     pub(super) fn into_source(self) -> io::Error {
         match self.cause {
-            Cause::Refused | Cause::UnknownAuthority | Cause::InvalidCertificate => {
-                io::Error::new(io::ErrorKind::PermissionDenied, self)
-            }
+            Cause::Refused
+            | Cause::NoTable
+            | Cause::UnknownAuthority
+            | Cause::InvalidCertificate => io::Error::new(io::ErrorKind::PermissionDenied, self),
             _ => io::Error::other(self),
         }
     }
@@ -161,7 +166,7 @@ pub fn hint(error: &UpstreamError) -> Option<&'static str> {
             "for a private certificate authority, add `sslrootcert=FILE` to the URL's options, as in \
              postgres://HOST/DATABASE?sslrootcert=ca.pem; ALTHING_CA_FILE does not apply to the database",
         ),
-        Cause::Refused => Some(
+        Cause::Refused | Cause::NoTable => Some(
             "check the role and the database in the URL, the password in PGPASSWORD, and the role's privileges",
         ),
         Cause::Unavailable | Cause::NoAnswer | Cause::Other | Cause::InvalidCertificate => None,

@@ -1,6 +1,10 @@
 //! The table and its constraints.
 
+use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Error};
+
+use althing::chain::line::Head;
+use althing::storage::closing::ClosingStatements;
 
 /// The version of the tables that this program knows.
 pub(super) const VERSION: i32 = 1;
@@ -84,7 +88,7 @@ pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Erro
         transaction.batch_execute(&create).await?;
     }
 
-    if !has_tables(transaction.client(), schema).await? {
+    if !has_table(transaction.client(), schema, "format").await? {
         let tables = TABLES.replace("{schema}", schema);
         transaction.batch_execute(&tables).await?;
         let insert = format!("INSERT INTO {schema}.format (version) VALUES ($1)");
@@ -95,15 +99,60 @@ pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Erro
 
 /// Returns the version of the tables, or `None` if they don't exist.
 pub(super) async fn version(client: &Client, schema: &str) -> Result<Option<i32>, Error> {
-    if !has_tables(client, schema).await? {
+    if !has_table(client, schema, "format").await? {
         return Ok(None);
     }
     let select = format!("SELECT max(version) FROM {schema}.format");
     client.query_one(&select, &[]).await?.try_get(0)
 }
 
-async fn has_tables(client: &Client, schema: &str) -> Result<bool, Error> {
-    let table = format!("{schema}.format");
+/// Closing renames the table, which loses no row. Every release treats a missing table as a failure.
+pub(super) fn closing_statements(schema: &str) -> ClosingStatements {
+    ClosingStatements {
+        close: format!("ALTER TABLE {schema}.batches RENAME TO closed_batches"),
+        reopen: format!("ALTER TABLE {schema}.closed_batches RENAME TO batches"),
+    }
+}
+
+/// Closes the ledger unless it is closed already. Returns `false`, and changes nothing, if the table stays locked or does
+/// not end at `last`.
+pub(super) async fn close(
+    client: &mut Client,
+    schema: &str,
+    last: Option<&Head>,
+) -> Result<bool, Error> {
+    let transaction = client.transaction().await?;
+    if !is_closed(transaction.client(), schema).await? {
+        // Every reader queues behind a rename that waits for its lock.
+        let close = closing_statements(schema).close;
+        let close = format!("SET LOCAL lock_timeout = '1s'; {close}");
+        match transaction.batch_execute(&close).await {
+            Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {
+                return transaction.rollback().await.map(|()| false);
+            }
+            renamed => renamed?,
+        }
+    }
+
+    if let Some(last) = last {
+        let select =
+            format!("SELECT hash FROM {schema}.closed_batches ORDER BY first DESC LIMIT 1");
+        let row = transaction.query_opt(&select, &[]).await?;
+        if row.is_none_or(|row| row.get::<_, &[u8]>(0) != last.hash.as_bytes()) {
+            // Dropping the transaction would keep the table locked until the next request.
+            return transaction.rollback().await.map(|()| false);
+        }
+    }
+    transaction.commit().await.map(|()| true)
+}
+
+pub(super) async fn is_closed(client: &Client, schema: &str) -> Result<bool, Error> {
+    Ok(has_table(client, schema, "closed_batches").await?
+        && !has_table(client, schema, "batches").await?)
+}
+
+async fn has_table(client: &Client, schema: &str, name: &str) -> Result<bool, Error> {
+    let table = format!("{schema}.{name}");
     let select = "SELECT to_regclass($1) IS NOT NULL";
     client.query_one(select, &[&table]).await?.try_get(0)
 }

@@ -17,6 +17,7 @@ use super::connection::Connection;
 use super::failure::{Cause, ServerError, is_conflict};
 use super::schema;
 use althing::chain::line::{EncodedBatch, Head};
+use althing::storage::closing::{self, ClosingStatements};
 use althing::storage::{AppendError, LockTimeout, Upstream, UpstreamBatch, UpstreamError};
 use althing::values::digest::Digest;
 
@@ -203,7 +204,19 @@ impl PostgresTable {
             false => self.patience,
         };
         let answer = self.ask_until_answered(lock, patience, ask);
-        answer.map_err(|unanswered| self.failed(unanswered.error.into_source()))
+        answer.map_err(|Unanswered { error, .. }| {
+            if error.cause == Cause::NoTable && self.is_closed().unwrap_or(false) {
+                return closing::closed(self.name());
+            }
+            self.failed(error.into_source())
+        })
+    }
+
+    fn is_closed(&self) -> Result<bool, UpstreamError> {
+        self.ask_on(Self::lock_for_reading, |it| {
+            it.driver
+                .run(schema::is_closed(&it.client, &self.address.schema))
+        })
     }
 
     /// Tells the callback, if there is one, that the table is waiting for a server.
@@ -384,6 +397,7 @@ impl Upstream for PostgresTable {
     fn check(&self) -> Result<(), UpstreamError> {
         let name = &self.address.schema;
         let problem = match self.ask(|it| it.driver.run(schema::version(&it.client, name)))? {
+            Some(_) if self.is_closed()? => return Err(closing::closed(self.name())),
             Some(schema::VERSION) => return Ok(()),
             None => format!("there is no ledger in schema {name}"),
             Some(version) => format!(
@@ -492,6 +506,22 @@ impl Upstream for PostgresTable {
 
     fn name(&self) -> String {
         self.address.to_string()
+    }
+
+    fn close_ledger(&self, last: Option<&Head>) -> Result<(), UpstreamError> {
+        // The commit may have to wait for a standby.
+        let limit = self.patience.max(self.address.silence_timeout());
+        let is_closed = self.ask(|Connection { client, driver, .. }| {
+            driver.run_within(limit, schema::close(client, &self.address.schema, last))
+        })?;
+        if !is_closed {
+            return Err(UpstreamError::InUse { name: self.name() });
+        }
+        Ok(())
+    }
+
+    fn closing_statements(&self) -> Option<ClosingStatements> {
+        Some(schema::closing_statements(&self.address.schema))
     }
 }
 

@@ -16,7 +16,9 @@ use althing::plan::dormant::is_dormant;
 use althing::records::RefusedBatches;
 use althing::{NodeId, Subject, Timestamp};
 use althing_hosting::SentStatement;
-use althing_hosting::internal::{ConfirmedStop, HostAbsence, OtherMachine, WaitingWrapper};
+use althing_hosting::internal::{
+    AbandonedDatabase, ConfirmedStop, HostAbsence, OtherMachine, WaitingWrapper,
+};
 use althing_views::evidence::EvidenceSummary;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
@@ -39,9 +41,12 @@ pub enum Alert<'a> {
     ServerDown(&'a str),
     /// Another server answers at the address of this one, whose ledger is in a database.
     SecondServer,
+    AbandonedDatabase(&'a AbandonedDatabase),
     /// This machine is retired, and can't be listed again.
     Retired,
     OriginalNotRetired(&'a Uuid),
+    /// The id that stands for the machines on a database which the member has left.
+    DatabaseNotRetired(&'a Uuid),
     /// The installations that this server may have replaced.
     Reinstalled(&'a [OtherMachine]),
     Outage(&'a Interruption),
@@ -97,6 +102,7 @@ impl Status<'_> {
         if own.has_second_server {
             alerts.push(Alert::SecondServer);
         }
+        alerts.extend(own.abandoned_database.iter().map(Alert::AbandonedDatabase));
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
@@ -128,6 +134,7 @@ impl Status<'_> {
                 .iter()
                 .map(Alert::OriginalNotRetired),
         );
+        alerts.extend(own.unretired_database.iter().map(Alert::DatabaseNotRetired));
         if !own.predecessors.is_empty() {
             alerts.push(Alert::Reinstalled(&own.predecessors));
         }
@@ -253,8 +260,10 @@ impl Alert<'_> {
             Self::Unconfirmed(_) => "unconfirmed_stop",
             Self::ServerDown(_) => "server_down",
             Self::SecondServer => "second_server",
+            Self::AbandonedDatabase(_) => "abandoned_database",
             Self::Retired => "retired",
             Self::OriginalNotRetired(_) => "original_not_retired",
+            Self::DatabaseNotRetired(_) => "database_not_retired",
             Self::Reinstalled(_) => "reinstalled",
             Self::Outage(_) | Self::RefusedToken(_) => "outage",
             Self::WorkEnding(_) => "work_ending",
@@ -299,6 +308,8 @@ impl Alert<'_> {
             Self::Unhealthy(..) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
             // A retired machine starts no subject, and stops are confirmed without counting what runs on it.
             Self::Retired => true,
+            // Its machines hear of no stop.
+            Self::AbandonedDatabase(_) => true,
             // No decision on any subject can be recorded.
             Self::AwaitsTime => true,
 
@@ -323,6 +334,7 @@ impl Alert<'_> {
             Self::SilentMachine
             | Self::SecondServer
             | Self::OriginalNotRetired(_)
+            | Self::DatabaseNotRetired(_)
             | Self::Reinstalled(_)
             | Self::WebhookFailing(_)
             | Self::ExpiringToken(_)
@@ -366,7 +378,8 @@ impl Alert<'_> {
                 stop.proposal.to_string()
             }
             Self::Unconfirmed(overdue) => overdue.stop.proposal.to_string(),
-            Self::OriginalNotRetired(id) => id.to_string(),
+            Self::OriginalNotRetired(id) | Self::DatabaseNotRetired(id) => id.to_string(),
+            Self::AbandonedDatabase(database) => database.name.clone(),
             Self::WebhookFailing(StuckWebhook { failure, .. })
                 if !failure.is_retried || has_lasted(failure.since, now) =>
             {

@@ -36,6 +36,7 @@ impl Alert<'_> {
             Self::Unconfirmed(_) => "NOT CONFIRMED:",
             Self::ServerDown(_) => "SERVER DOWN:",
             Self::SecondServer => "TWO SERVERS:",
+            Self::AbandonedDatabase(_) | Self::DatabaseNotRetired(_) => "OLD DATABASE:",
             Self::Retired => "RETIRED:",
             Self::OriginalNotRetired(_) => "RESTORED:",
             Self::Reinstalled(_) => "REINSTALLED:",
@@ -123,6 +124,18 @@ impl Alert<'_> {
             Self::SecondServer => "a second server answers at this host's address. The two share the \
                 database, but no logins, tokens or blocks. Keep one server active, and stop the other."
                 .to_owned(),
+            Self::AbandonedDatabase(database) => {
+                let cure = match &database.statement {
+                    Some(statement) => format!("Close it as the table's owner: `{statement}`"),
+                    None => "Make it refuse its readers.".to_owned(),
+                };
+                format!(
+                    "{} has had no entry since {} became the host, so machines that read it allow what the group \
+                     revokes. {cure}",
+                    database.name,
+                    state.members.name_of(state.host.node)
+                )
+            }
             Self::Retired => "this machine was retired, so it starts no model, and the group confirms stops \
                 without counting what still runs here. Copy the member's current machine key into `machines` in the \
                 key directory, and check ALTHING_KEYS."
@@ -130,6 +143,11 @@ impl Alert<'_> {
             Self::OriginalNotRetired(id) => format!(
                 "the installation that the backup came from has not been retired, so this member can't confirm a \
                  stop without it. Once it is gone, with everything that it ran: althing leases --clear {id:.8}",
+                id = id.to_string()
+            ),
+            Self::DatabaseNotRetired(id) => format!(
+                "this member can't confirm a stop until the machines on its former database are retired. Once the \
+                 database is closed, and their models have ended or follow the host: althing leases --clear {id:.8}",
                 id = id.to_string()
             ),
             Self::Reinstalled(predecessors) => reinstalled(predecessors),

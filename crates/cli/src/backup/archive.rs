@@ -222,6 +222,26 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
     }
 }
 
+/// Reads the ledger's id from the header, which is not verified yet, and returns it with the whole input.
+pub fn peek(mut input: impl Read) -> Result<(LedgerId, impl Read), CliError> {
+    const START_BYTES: usize = 64 << 10;
+    // Growing the buffer would leave copies of secrets behind.
+    let mut start = Zeroizing::new(Vec::with_capacity(2 * START_BYTES));
+    let read = (&mut input)
+        .take(START_BYTES as u64)
+        .read_to_end(&mut start);
+    read.map_err(damaged)?;
+
+    let mut archive = tar::Archive::new(GzDecoder::new(start.as_slice()));
+    let first = archive.entries().map_err(damaged)?.next();
+    let mut first = first
+        .ok_or_else(|| damaged("it ends early"))?
+        .map_err(damaged)?;
+    let header = Header::parse(&read_up_to(&mut first, MAX_METADATA_BYTES)?)?;
+    drop(first);
+    Ok((header.ledger, io::Cursor::new(start).chain(input)))
+}
+
 /// Returns whether `name` is the file of an open lease. Its modification time is the lease's last renewal, so a restore
 /// must preserve that time.
 pub fn is_open_lease(name: &str) -> bool {

@@ -10,7 +10,7 @@ use tempfile::NamedTempFile;
 
 use crate::backup::archive::{self, Header};
 use crate::backup::snapshot::Snapshot;
-use crate::backup::verify_records;
+use crate::backup::{database, verify_records};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -18,7 +18,7 @@ use crate::session::CliSession;
 use althing::authorization::{Fault, Installation, Role};
 use althing::ledger::LedgerView;
 use althing::side_files::NODE_KEYS;
-use althing::storage::files;
+use althing::storage::{Upstream, files};
 use althing::{KeyStore, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, mark_moved};
 use althing_views::layout::{escaped, fields, plural};
@@ -28,6 +28,7 @@ use althing_views::layout::{escaped, fields, plural};
 #[command(after_long_help = help!(
     "  althing backup clinic.tar.gz
   althing backup clinic.tar.gz --with-keys
+  althing backup final.tar.gz --final
   althing backup - | age --recipients-file recipients.txt > clinic.tar.gz.age
 
 The archive has the ledger, records, tokens, blocks, settings and signing journals. It holds
@@ -39,7 +40,7 @@ pub struct BackupArgs {
     /// Include the voting and machine keys, as they are stored.
     #[arg(long)]
     with_keys: bool,
-    /// For a move: disable this installation, so that `althing restore --moved` need not wait for the others.
+    /// For a move: disable this installation and close its database, so that `althing restore --moved` need not wait.
     #[arg(long = "final")]
     is_final: bool,
 }
@@ -54,6 +55,9 @@ struct BackupReport {
     records: u64,
     keys: usize,
     is_final: bool,
+    /// The statement that opens the database again, if this backup has closed one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reopen_database: Option<String>,
 }
 
 impl CommandReport for BackupReport {
@@ -73,9 +77,15 @@ impl CommandReport for BackupReport {
         ]);
         if self.is_final {
             text.gap().line(
-                "This installation is disabled. Stop its server, and on the new machine run \
-                 `althing restore FILE --moved` and `althing serve`, at the same address.",
+                "This installation is disabled. Stop its server, run `althing restore FILE --moved` with the new \
+                 directory or database, and start `althing serve` at the same address.",
             );
+        }
+        if let Some(statement) = &self.reopen_database {
+            text.line(format!(
+                "The database is closed, with all of its rows. To cancel the move, run `{statement}` and then \
+                 `althing restore --in-place --moved`."
+            ));
         }
         text.to_string()
     }
@@ -97,6 +107,16 @@ pub fn run(
     althing::storage::check_exists(dir)?;
 
     let local = Installation::at(dir);
+    if let Some(database) = database_to_close(args, session) {
+        session.expect_online()?;
+        if !local.has(Fault::Moved) {
+            database::prepare_to_close(database, session)?;
+            disable(session).inspect_err(|_| local.clear(Fault::Moved))?;
+        }
+        database::close(database, session)?;
+        return back_up(args, is_piped, session, output).map_err(database::unfinished);
+    }
+
     if !args.is_final || local.has(Fault::Moved) {
         return back_up(args, is_piped, session, output);
     }
@@ -106,12 +126,19 @@ pub fn run(
         .inspect_err(|_| local.clear(Fault::Moved))
 }
 
+/// A replica's database is left alone, because it may be the one that the host writes.
+fn database_to_close<'a>(args: &BackupArgs, session: &'a CliSession) -> Option<&'a dyn Upstream> {
+    if !args.is_final || Installation::at(session.ledger_dir()).role() != Role::Host {
+        return None;
+    }
+    session.upstream()
+}
+
 fn disable(session: &CliSession) -> Result<(), CliError> {
     session.expect_online()?;
     let dir = session.ledger_dir();
-    let role = Installation::at(dir).role();
-    if session.upstream().is_some() || !matches!(role, Role::Host | Role::Replica) {
-        let message = "only a host or a replica with its own ledger directory needs --final";
+    if !matches!(Installation::at(dir).role(), Role::Host | Role::Replica) {
+        let message = "only a host or a replica needs --final";
         return Err(
             CliError::usage("usage", message).hint("stop it, and move it with an ordinary backup")
         );
@@ -168,6 +195,8 @@ fn back_up(
         records,
         keys: key_count,
         is_final: args.is_final,
+        reopen_database: database_to_close(args, session)
+            .and_then(|database| Some(database.closing_statements()?.reopen)),
     };
     if is_piped {
         let written = write(io::stdout().lock(), &header, &snapshot);

@@ -8,10 +8,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
+use althing::State;
 use althing::authorization::Role;
 use althing::values::label::Label;
 use althing_hosting::internal::{Election, Elections, Replication};
-use althing_hosting::{CopyError, NodeError};
+use althing_hosting::{CopyError, Node, NodeError};
 use althing_views::layout::{self, Text, bold, escaped, fields, plural};
 
 /// Let another member write the ledger.
@@ -90,10 +91,13 @@ struct HostReport {
     signed_weight: u64,
     total_weight: u64,
     has_begun: bool,
+    /// The former host, if the election leaves its database behind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    abandons_database_of: Option<String>,
 }
 
 impl HostReport {
-    fn of(progress: &Election) -> Self {
+    fn of(progress: &Election, abandons_database_of: Option<String>) -> Self {
         let (election, state, has_begun) =
             (&progress.election, &progress.electorate, progress.is_won);
         let change = election.statement.content();
@@ -111,6 +115,7 @@ impl HostReport {
             signed_weight: signed.map(|member| member.weight.get()).sum(),
             total_weight: state.members.total_weight(),
             has_begun,
+            abandons_database_of,
         }
     }
 }
@@ -144,7 +149,16 @@ impl CommandReport for HostReport {
                 escaped(&self.url)
             )
         };
-        text.line(next).to_string()
+        text.line(next);
+        if let Some(former) = &self.abandons_database_of {
+            text.warning(format!(
+                "Machines that read the PostgreSQL database of {0} will not hear of the new host's stops. Once the \
+                 election is won, {0}'s server closes that database. If that server is down, the table's owner has to: \
+                 `ALTER TABLE althing.batches RENAME TO closed_batches`",
+                escaped(former)
+            ));
+        }
+        text.to_string()
     }
 }
 
@@ -262,9 +276,19 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
         escaped(url.as_str())
     );
     session.confirm(&format!("{}\n", Text::of(terms)))?;
-    Ok(HostReport::of(
-        &Elections::of(session.node()?).stand(url, &mut key)?,
-    ))
+    let node = session.node()?;
+    // A candidate on a database goes on writing to it.
+    let former = match session.upstream() {
+        Some(_) => None,
+        None => host_on_database(node, state),
+    };
+    let election = Elections::of(node).stand(url, &mut key)?;
+    Ok(HostReport::of(&election, former))
+}
+
+fn host_on_database(node: &Node, state: &State) -> Option<String> {
+    let is_on_database = Replication::of(node).is_host_on_database(state);
+    is_on_database.then(|| state.members.name_of(state.host.node))
 }
 
 fn warn_if_restored(session: &CliSession, advice: &str) -> Result<(), CliError> {
@@ -295,6 +319,12 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
 
+    let former = if change.host.node == state.host.node {
+        None
+    } else {
+        host_on_database(node, &state)
+    };
+
     let effect = match node.role() {
         Role::ClusterNode => "Your node leaves the cluster now",
         _ => "You will no longer cosign for the current host",
@@ -321,5 +351,5 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
         session.report_sync(node, synced);
         let _ = node.pin();
     }
-    Ok(HostReport::of(&election))
+    Ok(HostReport::of(&election, former))
 }

@@ -187,8 +187,8 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
 
     if let Some(database) = machines.iter().find(|machine| machine.is_database) {
         text.warning(format!(
-            "This member can't confirm a stop while its ledger is in PostgreSQL. Once no machine uses that database \
-             any more, run `althing leases --clear {:.8}` here.",
+            "This member can't confirm a stop while machines may read its PostgreSQL database. Once none does any \
+             more, run `althing leases --clear {:.8}` here.",
             database.id.to_string()
         ));
     }

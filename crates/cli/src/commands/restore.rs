@@ -8,9 +8,8 @@ use clap::Args;
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::backup::archive::{self, Header};
 use crate::backup::install::Staging;
-use crate::backup::verify_records;
+use crate::backup::{archive, database, verify_records};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -23,7 +22,7 @@ use althing::storage::{FileStore, LedgerFiles};
 use althing::{LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{
     Original, Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
-    set_original,
+    note_move_to_database, set_original,
 };
 use althing_views::layout::{self, escaped, fields};
 
@@ -44,6 +43,7 @@ const RETIRE_QUESTION: &str =
     "  althing restore clinic.tar.gz
   althing restore clinic.tar.gz --ledger test/ledger --keys test/keys --state test/state
   althing restore final.tar.gz --moved
+  althing restore final.tar.gz --moved --ledger postgres://althing@db/governance
   althing restore --in-place
 
 The ledger directory must be empty, and nothing is changed unless the whole archive verifies.
@@ -94,6 +94,8 @@ struct RestoreReport {
     is_final: bool,
     #[serde(skip)]
     has_discarded: bool,
+    #[serde(skip)]
+    has_left_database: bool,
 }
 
 impl CommandReport for RestoreReport {
@@ -128,6 +130,12 @@ impl CommandReport for RestoreReport {
         }
         if self.original == Original::Moved {
             text.line("Start `althing serve`. It takes the place of the disabled installation, and waits for nobody.");
+            if self.has_left_database {
+                text.line(
+                    "Then retire the database's machines, as `althing status` will say. Until you do, no receipt for \
+                     a new stop can be complete.",
+                );
+            }
             return text.to_string();
         }
 
@@ -170,6 +178,7 @@ impl RestoreReport {
             original_id: None,
             is_final: false,
             has_discarded: false,
+            has_left_database: false,
         })
     }
 
@@ -212,7 +221,7 @@ pub fn run(
     }
 
     if args.discard_history {
-        if session.upstream().is_some() {
+        if session.source_database().is_some() {
             let message =
                 "the database has the history; after restoring that, run `althing verify --forget`";
             return Err(CliError::usage("usage", message));
@@ -255,35 +264,58 @@ fn restore_archive(
     args: &RestoreArgs,
     session: &CliSession,
 ) -> Result<(LedgerView, RestoreReport), CliError> {
-    let input = open(file)?;
-    let (target, keys) = (session.ledger_dir(), session.keys());
-    if let Some(database) = session.upstream() {
-        database.check()?;
-        local_data::attach(database, target)?;
-    }
+    let (ledger, input) = archive::peek(open(file)?)?;
+    let keys = session.keys();
+    let target = match session.upstream() {
+        // The database may still be empty, so it can't say which ledger it has.
+        Some(_) if args.moved => database::place_for(ledger, session)?,
+        Some(database) => {
+            database.check().map_err(database::explain_empty)?;
+            local_data::attach(database, session.ledger_dir())?;
+            session.ledger_dir().to_owned()
+        }
+        None => session.ledger_dir().to_owned(),
+    };
     let mut others = vec![keys.dir(), keys.journal_dir()];
     others.extend(session.memory().dir());
-    let staging = Staging::begin(target, &others)?;
+    let staging = Staging::begin(&target, &others)?;
 
     let header = archive::read(BufReader::new(input), Some(staging.dir()))?;
     let dir = staging.ledger();
     let view = LedgerView::open(&dir, &MlDsaVerifier)?;
     verify_records(&dir, &view.state, session)?;
-    check_database(&header, view.state.ledger, session)?;
+    let local = Installation::at(&dir);
+    let is_move = args.moved && local.has(Fault::Moved);
+    if let Some(database) = session.upstream() {
+        database::check_fits(database, &dir, header.is_database, is_move)?;
+    }
     let pinned = missing_head(&dir, &view, session)?;
     // The backup may have caught a batch half written, which opening recovers from.
     drop(FileStore::open(&dir, session.wait())?);
-    if header.is_database && session.upstream().is_none() {
-        let marked = Installation::at(&dir).mark_copy();
-        marked.map_err(|error| CliError::file(&dir, &error))?;
+    let leaves_database = header.is_database && session.upstream().is_none();
+    if leaves_database && !is_move {
+        local
+            .mark_copy()
+            .map_err(|error| CliError::file(&dir, &error))?;
     }
 
     staging.install_keys(keys)?;
     staging.install_journals(keys)?;
-    let report = note_restore(&dir, &view, Some(header.created_at), pinned, args, session)?;
+    let mut report = note_restore(&dir, &view, Some(header.created_at), pinned, args, session)?;
+    report.has_left_database = leaves_database;
+    if let Some(database) = session.upstream() {
+        if is_move {
+            if !header.is_database {
+                let noted = note_move_to_database(&dir, view.head.seq);
+                noted.map_err(|error| CliError::file(&dir, &error))?;
+            }
+            database::fill(database, &staging, session)?;
+        }
+        local_data::attach(database, session.ledger_dir())?;
+    }
     staging.finish()?;
     if report.role == Role::ClusterNode && keys.dir().exists() {
-        link_node_keys(target, keys.dir()).map_err(|error| CliError::file(target, &error))?;
+        link_node_keys(&target, keys.dir()).map_err(|error| CliError::file(&target, &error))?;
     }
     Ok((view, report))
 }
@@ -314,22 +346,23 @@ fn note_restore(
     session: &CliSession,
 ) -> Result<RestoreReport, CliError> {
     let is_final = Installation::at(dir).has(Fault::Moved);
-    let restoration = match session.upstream() {
+    let restoration = if session.upstream().is_none() || is_final && args.moved {
+        let keys = session.keys();
+        mark_restored(dir, view, keys, pinned.as_ref(), args.moved, session.now())?
+    } else {
         // The database has every entry, and is read before any answer or signature.
-        Some(_) => Restoration {
+        Installation::at(dir).clear(Fault::Moved);
+        Restoration {
             is_move: false,
             peers: Vec::new(),
             seen: pinned.map(|pinned| pinned.seq),
-        },
-        None => mark_restored(
-            dir,
-            view,
-            session.keys(),
-            pinned.as_ref(),
-            args.moved,
-            session.now(),
-        )?,
+        }
     };
+    if session.upstream().is_some() && is_final && args.moved && !restoration.is_move {
+        return Err(database::not_a_move(
+            "the ledger may have gone on since this one",
+        ));
+    }
 
     let set = |original| set_original(dir, original).map_err(|error| CliError::file(dir, &error));
     let original_id = set(Original::Unknown)?;
@@ -380,24 +413,6 @@ fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
         return Err(CliError::usage("usage", message));
     }
     Ok(Box::new(io::stdin()))
-}
-
-/// When restoring for a database, checks that the backup is of a database's local data, and that this database holds
-/// the same ledger.
-fn check_database(header: &Header, ledger: LedgerId, session: &CliSession) -> Result<(), CliError> {
-    let Some(database) = session.upstream() else {
-        return Ok(());
-    };
-    if header.is_database && local_data::id_at(database)? == Some(ledger) {
-        return Ok(());
-    }
-    let message = format!(
-        "{} does not hold the ledger that this backup was kept for",
-        database.name()
-    );
-    Err(CliError::new(ExitReason::Mismatch, "restore.other-database", message).hint(
-        "restore the database first; or restore into a directory with --ledger DIR, and `althing import` that",
-    ))
 }
 
 /// The pinned head that the ledger in `dir` has yet to reach. Fails if another ledger is pinned here.

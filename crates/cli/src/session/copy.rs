@@ -8,9 +8,10 @@ use super::CliSession;
 use crate::error::CliError;
 use crate::upstream;
 use althing::chain::line::Head;
+use althing::side_files::HOST;
 use althing::storage::upstream::compare;
 use althing::storage::{
-    EntryStore as _, FileStore, LedgerFiles, LedgerReader, OpenError, OpenOptions,
+    EntryStore as _, FileStore, LedgerFiles, LedgerReader, OpenError, OpenOptions, Upstream,
 };
 use althing_hosting::internal::SyncOptions;
 use althing_hosting::internal::codes;
@@ -36,19 +37,24 @@ pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenErro
 }
 
 impl CliSession {
+    /// The database that has the latest entries. A replica gets those from the host, even if it once used a database.
+    pub fn source_database(&self) -> Option<&dyn Upstream> {
+        self.upstream().filter(|_| !HOST.exists(&self.ledger))
+    }
+
     /// If the ledger is in a database, compares it with the cache byte by byte, and returns the name of the database.
     pub fn compare_with_upstream(&self) -> Result<Option<String>, CliError> {
-        let Some(upstream) = &self.upstream else {
+        let Some(upstream) = self.source_database() else {
             return Ok(None);
         };
         let reader = LedgerReader::open(&self.ledger)?;
-        compare(upstream.as_ref(), reader.reader())?;
+        compare(upstream, reader.reader())?;
         Ok(Some(upstream.name()))
     }
 
     /// Waits for up to `at_most`, then fetches new entries. Only a database can end the wait early.
     pub fn wait_for_more(&self, at_most: Duration) -> Result<(), CliError> {
-        match &self.upstream {
+        match self.source_database() {
             Some(upstream) => {
                 upstream.wait_for_more(at_most)?;
                 self.fetch_database()
@@ -104,7 +110,10 @@ impl CliSession {
         };
 
         if self.cache.get() == CacheState::Unread {
-            upstream.check()?;
+            match upstream.check() {
+                Err(_) if self.followed()?.is_some() => return Ok(()),
+                checked => checked?,
+            }
             for warning in upstream::local_data::attach(upstream, &self.ledger)? {
                 self.warn(&escaped(&warning));
             }
@@ -158,14 +167,19 @@ impl CliSession {
 
     /// Opens the ledger for writing, or makes an empty one.
     pub fn open_or_create_ledger(&self) -> Result<FileStore, CliError> {
+        self.open_or_create_in(&self.ledger)
+    }
+
+    /// As [`open_or_create_ledger`](Self::open_or_create_ledger), with the files in `dir`.
+    pub fn open_or_create_in(&self, dir: &Path) -> Result<FileStore, CliError> {
         let options = OpenOptions::from(self.wait());
         let Some(upstream) = &self.upstream else {
-            return Ok(open_copy(&self.ledger, options)?);
+            return Ok(open_copy(dir, options)?);
         };
 
         upstream.set_up()?;
-        upstream::make_place(&self.ledger)?;
-        let mut ledger = open_copy(&self.ledger, options)?;
+        upstream::make_place(dir)?;
+        let mut ledger = open_copy(dir, options)?;
         ledger.follow(Arc::clone(upstream));
         ledger.resume(self.wait())?;
         Ok(ledger)

@@ -18,7 +18,7 @@ use althing_views::layout::escaped;
 impl CliSession {
     /// Forgets the pinned head after a deliberate change, and sets a database's cache aside to be fetched again.
     pub fn forget_all(&self, output: &CliOutput) -> Result<(), CliError> {
-        if let Some(upstream) = self.upstream.as_deref() {
+        if let Some(upstream) = self.source_database() {
             if !self.ledger.exists() {
                 // A database restored at a new URL shares its cache with the old one.
                 upstream.check()?;
@@ -34,7 +34,7 @@ impl CliSession {
         self.forget(there.or(seen.map(|seen| seen.ledger)))?;
         output.note("the pinned head was forgotten");
 
-        if let Some(upstream) = self.upstream.as_deref().filter(|_| self.ledger.exists()) {
+        if let Some(upstream) = self.source_database().filter(|_| self.ledger.exists()) {
             let kept = local_data::discard_cache(upstream, &self.ledger)?;
             let kept = escaped(&kept.display().to_string());
             output.note(&format!("the old cache is kept as {kept}"));

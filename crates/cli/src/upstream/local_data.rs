@@ -16,6 +16,8 @@ use std::path::{Path, PathBuf};
 
 use super::first_line;
 use crate::error::CliError;
+use crate::exit::ExitReason;
+use althing::authorization::Installation;
 use althing::chain::line::Line;
 use althing::storage::files::{self, parent_of};
 use althing::storage::{LedgerFiles, Upstream};
@@ -67,6 +69,25 @@ pub fn attach(upstream: &dyn Upstream, dir: &Path) -> Result<Vec<String>, CliErr
     Ok(warnings.collect())
 }
 
+/// The directory that [`attach`] will link `dir` to, once the database has the ledger `id`.
+pub fn future_dir(dir: &Path, id: LedgerId) -> Result<PathBuf, CliError> {
+    let link = parent_of(dir);
+    let shared = link.with_file_name(id.to_string()).join(VERSION);
+    let is_linked = fs::read_link(link).is_ok_and(|to| to == Path::new(&id.to_string()));
+    if !is_linked && (link.is_symlink() || dir.exists()) {
+        let message = "this machine has local data of another ledger for this database";
+        return Err(CliError::new(ExitReason::Mismatch, "restore.other-database", message)
+            .hint("name an empty database; if this one is empty now, run `althing verify --forget` first"));
+    }
+    super::make_place(&shared)?;
+    Ok(shared)
+}
+
+/// Returns whether a ledger directory has files that can't be fetched from a database again.
+pub fn has_data(dir: &Path) -> bool {
+    IRREPLACEABLE.iter().any(|name| dir.join(name).exists())
+}
+
 /// Sets the cached ledger aside so that it is fetched again, and returns where it is kept. Records and tokens stay with
 /// their ledger.
 pub fn discard_cache(upstream: &dyn Upstream, dir: &Path) -> Result<PathBuf, CliError> {
@@ -87,9 +108,7 @@ pub fn discard_cache(upstream: &dyn Upstream, dir: &Path) -> Result<PathBuf, Cli
             }
             return Ok(kept);
         }
-        let kept = unused_name(link);
-        fs::rename(link, &kept)?;
-        Ok(files::resolve(&kept.join(VERSION)))
+        Ok(files::resolve(&set_aside(link)?.join(VERSION)))
     };
     discard().map_err(|error: io::Error| CliError::file(dir, &error))
 }
@@ -107,11 +126,7 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
     }
 
     let shared = root.join(id.to_string());
-    let has_data = |dir: &Path| {
-        IRREPLACEABLE
-            .iter()
-            .any(|name| dir.join(VERSION).join(name).exists())
-    };
+    let has_data = |dir: &Path| has_data(&dir.join(VERSION));
     let mut separate = real_dirs(root)?;
     separate.retain(|dir| *dir != shared && (dir == link || id_in(&dir.join(VERSION)) == Some(id)));
     separate.sort_by_cached_key(|dir| {
@@ -132,7 +147,12 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
 
     separate.retain(|dir| has_data(dir));
     if is_real_dir(link) && !has_data(link) {
-        fs::rename(link, unused_name(link))?;
+        let [from, to] = [link, &shared].map(|dir| dir.join(VERSION));
+        if from.exists() {
+            files::create_state_dirs(&to)?;
+            Installation::at(to).copy_blocks(&Installation::at(from))?;
+        }
+        set_aside(link)?;
     }
     if !link.exists() {
         files::remove_if_there(link)?;
@@ -188,6 +208,13 @@ fn real_dirs(dir: &Path) -> io::Result<Vec<PathBuf>> {
         .collect())
 }
 
+/// Renames a directory, and returns its new name.
+pub fn set_aside(dir: &Path) -> io::Result<PathBuf> {
+    let kept = unused_name(dir);
+    fs::rename(dir, &kept)?;
+    Ok(kept)
+}
+
 fn unused_name(path: &Path) -> PathBuf {
     let mut names = (1_u32..).map(|number| path.with_extension(format!("old-{number}")));
     names.find(|name| !name.exists()).unwrap_or_default()
@@ -200,8 +227,13 @@ pub fn id_at(upstream: &dyn Upstream) -> Result<Option<LedgerId>, CliError> {
 
 /// The id of the ledger in a directory.
 pub fn id_in(dir: &Path) -> Option<LedgerId> {
+    id_of(&first_line_in(dir)?)
+}
+
+/// The first line of the ledger in a directory, without its line feed.
+pub fn first_line_in(dir: &Path) -> Option<Vec<u8>> {
     let (_, line) = LedgerFiles::of_dir(dir).find(1).ok()??;
-    id_of(line.trim_ascii_end())
+    Some(line.trim_ascii_end().to_vec())
 }
 
 fn id_of(first_line: &[u8]) -> Option<LedgerId> {

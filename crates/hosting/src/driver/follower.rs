@@ -256,6 +256,9 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
             warn(problem);
         }
         reported = problems;
+        if let Some(closing) = node.close_former_database() {
+            warn(&closing);
+        }
 
         let interval = if node.is_host() {
             HEARTBEAT
@@ -316,7 +319,10 @@ fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<
         Ok(warning) => warning.iter().map(ToString::to_string).collect(),
         Err(error) => vec![with_hint(error)],
     };
-    if let Some(outage) = node.ledger().database_outage() {
+    // A replica gets its entries from the host, whatever has become of its database.
+    if node.is_host()
+        && let Some(outage) = node.ledger().database_outage()
+    {
         problems.push(format!("{outage}: {}", outage.hint()));
     }
     problems.extend(

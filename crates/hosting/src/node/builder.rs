@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use super::database::{date_cache_by_last_entry, explain_refused_row, fill_empty_cache};
+use super::former_database::ClosingAttempt;
 use super::second_server::SecondServer;
 use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
@@ -19,6 +20,7 @@ use crate::threads::Executor;
 use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
+use althing::storage::closing::is_closed;
 use althing::storage::{FileStore, OpenError, Upstream, check_exists};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
@@ -88,6 +90,7 @@ pub(super) struct Server {
     /// True once the server has kept an anchor for its next start.
     pub(super) is_closing: AtomicBool,
     pub(super) second_server: Mutex<SecondServer>,
+    pub(super) closing: Mutex<Option<ClosingAttempt>>,
     pub(super) on_news: Option<Box<dyn Fn() + Send + Sync>>,
 }
 
@@ -431,7 +434,10 @@ impl NodeBuilder {
     ) -> Result<(Arc<Node>, SyncReport), NodeError> {
         let mut replica = self.replica()?;
         replica.settings.breaker = None;
-        replica.is_cache = self.database.is_some();
+        // A closed database has no later entries that the cache could get ahead of.
+        let is_open =
+            |database: &Arc<dyn Upstream>| !database.check().is_err_and(|it| is_closed(&it));
+        replica.is_cache = self.database.as_ref().is_some_and(is_open);
         replica.copy.key = join.key.map(|key| key.open()).transpose()?;
 
         let now = match self.options.given_time {
@@ -493,6 +499,7 @@ impl NodeBuilder {
             started_at: node.now(),
             is_closing: AtomicBool::new(false),
             second_server: Mutex::default(),
+            closing: Mutex::default(),
             on_news: serving.on_news,
         });
 

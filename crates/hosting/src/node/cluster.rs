@@ -109,7 +109,6 @@ impl ClusterRole<'_> {
     /// Forgets the host, once the directory has become a cluster node's.
     pub fn forget_host(&self) -> Result<(), NodeError> {
         self.node.replica().stop_following()?;
-        // Setup may have cut the ledger back, so it can't be read on from there.
         let view = self.node.ledger.last_view();
         if let Some(path) = view.and_then(|view| self.node.cluster_marker(&view.state)) {
             files::create_private_dirs(files::parent_of(&path))?;

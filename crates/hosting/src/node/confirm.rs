@@ -35,6 +35,7 @@ use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
 use althing::storage::files;
 use althing::{Digest, NodeId, ProposalId, PublicKey, Records, Seconds, State, Timestamp};
+pub use database::note_move_to_database;
 use identity::Identity;
 pub use identity::{Original, set_original};
 pub use machines::OtherMachine;
@@ -87,6 +88,9 @@ struct ConfirmationProgress {
     created_at: Option<Timestamp>,
     /// The last entry when this installation began to keep leases. It can't confirm earlier stops.
     since: u64,
+    /// The last entry when this installation moved into a database. No machine on it ran a model before that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    database_since: Option<u64>,
     is_off: bool,
     /// The member for whom this installation last signed.
     member: Option<NodeId>,
@@ -530,14 +534,14 @@ impl Node {
         Ok(is_unfinished)
     }
 
-    /// Returns `None` if this installation must not confirm: it is a copy or the cache of a database, and so does not
+    /// Returns `None` if this installation must not confirm: it is a copy or one of a database's machines, and so does not
     /// know what the member's other machines run, or it is waiting after a restore, or it has moved.
     fn signer<'a>(
         &'a self,
         state: &'a State,
         progress: &ConfirmationProgress,
     ) -> Option<Signer<'a>> {
-        if self.is_cache || self.role() == Role::Copy {
+        if self.is_on_database() || self.role() == Role::Copy {
             return None;
         }
         if self.local().has(Fault::Restored) || self.local().has(Fault::Moved) {
@@ -616,6 +620,7 @@ impl Node {
                 is_returning: false,
                 created_at: Some(self.ledger.now()),
                 since: self.ledger.view()?.head.seq,
+                database_since: None,
                 is_off: false,
                 member: None,
                 key: None,

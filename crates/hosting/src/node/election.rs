@@ -49,6 +49,7 @@ impl Elections<'_> {
             self.node.dir(),
             self.node.ledger.now(),
         );
+        self.node.check_database_can_host(&view.state)?;
         let mut election = match (
             Candidacy::stand(dir, &view, url, key),
             restored::missing(dir, &view)?,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use althing::chain::line::Head;
 use althing::storage::backend::Disk;
+use althing::storage::closing::is_closed;
 use althing::storage::{
     AppendError, EntryStore as _, FileStore, LockTimeout, OpenOptions, Upstream as _,
 };
@@ -192,4 +193,41 @@ fn all_copies_have_the_same_files() {
     for dir in [writers, readers, late] {
         assert_eq!(files(&dir), written);
     }
+}
+
+#[test]
+fn it_closes_only_at_the_expected_head_and_loses_no_row() {
+    let cluster = server::start();
+    let mut ledger = copy(&cluster);
+    fill(&mut ledger, &[1]);
+    let earlier = *ledger.head();
+    fill(&mut ledger, &[2]);
+    let rows = stored(&cluster, "althing");
+
+    let table = table(&cluster.url());
+    let refused = table.close_ledger(Some(&earlier)).unwrap_err();
+    assert_eq!(refused.code(), "ledger.in-use");
+    assert_eq!(stored(&cluster, "althing"), rows);
+
+    for _ in 0..2 {
+        table.close_ledger(Some(ledger.head())).unwrap();
+    }
+    assert!(is_closed(&table.check().unwrap_err()));
+    assert!(is_closed(&ledger.catch_up(&*table).unwrap_err()));
+    let head = *ledger.head();
+    assert!(ledger.append(&head, &batch(&head, 1)).is_err());
+
+    cluster.sql(&table.closing_statements().unwrap().reopen);
+    assert_eq!(stored(&cluster, "althing"), rows);
+}
+
+#[test]
+fn a_standby_of_the_database_closes_nothing() {
+    let cluster = server::start_with(1);
+    fill(&mut copy(&cluster), &[1]);
+    cluster.stop(0);
+    let table = PostgresTable::new(cluster.url().parse().unwrap());
+    assert!(!is_closed(&table.close_ledger(None).unwrap_err()));
+    cluster.restart(0);
+    table.check().unwrap();
 }

@@ -27,6 +27,13 @@ pub(super) fn run(
     } else {
         let entries = write(dir, session, output)?;
         output.note(&format!("exported {entries} entries"));
+        let blocks = Installation::at(session.ledger_dir()).blocks();
+        if session.upstream().is_some() && blocks.is_ok_and(|blocks| !blocks.is_empty()) {
+            session.warn(
+                "the export lacks this machine's blocks. To move a host, use `althing backup FILE --final` and \
+                 `althing restore FILE --moved` instead.",
+            );
+        }
     }
     Ok(ExitReason::Ok)
 }

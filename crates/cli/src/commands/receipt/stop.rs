@@ -134,7 +134,7 @@ pub fn impossible_confirmations(
     let known = points.known_stops(&session.authorizer()?, &BTreeSet::from([stop.proposal]));
     let members = known.iter().flat_map(|stop| &stop.on_databases);
     let warnings = members.map(|name| {
-        format!("{name} is on PostgreSQL and so never confirms a stop; a later receipt won't be complete either")
+        format!("{name} has had machines on PostgreSQL, which never confirm a stop; a later receipt won't be complete either")
     });
     Ok(warnings.collect())
 }

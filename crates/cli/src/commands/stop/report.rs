@@ -45,7 +45,7 @@ impl SignedStop<'_> {
         let may_run =
             plans.and_then(|plans| plans.may_still_run(&self.plan.plan.wanted_stops()).ok());
 
-        if !will_wait && session.upstream().is_some() && self.is_unrecorded() {
+        if !will_wait && session.source_database().is_some() && self.is_unrecorded() {
             session.warn(&not_in_database(&outcome.subject));
         }
         for warning in &outcome.warnings {

@@ -65,8 +65,8 @@ impl From<StopRequest> for Intent {
 impl Node {
     /// Prepares and commits a stop in one step: it approves the open vote on the stop, or proposes the stop and
     /// approves it. Each member makes the same call, and the stop denies as soon as enough members have, with or
-    /// without the host. Unless the node [follows](Self::follow), call [`sync`](Self::sync) first, to receive the other
-    /// members' approvals. A sync waits for as long as a database takes to fail.
+    /// without the host. Call [`sync`](Self::sync) first, to receive the other members' latest approvals, unless the
+    /// node's health has a warning: a sync waits for as long as a database takes to fail.
     ///
     /// # Errors
     /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.

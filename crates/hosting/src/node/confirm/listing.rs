@@ -62,7 +62,7 @@ impl EnforcementPoints<'_> {
     #[must_use]
     pub fn own_id(&self) -> Option<Uuid> {
         let node = self.node;
-        let progress = node.progress().ok().filter(|_| !node.is_cache)?;
+        let progress = node.progress().ok().filter(|_| !node.is_on_database())?;
         let is_listed = self.has_run_models() || node.own_enrolment(&progress).is_some();
         node.installation_id().filter(|_| is_listed)
     }

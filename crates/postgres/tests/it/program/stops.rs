@@ -512,7 +512,10 @@ fn a_member_on_a_database_is_not_awaited_and_a_keyless_machine_shows_no_confirma
     );
 
     let said = (group.bea).says("receipt create --stop triage --out receipt.json", 0);
-    assert!(said.contains("ada is on PostgreSQL"), "{said}");
+    assert!(
+        said.contains("ada has had machines on PostgreSQL"),
+        "{said}"
+    );
 
     assert_eq!(sentence(&Machine::on_database(&cluster)), Value::Null);
     drop(group.server);

@@ -1,0 +1,177 @@
+//! The database's part in a move: closing it for a final backup, and filling it from one.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use super::install::Staging;
+use crate::commands::import::append_all;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::session::CliSession;
+use crate::upstream::{first_line, local_data};
+use althing::authorization::{Fault, Installation, Role};
+use althing::storage::closing::is_closed;
+use althing::storage::{LedgerFiles, LedgerReader, Upstream, UpstreamError};
+use althing::{Head, LedgerId};
+use althing_hosting::internal::codes;
+use althing_views::layout::escaped;
+
+const ELSEWHERE: &str = "name an empty database, or another schema with ?schema=NAME in the URL";
+
+/// Fetches the last entries, and asks before the database is closed.
+pub fn prepare_to_close(database: &dyn Upstream, session: &CliSession) -> Result<(), CliError> {
+    // This also enrols the database's machines, so that the new directory can't confirm a stop for them.
+    let node = session.confirming_node()?;
+    let state = session.view()?.state;
+    if node.own_member(&state) != Some(state.host.node) {
+        let message = "a final backup closes the database, so it needs the host's machine key";
+        return Err(
+            CliError::new(ExitReason::NoAuthority, codes::KEY_NOT_FOUND, message)
+                .hint("run this on the server's machine, which also has its tokens and blocks"),
+        );
+    }
+
+    super::verify_records(session.ledger_dir(), &state, session)?;
+    session.confirm_loss(&format!(
+        "Close {}? Every machine that reads it then stops its models.",
+        database.name()
+    ))
+}
+
+/// Closes the database of a disabled installation, with every entry in the cache. If the database certainly stays open,
+/// the installation is enabled again.
+///
+/// The installation is disabled first, so that only the machine that began to close the database can repeat this. On
+/// any other, a database that was closed after an election would become a second host.
+pub fn close(database: &dyn Upstream, session: &CliSession) -> Result<(), CliError> {
+    let dir = session.ledger_dir();
+    if !database.check().is_err_and(|error| is_closed(&error)) {
+        let fetched = LedgerFiles::of_dir(dir).refresh_from(database, None, session.wait());
+        fetched.map_err(|error| unfinished(error.into()))?;
+    }
+
+    let last = LedgerReader::open(dir)?
+        .tip()
+        .map_or(Head::GENESIS, |tip| tip.head);
+    let Err(error) = database.close_ledger(Some(&last)) else {
+        return Ok(());
+    };
+    let hint = match &error {
+        UpstreamError::InUse { .. } => {
+            "nothing was changed; repeat the command when nothing else is writing to the table or has it locked"
+        }
+        _ if kind_of(&error) == Some(ErrorKind::PermissionDenied) => {
+            "nothing was changed; repeat the command with the role that owns the table in the URL"
+        }
+        _ => return Err(unfinished(error.into())),
+    };
+    Installation::at(dir).clear(Fault::Moved);
+    Err(CliError::from(error).hint(hint))
+}
+
+/// Adds the advice for a final backup that has failed after its database may have been closed.
+pub fn unfinished(error: CliError) -> CliError {
+    error.hint("this installation stays disabled, and no entry is lost; remove the cause, and repeat the command")
+}
+
+/// The directory for the local data of a ledger that moves into the session's database.
+pub fn place_for(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, CliError> {
+    let dir = local_data::future_dir(session.ledger_dir(), ledger)?;
+    let shown = escaped(&dir.display().to_string());
+    // The ledger has been in a database before, and its final backup has taken this data along.
+    if Installation::at(&dir).has(Fault::Moved) {
+        let kept = local_data::set_aside(&dir).map_err(|error| CliError::file(&dir, &error))?;
+        session.warn(&format!(
+            "the disabled local data in {shown} is now kept as {}",
+            escaped(&kept.display().to_string())
+        ));
+    } else if local_data::id_in(&dir).is_some() {
+        let message = format!("this machine already has local data for this ledger, in {shown}");
+        return Err(CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(
+            "if an earlier restore has finished, start `althing serve`; otherwise move that directory aside",
+        ));
+    }
+    Ok(dir)
+}
+
+/// Appends the entries of an unpacked final backup that the database lacks.
+pub fn fill(
+    database: &dyn Upstream,
+    staging: &Staging,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let source = LedgerReader::open(&staging.ledger())?;
+    let mut ledger = session.open_or_create_in(&staging.dir().join("database"))?;
+    append_all(&source, &mut ledger).map_err(|error| match error.code.as_str() {
+        "import.other-history" => other_database(database).hint(ELSEWHERE),
+        _ => error,
+    })
+}
+
+/// Checks that the backup that is unpacked in `dir` can fill the database, or else is its local data.
+pub fn check_fits(
+    database: &dyn Upstream,
+    dir: &Path,
+    is_local_data: bool,
+    is_move: bool,
+) -> Result<(), CliError> {
+    if is_move {
+        if Installation::at(dir).role() != Role::Host {
+            return Err(not_a_move("this one is a replica's"));
+        }
+        return match database.check() {
+            Err(error) if is_closed(&error) => Err(CliError::from(error).hint(ELSEWHERE)),
+            // An empty database has no tables yet.
+            Err(_) => Ok(()),
+            Ok(()) => match first_line(database)? {
+                Some(found) if Some(&found) != local_data::first_line_in(dir).as_ref() => {
+                    Err(other_database(database).hint(ELSEWHERE))
+                }
+                _ => Ok(()),
+            },
+        };
+    }
+
+    if !is_local_data {
+        return Err(not_a_move("only with --moved"));
+    }
+    if local_data::id_at(database)? != local_data::id_in(dir) {
+        return Err(other_database(database).hint("restore the database first"));
+    }
+    Ok(())
+}
+
+/// Adds advice to the error of a database that has no ledger.
+pub fn explain_empty(error: UpstreamError) -> CliError {
+    if kind_of(&error) != Some(ErrorKind::NotFound) {
+        return error.into();
+    }
+    CliError::from(error).hint(
+        "restore the database first; to move a host into it, restore its `althing backup FILE --final` with --moved",
+    )
+}
+
+fn kind_of(error: &UpstreamError) -> Option<ErrorKind> {
+    match error {
+        UpstreamError::Failed { source, .. } => Some(source.kind()),
+        _ => None,
+    }
+}
+
+/// The error for a directory's backup that may be out of date. A database has no wait, so it would allow at once what
+/// was revoked since.
+pub fn not_a_move(problem: &str) -> CliError {
+    let message = format!("only a host's final backup can fill a database, and {problem}");
+    CliError::new(ExitReason::Mismatch, "restore.other-database", message).hint(
+        "run `althing backup FILE --final` on the host, and restore that with --moved; if the host is lost, restore \
+         into a directory first",
+    )
+}
+
+fn other_database(database: &dyn Upstream) -> CliError {
+    let message = format!(
+        "{} does not hold the ledger that this backup was kept for",
+        database.name()
+    );
+    CliError::new(ExitReason::Mismatch, "restore.other-database", message)
+}
