@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::config::ClusterConfig;
 use super::engine::multiaddr;
 use super::error::ClusterError;
-use super::replica::{GENESIS_FILE, begin_ledger};
+use super::replica::GENESIS_FILE;
 use super::run::{listen_address, read_passphrase};
 use super::store::put;
 use althing::authorization::Role;
@@ -171,13 +171,7 @@ fn begin(
             .map_err(ClusterError::file(&path))?;
     }
 
+    // Later entries stay, so that grants stay usable while the node fetches their decisions.
     config.write_with(dir, start.first_height)?;
-    if here > entries {
-        // The node fetches the later entries again, with their certificates. Until then the stored checkpoint shows
-        // that they are missing, so grants are unavailable.
-        let ledger = dir.join("ledger");
-        fs::remove_dir_all(&ledger).map_err(ClusterError::file(&ledger))?;
-        begin_ledger(dir)?;
-    }
     Ok(())
 }

@@ -52,6 +52,11 @@ impl LedgerOpener {
         Ok(writer)
     }
 
+    /// As [`open`](Self::open), for a ledger that has no snapshot or pinned head.
+    pub fn open_other(&self, dir: &Path) -> Result<LedgerWriter<FileStore>, ClusterError> {
+        Self::new(dir, None, self.loader.verifier()).open()
+    }
+
     fn load(&self) -> Result<LedgerView, ClusterError> {
         let checked = self.checked();
         match self.loader.resume(checked) {

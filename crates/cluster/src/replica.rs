@@ -35,6 +35,9 @@ pub const GENESIS_FILE: &str = "genesis.jsonl";
 /// The first segment of a ledger.
 const FIRST_SEGMENT: &str = "00000000000000000001.jsonl";
 
+/// The directory of the scratch ledger. Backups leave out names with this ending.
+const SCRATCH_DIR: &str = "catching-up.tmp";
+
 /// Room in a value for everything but its commands.
 const HEADER_BYTES: usize = 1024;
 
@@ -42,6 +45,8 @@ const HEADER_BYTES: usize = 1024;
 #[derive(Debug)]
 pub struct ClusterReplica {
     writer: LedgerWriter<FileStore>,
+    /// The directory's ledger, while it has entries whose decisions this node lacks. `writer` is then a scratch ledger.
+    ahead: Option<LedgerWriter<FileStore>>,
     /// The last entry from before the first height.
     pub genesis: Head,
     /// The decisions of all heights.
@@ -60,19 +65,35 @@ pub struct ClusterReplica {
 impl ClusterReplica {
     /// Opens a node's directory. It creates the ledger if there is none, and applies any decisions that were stored
     /// before a crash but did not reach the ledger.
+    ///
+    /// A converted replica's ledger can be ahead of its decisions. The node then fetches them into a scratch ledger, and
+    /// leaves the directory's ledger in use as it is.
     pub fn open(dir: &Path, opener: &LedgerOpener) -> Result<Self, ClusterError> {
         begin_ledger(dir)?;
         let mut writer = opener.open()?;
-
+        let mut files = LedgerFiles::of_dir(dir);
         let decisions = DecisionStore::open(dir)?;
         let genesis = genesis_head(dir, writer.store())?;
+        let last = decisions.get(decisions.height())?;
+
+        let scratch = dir.join(SCRATCH_DIR);
+        if scratch.exists() {
+            fs::remove_dir_all(&scratch).map_err(ClusterError::file(&scratch))?;
+        }
+        let decided = last.as_ref().map_or(genesis, HeightDecision::last);
+        let mut ahead = None;
+        if decided.seq < writer.head().seq && has_entry(&files, decided) {
+            put_genesis(dir, &scratch)?;
+            files = LedgerFiles::of_dir(&scratch);
+            ahead = Some(std::mem::replace(&mut writer, opener.open_other(&scratch)?));
+        }
+
         let done = last_done(genesis, *writer.head(), &decisions)?;
         for decision in decisions.range(done + 1..=decisions.height()) {
             carry_out(&mut writer, &decision?)?;
         }
 
         let undecided = UndecidedValues::open(dir, decisions.height() + 1)?;
-        let last = decisions.get(decisions.height())?;
         let running = RunningNodes {
             uses_role: first_height(dir)?.is_some()
                 || last.is_some_and(|last| is_second(last.value.get())),
@@ -81,8 +102,9 @@ impl ClusterReplica {
         Ok(Self {
             running,
             local: Installation::at(dir),
-            files: LedgerFiles::of_dir(dir),
+            files,
             writer,
+            ahead,
             genesis,
             decisions,
             undecided,
@@ -105,9 +127,14 @@ impl ClusterReplica {
         self.writer.state()
     }
 
-    /// The ledger after the last decided height.
+    /// The directory's ledger, which is never the scratch ledger.
     pub fn view(&self) -> LedgerView {
-        LedgerView::of(&self.writer)
+        LedgerView::of(self.ahead.as_ref().unwrap_or(&self.writer))
+    }
+
+    /// While this node works on a scratch ledger: the number of entries that the scratch ledger has to reach.
+    pub fn entries_to_reach(&self) -> Option<u64> {
+        Some(self.ahead.as_ref()?.head().seq)
     }
 
     /// The last entry.
@@ -376,6 +403,11 @@ fn last_done(genesis: Head, head: Head, decisions: &DecisionStore) -> Result<u64
     Ok(decisions.first() - 1)
 }
 
+fn has_entry(files: &LedgerFiles, head: Head) -> bool {
+    let found = files.find(head.seq).ok().flatten();
+    found.is_some_and(|(_, raw)| Line::decode(&raw).is_ok_and(|line| line.entry_hash == head.hash))
+}
+
 fn out_of_step(head: Head) -> ClusterError {
     let problem = format!(
         "the ledger ends at {head}, where no decision ends; remove the directory `ledger`, and it is rebuilt"
@@ -421,13 +453,19 @@ fn starts_with(mut source: impl Read, prefix: &[u8]) -> bool {
 
 /// Creates the ledger from the genesis lines, unless the directory already has one.
 pub(super) fn begin_ledger(dir: &Path) -> Result<(), ClusterError> {
-    let ledger = dir.join("ledger");
-    if fs::metadata(ledger.join(FIRST_SEGMENT)).is_ok_and(|metadata| metadata.len() > 0) {
+    let first = dir.join("ledger").join(FIRST_SEGMENT);
+    if fs::metadata(first).is_ok_and(|metadata| metadata.len() > 0) {
         return Ok(());
     }
+    put_genesis(dir, dir)
+}
+
+/// Creates a ledger in `target` from the genesis lines of the node in `dir`.
+fn put_genesis(dir: &Path, target: &Path) -> Result<(), ClusterError> {
     let lines = genesis(dir)?;
+    let ledger = target.join("ledger");
     fs::create_dir_all(&ledger)
-        .and_then(|()| fs::File::open(dir)?.sync_all())
+        .and_then(|()| fs::File::open(target)?.sync_all())
         .map_err(ClusterError::file(&ledger))?;
     put(&ledger, FIRST_SEGMENT, lines.bytes())
 }

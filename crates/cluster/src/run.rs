@@ -19,6 +19,7 @@ use super::error::ClusterError;
 use super::mesh::MeshLink;
 use super::opening::LedgerOpener;
 use super::replica::ClusterReplica;
+use althing::authorization::{Fault, Installation};
 use althing::codes;
 use althing::keys::{ConsensusJournal, KeyStore, MlDsaVerifier};
 use althing::side_files::{CLUSTER, NODE_KEYS};
@@ -37,8 +38,8 @@ const REQUESTS: usize = 1000;
 pub enum NodeExit {
     /// It received SIGTERM or SIGINT, or its directory has left the cluster.
     Asked,
-    /// It has caught up with what its key signed before. It needs a new process to vote again, because the engine can't
-    /// be restarted in the same one.
+    /// It has caught up with its ledger, or with what its key signed before. It needs a new process to vote, because the
+    /// engine can't be restarted in the same one.
     CaughtUp,
 }
 
@@ -134,7 +135,7 @@ async fn run_engine(
     ClusterRole::of(&node).check_cluster_term()?;
     opener.keep_snapshot(&node)?;
 
-    let signer = signer(dir, config, replica.state())?;
+    let signer = signer(dir, config, &replica.view().state)?;
     let next = replica.next_height();
     let has_log = fs::metadata(dir.join(engine::WAL)).is_ok_and(|metadata| metadata.len() > 0);
     let watches_until = signer.with(|signer| signer.watches_until(next, has_log));
@@ -144,7 +145,14 @@ async fn run_engine(
             "this node lost its voting history: observing until this height"
         );
     }
-    let signer = watches_until.is_none().then_some(signer);
+    let entries_to_reach = replica.entries_to_reach();
+    if let Some(entry) = entries_to_reach {
+        info!(
+            entry,
+            "observing until this node has the decisions up to this entry"
+        );
+    }
+    let signer = (watches_until.is_none() && entries_to_reach.is_none()).then_some(signer);
 
     let ledger = replica.state().ledger;
     let (channels, handle, peers) =
@@ -181,14 +189,19 @@ pub fn signer(
     let member = state.members.get(config.node);
     let key = member.and_then(Member::voting_key).map(&find);
 
-    // A new node replays the cluster from its start, where the member may have had a key that is lost by now.
-    let is_behind =
-        known_checkpoint(dir).is_some_and(|known| known.head().tree.size > state.entries);
-    let (key, first) = match (key, &stored[..]) {
-        (Some(Err(_)), [only]) if is_behind => (None, Some(only)),
-        (key, _) => (key, first),
+    // A new node replays the cluster from its start, and a backup may predate a rotation, so the key may be gone by now.
+    // Any key serves until the node learns of the current one. Otherwise a missing key is an error, or a wrong key
+    // directory would silently cost the cluster a validator.
+    let is_behind = Installation::at(dir).has(Fault::Restored)
+        || known_checkpoint(dir).is_some_and(|known| known.head().tree.size > state.entries);
+    let key = match key {
+        Some(Err(_)) if is_behind => stored
+            .iter()
+            .map(|it| find(&it.export.key))
+            .find(Result::is_ok),
+        Some(key) => Some(key),
+        None => first.map(|first| find(&first.export.key)),
     };
-    let key = key.or_else(|| Some(find(&first?.export.key)));
     let key = key.ok_or_else(|| missing_key(dir, config))??;
 
     Ok(SharedSigner::new(ConsensusSigner::new(

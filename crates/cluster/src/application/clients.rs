@@ -47,6 +47,14 @@ impl ClusterApplication {
         client: oneshot::Sender<CommandOutcome>,
         channels: &Channels<AlthingContext>,
     ) {
+        // The scratch ledger's outdated state could refuse a valid statement. The client keeps it, as if the node were down.
+        if self.replica.entries_to_reach().is_some() {
+            if !client.is_closed() {
+                self.held.push((since, command, client));
+            }
+            return;
+        }
+
         let keys = self.mesh.heard_within(since.elapsed());
         let foreseen = self.replica.foresee_with(&keys, &command, system_time());
         match foreseen.or_else(|| self.refuse_rotation(keys, &command)) {

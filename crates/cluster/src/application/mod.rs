@@ -174,11 +174,18 @@ impl ClusterApplication {
             }
 
             self.report_equivocation(&channels).await;
-            let height = self.replica.next_height().0;
-            if self.watches_until.is_some_and(|until| height >= until) {
+            if self.has_observed_enough() {
                 return Ok(());
             }
             self.start_next();
+        }
+    }
+
+    fn has_observed_enough(&self) -> bool {
+        let height = self.replica.next_height().0;
+        match self.replica.entries_to_reach() {
+            Some(entries) => self.replica.head().seq >= entries,
+            None => self.watches_until.is_some_and(|until| height >= until),
         }
     }
 
@@ -347,6 +354,9 @@ impl ClusterApplication {
 
     /// Begins to propose and vote once the peers have nothing that this node lacks.
     fn join_if_caught_up(&mut self) {
+        if self.replica.entries_to_reach().is_some() {
+            return;
+        }
         let Some(wait) = &mut self.catching_up else {
             return;
         };

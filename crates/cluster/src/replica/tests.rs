@@ -89,14 +89,30 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
     fs::remove_dir_all(&ledger).unwrap();
     assert_eq!(open(dir.path()).unwrap().head(), head);
 
-    // A ledger with entries that no decision covers.
+    // A ledger with entries that no decision covers stays as it is, while a scratch ledger gets those decisions.
     let decisions = dir.path().join("decisions.jsonl");
     let text = fs::read_to_string(&decisions).unwrap();
-    let first = text.find('\n').unwrap() + 1;
-    for kept in [first, 0] {
-        fs::write(&decisions, &text[..kept]).unwrap();
-        assert_eq!(open(dir.path()).unwrap_err().code, "cluster.out-of-step");
-    }
+    fs::write(&decisions, "").unwrap();
+    let mut replica = open(dir.path()).unwrap();
+    assert_eq!(replica.entries_to_reach(), Some(head.seq));
+    assert_eq!(
+        (replica.head(), replica.view().head),
+        (replica.genesis, head)
+    );
+    decide(&mut replica, &[], group.now);
+    drop(replica);
+    let mut replica = open(dir.path()).unwrap();
+    decide(&mut replica, &ballots, group.now);
+    drop(replica);
+    let replica = open(dir.path()).unwrap();
+    assert_eq!((replica.entries_to_reach(), replica.head()), (None, head));
+    assert!(!dir.path().join(SCRATCH_DIR).exists());
+    drop(replica);
+
+    // The cluster has decided something else.
+    fs::write(&decisions, "").unwrap();
+    decide(&mut open(dir.path()).unwrap(), &ballots[1..2], group.now);
+    assert_eq!(open(dir.path()).unwrap_err().code, "cluster.out-of-step");
 
     // A decision whose stored head differs from the result of re-executing it.
     fs::remove_dir_all(&ledger).unwrap();

@@ -278,16 +278,12 @@ fn a_damaged_or_forged_ledger_is_refused_as_without_a_state_directory() {
 
 #[test]
 fn a_history_that_is_not_the_decided_one_is_refused_whatever_was_verified_before() {
-    let damages: [(Change, &str); 5] = [
+    let damages: [(Change, &str); 4] = [
         (
             |it| fs::write(it.segment(), other_group().bytes()).unwrap(),
             "cluster.out-of-step",
         ),
         (|it| keep_lines(&it.segment(), 37), "cluster.out-of-step"),
-        (
-            |it| keep_lines(&it.dir.path().join("decisions.jsonl"), 1),
-            "cluster.out-of-step",
-        ),
         (
             |it| {
                 let decisions = it.dir.path().join("decisions.jsonl");
