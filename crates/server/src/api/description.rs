@@ -37,6 +37,9 @@ pub(crate) struct Endpoint {
 
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
+/// The one parameter whose name has another meaning in [`PARAMETERS`].
+const MEMBER_ID: (&str, &str, &str) = ("id", "clinic", "The member's name or id");
+
 /// The name, an example and the description of each parameter. A name means the same on every route.
 const PARAMETERS: [(&str, &str, &str); 55] = [
     (
@@ -174,8 +177,8 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
     ("from", "1", "The number of entries of the older tree"),
     (
         "id",
-        "clinic",
-        "The proposal's id, or the member's name or id",
+        "3f2a91c0-5b7e-4d21-9c48-0a6f1e2d7b35",
+        "The proposal's id, in full",
     ),
     (
         "kind",
@@ -378,7 +381,10 @@ impl Endpoint {
 
     fn parameter(&self, text: &str) -> Option<Value> {
         let name = text.trim_end_matches(['!', '*']);
-        let (_, example, description) = PARAMETERS.iter().find(|(it, ..)| *it == name)?;
+        let (_, example, description) = match name {
+            "id" if self.path.starts_with("/v1/nodes/") => &MEMBER_ID,
+            _ => PARAMETERS.iter().find(|(it, ..)| *it == name)?,
+        };
         let is_in_path = self.path.contains(&format!("{{{name}}}"));
         let example = serde_json::from_str(example).unwrap_or(json!(example));
         let kind = if example.is_u64() {
