@@ -14,6 +14,7 @@ mod clients;
 mod cluster;
 mod enforcement;
 mod fan_out;
+mod footprint;
 mod full_replay;
 mod growth;
 mod idle;
@@ -53,7 +54,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, fan-out, cluster, idle, inventory,
+PART is ledgers, start-up, footprint, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, fan-out, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 `ledgers`, `stops`, `fan-out` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
@@ -93,6 +94,7 @@ fn run() -> Outcome {
     let parts: &[Part] = &[
         ("ledgers", full_replay::measure),
         ("start-up", start_up::measure),
+        ("footprint", footprint::measure),
         ("growth", growth::ledgers),
         ("cedar", growth::cedar),
         ("summaries", growth::summaries),

@@ -154,7 +154,7 @@ fn stop(dir: &Path) -> Outcome {
 }
 
 /// A host's directory with roughly `entries` entries, three members' keys, and a snapshot.
-fn installation(entries: u64) -> Outcome<TempDir> {
+pub fn installation(entries: u64) -> Outcome<TempDir> {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let mut group = TestGroup::signing(signatures, Policy::default(), &WEIGHTS);
     let dir = new_dir()?;
