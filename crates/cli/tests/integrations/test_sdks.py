@@ -48,7 +48,8 @@ class Api(BaseHTTPRequestHandler):
         self.reply(common | (self.message if path == "/v1/messages" else self.completion)(wants_tool))
 
     def response(self, status):
-        return {"id": "background-1", "object": "response", "created_at": 1, "model": "safe", "status": status, "output": []}
+        fields = {"id": "background-1", "object": "response", "created_at": 1, "model": "safe"}
+        return {**fields, "status": status, "output": []}
 
     def message(self, wants_tool):
         call = {"type": "tool_use", "id": "call-1", "name": "refund", "input": {"amount": 900}}
@@ -63,7 +64,8 @@ class Api(BaseHTTPRequestHandler):
     def completion(self, wants_tool):
         call = {"type": "function", "id": "call-1", "function": {"name": "refund", "arguments": '{"amount": 900}'}}
         message = {"role": "assistant", "content": "done", "tool_calls": [call] if wants_tool else None}
-        return {"object": "chat.completion", "created": 1, "choices": [{"index": 0, "finish_reason": "stop", "message": message}]}
+        choice = {"index": 0, "finish_reason": "stop", "message": message}
+        return {"object": "chat.completion", "created": 1, "choices": [choice]}
 
 
 @pytest.fixture
