@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::install::Staging;
-use crate::commands::import::append_all;
+use crate::commands::import::{OTHER_HISTORY, append_all};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
@@ -103,7 +103,7 @@ pub fn fill(
     let source = LedgerReader::open(&staging.ledger())?;
     let mut ledger = session.open_or_create_in(&staging.dir().join("database"))?;
     append_all(&source, &mut ledger).map_err(|error| match error.code.as_str() {
-        "import.other-history" => other_database(database).hint(ELSEWHERE),
+        OTHER_HISTORY => other_database(database).hint(ELSEWHERE),
         _ => error,
     })
 }

@@ -21,6 +21,9 @@ use althing::storage::{EntryStore as _, FileStore, LedgerReader};
 use althing::values::digest::Digest;
 use althing_views::layout::{bare_name, escaped, fields};
 
+/// The code for a destination whose entries are not the source's.
+pub const OTHER_HISTORY: &str = "import.other-history";
+
 /// Arguments of `import`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -157,7 +160,7 @@ pub fn append_all(source: &LedgerReader, ledger: &mut FileStore) -> Result<(), C
 fn other_history(head: &Head) -> CliError {
     CliError::new(
         ExitReason::Refused,
-        "import.other-history",
+        OTHER_HISTORY,
         format!("a ledger already exists here, and its entry {head} is not in the imported one"),
     )
     .hint("choose an empty location with --ledger")
