@@ -83,14 +83,15 @@ impl Guard {
     /// Returns the context in which a request is allowed, or the text of its denial.
     ///
     /// Only a decision tells which limits apply, and an amount can select another grant with other limits, so this
-    /// checks repeatedly until no new limit appears. `declared` is called only if a limit applies.
+    /// checks repeatedly until no new limit appears. `declared` is called once, and only if the arguments matter.
     pub fn judge(
         self: &Arc<Self>,
         base: &Context,
         mut input: Input<'_>,
-        mut declared: impl FnMut() -> Option<Declared>,
+        declared: impl FnOnce() -> Option<Declared>,
     ) -> Result<Context, String> {
         let (mut limits, mut allowed) = (BTreeSet::new(), None::<(Context, Decision)>);
+        let mut declared = Some(declared);
         loop {
             let found = self.mappings.context(base, &input, &limits);
             let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
@@ -111,7 +112,8 @@ impl Guard {
                 return Err(sentences.join(" "));
             }
 
-            if limits.is_empty() && !decision.obligations.is_empty() {
+            let reads_arguments = context != *base || !decision.obligations.is_empty();
+            if let Some(declared) = declared.take_if(|_| reads_arguments) {
                 input.declared = declared();
             }
 

@@ -175,7 +175,7 @@ impl Requests {
             arguments,
             answers,
             unanswered: lock(&self.guard.questions).omitted_in(identity(params)?, answers),
-            declared: lock(&self.guard.tools).get(&tool).cloned(),
+            declared: None,
         };
 
         let guard = Arc::clone(&self.guard);

@@ -353,8 +353,8 @@ fn an_argument_that_the_tool_does_not_declare_satisfies_no_grant() {
 
     let response = mcp.send(&search(r#"{"city":"Oslo"}"#)).json();
     assert_eq!(response["result"]["isError"], true, "{response}");
-    let declared = search(r#"{"text":"Oslo"}"#);
-    assert_eq!(mcp.send(&declared).line(), declared);
+    let response = mcp.send(&search(r#"{"text":"Oslo"}"#)).json();
+    assert_eq!(response["result"]["content"], "done", "{response}");
 }
 
 #[test]
