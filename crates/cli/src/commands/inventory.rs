@@ -103,6 +103,8 @@ struct ImportReport<'a> {
     invalid: &'a [String],
     dry_run: bool,
     #[serde(skip)]
+    was_previewed: bool,
+    #[serde(skip)]
     plan: &'a ImportPlan,
     #[serde(skip)]
     terms: &'a ImportTerms,
@@ -117,6 +119,9 @@ impl CommandReport for ImportReport<'_> {
         if self.dry_run {
             text.append(preview(self.plan, self.terms));
             summary += " Nothing was signed.";
+        }
+        if !self.was_previewed {
+            text.gap().append(rows_to_check(self.plan));
         }
         text.gap().append(notes(self.plan));
         text.gap().line(summary);
@@ -158,8 +163,7 @@ fn rows_to_check(plan: &ImportPlan) -> Text {
 
 /// The rows that are not proposed as they were written, and why.
 fn notes(plan: &ImportPlan) -> Text {
-    let mut text = rows_to_check(plan);
-    text.gap().append(section("Left out:", &plan.skipped));
+    let mut text = section("Left out:", &plan.skipped);
     text.gap()
         .append(section("Could not be read:", &plan.problems));
     // Each of these needs someone's attention, so none is left out.
@@ -419,6 +423,7 @@ pub fn run(
         missing: &plan.missing,
         invalid: &plan.problems,
         dry_run: import.dry_run,
+        was_previewed: !import.dry_run && session.has_shown(),
         plan: &plan,
         terms: &terms,
     });

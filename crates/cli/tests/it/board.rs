@@ -424,6 +424,17 @@ fn a_no_leaves_a_row_out_or_gets_a_note_by_its_heading() {
 }
 
 #[test]
+fn an_import_shows_a_note_once() {
+    let place = Place::founded();
+    place.file("list.csv", "Name,Rolled out?\nscribe,N");
+    for option in [" --dry-run", ""] {
+        let run = place.run(&format!("inventory import list.csv --as ada{option}"));
+        let screen = run.stdout + &run.stderr;
+        assert_eq!(screen.matches("scribe: ").count(), 1, "{screen}");
+    }
+}
+
+#[test]
 fn a_second_members_import_counts_the_rows_that_wait_for_it_and_casts_no_vote() {
     let place = Place::founded();
     place.file("list.csv", "Name\nscribe\nporter\nplanner");
