@@ -12,6 +12,7 @@ use std::io::{self, Read as _, Write as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, renameat, unlinkat};
 
@@ -367,9 +368,28 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
 /// As [`replace`], but the file's name is durable only once the caller has called [`sync_dir`].
 #[doc(hidden)]
 pub fn replace_in_batch(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    replace_with(path, mode, |file| file.write_all(content))
+}
+
+/// As [`replace`], for a file whose modification time has a meaning. No reader sees the content without that time.
+#[doc(hidden)]
+pub fn replace_dated(path: &Path, mode: u32, content: &[u8], time: SystemTime) -> io::Result<()> {
+    let _timed = TimedWrite::if_receiving();
+    replace_with(path, mode, |file| {
+        file.write_all(content)?;
+        file.set_modified(time)
+    })?;
+    sync_dir(parent_of(path))
+}
+
+fn replace_with(
+    path: &Path,
+    mode: u32,
+    fill: impl FnOnce(&mut File) -> io::Result<()>,
+) -> io::Result<()> {
     let _timed = TimedWrite::if_receiving();
     let (new, mut file) = create_temporary(path, mode)?;
-    file.write_all(content)
+    fill(&mut file)
         .and_then(|()| file.sync_all())
         .and_then(|()| rename(&new, path))
         .inspect_err(|_| drop(remove(&new)))

@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -99,16 +99,21 @@ pub(crate) fn store(
         notes,
     };
     if known.is_none_or(|known| known.lease != *lease) {
-        write(&target, &file)?;
-    } else if known.and_then(|known| known.clock?.step_since()) != Some(0) {
+        return write(&target, &file, at);
+    }
+    if known.and_then(|known| known.clock?.step_since()) != Some(0) {
         // A renewal has to succeed on a full disk. The next one tries again.
-        let _ = write(&target, &file);
+        let _ = write(&target, &file, at);
     }
     touch(&target, at)
 }
 
 fn touch(path: &Path, at: Timestamp) -> io::Result<()> {
-    files::open(path)?.set_modified(UNIX_EPOCH + Duration::from_micros(at.as_micros()))
+    files::open(path)?.set_modified(file_time(at))
+}
+
+fn file_time(at: Timestamp) -> SystemTime {
+    UNIX_EPOCH + Duration::from_micros(at.as_micros())
 }
 
 /// Renews every lease that names `set`, by touching one empty file.
@@ -146,7 +151,7 @@ pub(crate) fn clear(dir: &Path, stored: &Stored, now: Timestamp) -> io::Result<(
         clock: Some(ClockSetting::current()),
         notes,
     };
-    write(&path(dir, stored.lease.id, "open"), &file)
+    write(&path(dir, stored.lease.id, "open"), &file, now)
 }
 
 /// Changes a lease's file without renewing the lease.
@@ -160,8 +165,8 @@ fn amend(dir: &Path, id: Uuid, change: impl FnOnce(&mut LeaseFile)) -> io::Resul
         return Ok(());
     };
     change(&mut file);
-    write(&target, &file)?;
-    renewed_at.map_or(Ok(()), |at| touch(&target, at))
+    let renewed_at = renewed_at.unwrap_or_else(|| file.lease.known_until());
+    write(&target, &file, renewed_at)
 }
 
 /// Keeps an ended lease only as evidence. An expiry is now written too, so that a step of the clock can't undo it.
@@ -208,7 +213,9 @@ pub fn note_revoked_token(dir: &Path, lease: &Lease, now: Timestamp) -> io::Resu
     })
 }
 
-fn write(path: &Path, file: &LeaseFile) -> io::Result<()> {
+/// The file is dated before it gets its name. Otherwise a reader could see the file system's time, and take a running
+/// lease for an expired one, or a lost one for renewed.
+fn write(path: &Path, file: &LeaseFile, renewed_at: Timestamp) -> io::Result<()> {
     let lease = &file.lease;
     let bytes = serde_json::to_vec(file)?;
     if bytes.len() as u64 > MAX_BYTES {
@@ -220,10 +227,12 @@ fn write(path: &Path, file: &LeaseFile) -> io::Result<()> {
         // A server may open thousands at once, and a crash ends them all anyway.
         let new = path.with_extension("tmp");
         files::remove_if_there(&new)?;
-        files::create_new(&new, 0o600)?.write_all(&bytes)?;
+        let mut created = files::create_new(&new, 0o600)?;
+        created.write_all(&bytes)?;
+        created.set_modified(file_time(renewed_at))?;
         return files::rename(&new, path);
     }
-    files::replace(path, 0o600, &bytes)
+    files::replace_dated(path, 0o600, &bytes, file_time(renewed_at))
 }
 
 pub(crate) fn create_dir(path: &Path) -> io::Result<()> {
@@ -305,4 +314,45 @@ pub(crate) fn remove(dir: &Path, id: Uuid) -> io::Result<()> {
     // Remove `open` before `ended`, so that a crash in between can't reopen the lease.
     files::remove_if_there(&path(dir, id, "open"))?;
     files::remove_if_there(&path(dir, id, "ended"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use serde_json::json;
+
+    use super::*;
+
+    /// The file system's own clock may be far from Althing's, as that of a file server can be.
+    #[test]
+    fn a_reader_never_sees_a_lease_with_the_time_of_the_file_system() {
+        let at = Timestamp::EARLIEST.saturating_add(Seconds::DAY);
+        for point in [Point::Run, Point::Gate] {
+            let dir = tempfile::tempdir().unwrap();
+            let dir = dir.path();
+            let lease = json!({
+                "id": Uuid::new_v4(), "point": point, "kind": "model", "subject": "urn:model:triage",
+                "context": {}, "entry": 1, "machine": "ward", "started_at": at, "term_ms": 1_000,
+            });
+            let lease: Lease = serde_json::from_value(lease).unwrap();
+            store(dir, &lease, None, at).unwrap();
+
+            thread::scope(|scope| {
+                let writer = scope.spawn(|| {
+                    for _ in 0..100 {
+                        store(dir, &lease, None, at).unwrap();
+                        resolve(dir, lease.id).unwrap();
+                    }
+                });
+                loop {
+                    let found = load(dir, at).unwrap().remove(0).lease;
+                    assert_eq!((found.last_seen, found.end), (Some(at), None), "{point:?}");
+                    if writer.is_finished() {
+                        break;
+                    }
+                }
+            });
+        }
+    }
 }
