@@ -153,8 +153,8 @@ impl CommandReport for HostReport {
         if let Some(former) = &self.abandons_database_of {
             text.warning(format!(
                 "Machines that read the PostgreSQL database of {0} will not hear of the new host's stops. Once the \
-                 election is won, {0}'s server closes that database. If that server is down, the table's owner has to: \
-                 `ALTER TABLE althing.batches RENAME TO closed_batches`",
+                 election is won, {0}'s server closes that database. If that server is down, the owner of the \
+                 table `batches` has to rename it to `closed_batches`.",
                 escaped(former)
             ));
         }
