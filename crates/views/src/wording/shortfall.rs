@@ -32,11 +32,15 @@ impl GrantShortfall {
         let live = standings.live_grants(question.kind, question.subject, state.at);
         let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, question.context)));
         all.retain(|shortfall| !shortfall.allowed.is_empty());
-        // Sort by the mismatched keys other than the files first. A grant for this environment but other files is a
-        // closer match than a grant for these files in another environment.
+
+        // A grant for another tool says nothing about this call, so it comes last. The files count least: a grant for
+        // this environment but other files is a closer match than a grant for these files in another environment.
+        let tool = question.context.keys().find(|key| key.as_str() == "tool");
         all.sort_by_cached_key(|it| {
+            let is_for_other_tool = tool.is_some_and(|tool| it.allowed.contains_key(tool));
             let keys = it.allowed.keys().filter(|key| key.as_str() != ARTIFACT);
-            (keys.count(), it.allowed.len(), Some(it.grant) != named)
+            let distance = (keys.count(), it.allowed.len());
+            (is_for_other_tool, distance, Some(it.grant) != named)
         });
         all
     }

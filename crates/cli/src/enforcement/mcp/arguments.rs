@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::value::RawValue;
 
-use super::catalog::{ANY_KEY, ArgumentPath, Declared};
+use super::catalog::{ANY_KEY, ArgumentPath, Declared, starts_at};
 use super::message::{Object, folded, scalar};
 use crate::error::CliError;
 use althing::{Context, Scope};
@@ -78,6 +78,10 @@ impl Mappings {
             .map(Self)
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Adds a call's values to `base`. Also returns what to add to a denial, if a value is missing or can't be used.
     pub fn context(
         &self,
@@ -127,20 +131,30 @@ impl Mappings {
         input: &Input<'_>,
         key: &str,
     ) -> Result<(), String> {
+        let values = Vec::from_iter(self.mapped(input, |mapped, _| mapped == key)?);
+        let value = match values.as_slice() {
+            [] => return Ok(()),
+            [value] => value,
+            _ => return Err("the call has several values for it".to_owned()),
+        };
+
         // A server ignores an argument that it does not know, so an agent could add one only to satisfy a grant.
         if let Some(tool) = &input.declared {
             let is_unknown = |mapped: &str, path: &str| mapped == key && !tool.may_have(path);
             if !self.mapped(input, is_unknown)?.is_empty() {
                 return Err("this tool has no such argument".to_owned());
             }
+        } else if self.has_other_arguments(input)? {
+            return Err("the server has not listed this tool's arguments".to_owned());
         }
+        context.set(key, value).map_err(|error| error.to_string())
+    }
 
-        let values = Vec::from_iter(self.mapped(input, |mapped, _| mapped == key)?);
-        match values.as_slice() {
-            [] => Ok(()),
-            [value] => context.set(key, value).map_err(|error| error.to_string()),
-            _ => Err("the call has several values for it".to_owned()),
-        }
+    /// Returns whether the call has an argument that is not mapped, which the server could use in place of one that is.
+    fn has_other_arguments(&self, input: &Input<'_>) -> Result<bool, String> {
+        let arguments = Object::parse(input.arguments.map_or("{}", RawValue::get))?;
+        let is_mapped = |name| self.0.iter().any(|(_, path)| starts_at(path, name));
+        Ok(arguments.fields().any(|(name, _)| !is_mapped(name)))
     }
 
     /// The declared arguments that a limit applies to: those of its `--map`, or else those with its name.

@@ -22,18 +22,22 @@ pub struct Declared {
     pub loops: BTreeSet<(ArgumentPath, ArgumentPath)>,
     /// The top-level arguments that are plain strings, which no server parses as JSON before the tool sees them.
     pub strings: BTreeSet<String>,
+    /// True if the schema leaves the arguments open, as opposed to saying that there are none.
+    is_free_form: bool,
 }
 
 impl Declared {
-    /// Returns whether the tool may take the argument at which a `--map` path starts. A tool that declares none may take
-    /// any.
+    /// Returns whether the tool may take the argument at which a `--map` path starts.
     pub fn may_have(&self, path: &str) -> bool {
-        let start = path.split('.').next().unwrap_or_default();
         let mut arguments = self.paths.iter().filter_map(|declared| declared.first());
-        self.paths.is_empty()
-            || start == ANY_KEY
-            || arguments.any(|name| [path, start, ANY_KEY].contains(&name.as_str()))
+        self.is_free_form || arguments.any(|name| name == ANY_KEY || starts_at(path, name))
     }
+}
+
+/// Returns whether a `--map` path starts at a top-level argument, whose own name may have dots.
+pub fn starts_at(path: &str, argument: &str) -> bool {
+    let start = path.split('.').next().unwrap_or_default();
+    start == ANY_KEY || [path, start].contains(&argument)
 }
 
 /// The tools in one page of a listing. Those whose schema is too large, or refers to another document, are left out.
@@ -48,6 +52,8 @@ pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
             declared: Declared::default(),
         };
         walk.visit(root, &[], 0)?;
+        let takes_others = root.get("properties").is_none() || root["additionalProperties"] == true;
+        walk.declared.is_free_form = takes_others && walk.declared.paths.is_empty();
         Some((tool["name"].as_str()?.to_owned(), walk.declared))
     };
     tools.filter_map(read).collect()

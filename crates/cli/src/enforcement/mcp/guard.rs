@@ -92,6 +92,10 @@ impl Guard {
     ) -> Result<Context, String> {
         let (mut limits, mut allowed) = (BTreeSet::new(), None::<(Context, Decision)>);
         let mut declared = Some(declared);
+        if let Some(declared) = declared.take_if(|_| !self.mappings.is_empty()) {
+            input.declared = declared();
+        }
+
         loop {
             let found = self.mappings.context(base, &input, &limits);
             let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
@@ -112,8 +116,7 @@ impl Guard {
                 return Err(sentences.join(" "));
             }
 
-            let reads_arguments = context != *base || !decision.obligations.is_empty();
-            if let Some(declared) = declared.take_if(|_| reads_arguments) {
+            if let Some(declared) = declared.take_if(|_| !decision.obligations.is_empty()) {
                 input.declared = declared();
             }
 

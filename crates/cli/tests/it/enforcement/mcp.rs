@@ -147,6 +147,8 @@ fn connect(group: &Group, options: &str) -> Running {
         {"name": "dependent", "inputSchema": {"dependentSchemas": {"x": line}}},
         {"name": "remote", "inputSchema": {"$ref": "other.json"}},
         {"name": "parse", "inputSchema": {"properties": {"text": {"type": "string", "contentMediaType": "application/json"}}}},
+        {"name": "wipe", "inputSchema": {"properties": {}}},
+        {"name": "anything", "inputSchema": {"type": "object"}},
         {"name": "usual", "inputSchema": {"properties": {"order": {"default": {"amount": 5000}}}}},
     ]);
     group.0.file("tools.json", tools.to_string());
@@ -349,12 +351,53 @@ fn a_limit_applies_wherever_the_amount_is() {
 fn an_argument_that_the_tool_does_not_declare_satisfies_no_grant() {
     let group = Group::granting("authorize-agent booker --scope city=Oslo");
     let mut mcp = connect(&group, "--map city --map city=text");
-    let search = |arguments: &str| call(&format!(r#"{{"name":"search","arguments":{arguments}}}"#));
+    for (tool, arguments, is_forwarded) in [
+        ("search", json!({"city": "Oslo"}), false),
+        ("search", json!({"text": "Oslo", "page": 2}), true),
+        ("wipe", json!({"city": "Oslo"}), false),
+        ("anything", json!({"city": "Oslo", "page": 2}), true),
+        ("unlisted", json!({"city": "Oslo", "town": "Rome"}), false),
+        ("unlisted", json!({"city": "Oslo"}), true),
+    ] {
+        let message = call(&json!({"name": tool, "arguments": arguments}).to_string());
+        let response = mcp.send(&message).json();
+        let is_done = response["result"]["content"] == "done";
+        assert_eq!(is_done, is_forwarded, "{message}: {response}");
+    }
+}
 
-    let response = mcp.send(&search(r#"{"city":"Oslo"}"#)).json();
-    assert_eq!(response["result"]["isError"], true, "{response}");
-    let response = mcp.send(&search(r#"{"text":"Oslo"}"#)).json();
-    assert_eq!(response["result"]["content"], "done", "{response}");
+#[test]
+fn a_listing_that_never_comes_does_not_let_a_stray_argument_satisfy_a_grant() {
+    let group = Group::granting("authorize-agent booker --scope tool=pay --scope city=Oslo");
+    group.decide("authorize-agent booker --scope tool=search");
+    let mut mcp = group.start("mcp booker --map city -- cat");
+    let stray = pay(r#"{"city":"Oslo","town":"Rome"}"#);
+    assert_eq!(mcp.send(&stray).json()["result"]["isError"], true);
+
+    let unrestricted = stray.replace("pay", "search");
+    assert_eq!(mcp.send(&unrestricted).line(), unrestricted);
+}
+
+#[test]
+fn a_denial_names_the_grant_for_the_tool_that_was_called() {
+    let group = Group::granting("authorize-model other");
+    let grants = [
+        ("search", "--scope city=Oslo", json!({"text": "Rome"})),
+        ("pay", "--scope max_amount=100", json!({"amount": 250})),
+    ]
+    .map(|(tool, scope, arguments)| {
+        let grant = group.decide(&format!(
+            "authorize-agent booker --scope tool={tool} {scope}"
+        ));
+        (grant, json!({"name": tool, "arguments": arguments}))
+    });
+    group.decide("authorize-agent booker --scope tool=cart");
+
+    let mut mcp = connect(&group, "--map city=text");
+    for (grant, params) in grants {
+        let denial = mcp.send(&call(&params.to_string())).line();
+        assert!(denial.contains(&grant[..8]), "{denial}");
+    }
 }
 
 #[test]
