@@ -151,12 +151,12 @@ class Product(GroupTest):
         self.assertEqual(c.vote(admit_q, DENIED)["error"]["code"], "cluster.would-halt")
         self.assertEqual(c.run("status")["kept"], [])
 
-        # It joins late, so its node begins behind its replica.
+        # It joins late, so its node begins behind its replica, and restarts once it has caught up.
         token = a.run("token create q --scope read")["secret"]
         q.run(f"join {a.url} --token {token}")
         q.become_node([a, b, c, d])
         q.serve()
-        wait_until(lambda: q.cluster()["entries"] == a.cluster()["entries"], "the newcomer's node")
+        wait_until(lambda: q.cluster().get("entries") == a.cluster()["entries"], "the newcomer's node")
         c.vote(admit_q)
         d.vote(admit_q)
         q.hears("p")
