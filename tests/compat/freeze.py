@@ -26,6 +26,7 @@ import test_installation_files
 import test_lease_files
 import test_local_files
 import test_offer_files
+import test_outage_files
 import test_pipeline_files
 import test_process_files
 import test_receipt_files
@@ -82,6 +83,11 @@ SCENARIOS = {
     "models": [test_folder_files.file_list],
     "named-logs": [test_anchor_files.named_logs],
     "offers": [test_offer_files.open_revocation],
+    "outages": [
+        test_outage_files.replaced_version,
+        test_outage_files.revoked_token,
+        test_outage_files.expired_certificate,
+    ],
     "pipelines": [test_pipeline_files.pipeline],
     "processes": [test_process_files.waiting_wrapper, test_process_files.poller],
     "receipts": [test_receipt_files.changed_group],
@@ -163,9 +169,27 @@ def postgres(args, work, out):
         tour.decide(machine, f"authorize-model {tour.MODEL}")
         meet_a_second_server(machine)
         write(work / "verified.json", [json.dumps(without_prose(machine.run("verify")))])
-        write(work / "port", [port])
-        subprocess.run([tool("pg_dump"), "--no-owner", "--file", work / "dump.sql", url], check=True)
+        dump(url, port, work)
     shutil.copytree(work, out / "postgres")
+
+
+def moves(args: argparse.Namespace, work: Path, out: Path) -> None:
+    """A host has moved into PostgreSQL, and has then closed the database with a final backup."""
+    host = tour.found_alone(args.althing, work)
+    test_lease_files.enrol(host)
+    host.run("backup in.tar.gz --final")
+
+    port = free_port()
+    with database(port) as url:
+        host.run(f"restore in.tar.gz --moved --ledger {url}")
+        host.run(f"backup out.tar.gz --final --ledger {url}")
+        dump(url, port, work)
+    shutil.copytree(work, out / "moves", ignore=shutil.ignore_patterns("in.tar.gz", "*.sock"))
+
+
+def dump(url: str, port: int, work: Path) -> None:
+    write(work / "port", [port])
+    subprocess.run([tool("pg_dump"), "--no-owner", "--file", work / "dump.sql", url], check=True)
 
 
 def meet_a_second_server(machine: Machine) -> None:
@@ -204,7 +228,7 @@ def authorize_in_cluster(node, member, model):
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (local, python, postgres, cluster)}
+    parts = {part.__name__: part for part in (local, python, postgres, moves, cluster)}
     parts |= {part: partial(scenarios, part=part) for part in SCENARIOS}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")

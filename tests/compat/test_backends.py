@@ -25,8 +25,8 @@ def assert_verified_as_before(home, report):
 
 
 @contextmanager
-def on_its_database(release, target):
-    home = restore(release, "postgres", target)
+def on_its_database(release, target, part="postgres"):
+    home = restore(release, part, target)
     # The local copy of the ledger is found by the database's address.
     with database(port=int((home / "port").read_text())) as url:
         subprocess.run([tool("psql"), "-q", "-v", "ON_ERROR_STOP=1", "--file", home / "dump.sql", url], check=True)
@@ -41,6 +41,18 @@ def test_a_postgres_dump_opens_and_grows(release, tmp_path):
         newcomer.run(tour.CHECK)
         tour.decide(machine, f"revoke-model {tour.MODEL}")
         assert newcomer.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+@pytest.mark.parametrize("release", releases.having("moves"))
+def test_a_closed_postgres_database_allows_nothing_and_its_final_backup_restores(release, tmp_path):
+    with on_its_database(release, tmp_path / "home", "moves") as machine:
+        newcomer = Machine(ALTHING, tmp_path / "newcomer", machine.env)
+        assert json.loads(newcomer.attempt(tour.CHECK).stdout)["error"]["code"] == "upstream.failed"
+
+        machine.run("restore out.tar.gz --moved --ledger moved")
+        assert machine.run(f"{tour.CHECK} --ledger moved")["allowed"]
+        machine.env["ALTHING_LEDGER"] = "moved"
+        assert "database_not_retired" in attention(machine)
 
 
 def has_served_its_database(release):

@@ -26,6 +26,7 @@ RECORD = f"record prediction --subject {MODEL} --context environment=prod --pers
 LEDGER = "althing-ledger"
 FOLDER_MODEL = "urn:model:folder"
 RELEASED_MODEL = "urn:model:released"
+VERSIONED_MODEL = "urn:model:versioned"
 CHECK_FOLDER = f"check {FOLDER_MODEL} --kind model --artifact model"
 
 # Read-only commands for the host's fixture, with their exit codes.
@@ -132,6 +133,8 @@ def run(program, source, work):
         second_import(host)
         pipeline(host, server.url)
         other_stops(host, server)
+        replace_a_running_version(host)
+        server.ask("/v1/status")
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
@@ -390,6 +393,16 @@ def other_stops(host: Machine, server: Server) -> None:
     signer.token = host.run("token create voter --scope read --scope sign --member ada")["secret"]
     assert signer.ask(f"/v1/proposals/{freeze}/votes", {"decision": "approve"})["other_stops"]
     host.run("token revoke voter")
+
+
+def replace_a_running_version(host: Machine) -> None:
+    """Causes an outage: version 2 replaces version 1 while that runs."""
+    first = decide(host, f"authorize-model {VERSIONED_MODEL} --scope version=1")
+    with host.background(wrapped(VERSIONED_MODEL, "--context version=1")) as process:
+        wait_until(lambda: any(it["subject"] == VERSIONED_MODEL for it in host.run("leases")["leases"]), "the lease")
+        decide(host, f"authorize-model {VERSIONED_MODEL} --scope version=2 --replaces {first}")
+        process.wait()
+    assert "outage" in [alert["kind"] for alert in host.run("status")["attention"]]
 
 
 def second_import(host: Machine) -> None:
