@@ -88,7 +88,8 @@ impl Ledger {
             Some(HistoryPoint::Time(time)) => time >= view.state.now,
         };
 
-        match (asked.known, asked.judged) {
+        let judged = asked.judged.or(asked.known.and_then(HistoryPoint::time));
+        match (asked.known, judged) {
             // An answer for a time after the last entry depends on whether entries are missing, which the authorizer
             // knows.
             (_, Some(at)) if is_all && at >= view.state.now => {

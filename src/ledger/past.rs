@@ -32,6 +32,13 @@ impl FromStr for HistoryPoint {
 }
 
 impl HistoryPoint {
+    pub(super) const fn time(self) -> Option<Timestamp> {
+        match self {
+            Self::Seq(_) => None,
+            Self::Time(time) => Some(time),
+        }
+    }
+
     /// Returns whether this point comes before an entry with this number and time.
     #[must_use]
     pub fn is_before(self, seq: u64, timestamp: Timestamp) -> bool {

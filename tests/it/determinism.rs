@@ -18,19 +18,10 @@ use althing::testing::{SignatureMode, StandInVerifier, TestGroup, actions};
 use althing::{Command, Event, Seconds, decide};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
-use proptest::test_runner::{RngSeed, TestRunner};
+use proptest::test_runner::TestRunner;
 
 use crate::rules::{read_step_by_step, story::story};
-use crate::snapshots;
-
-/// The seed is fixed, unless `PROPTEST_RNG_SEED` names another.
-fn seeded(cases: u32) -> ProptestConfig {
-    let mut config = crate::config(cases);
-    if config.rng_seed == RngSeed::Random {
-        config.rng_seed = RngSeed::Fixed(1);
-    }
-    config
-}
+use crate::{seeded, snapshots};
 
 proptest! {
     #![proptest_config(seeded(48))]

@@ -27,6 +27,7 @@ mod guards;
 mod kills;
 mod ledger;
 mod merkle;
+mod moments;
 mod notes;
 mod offers;
 mod older_logs;
@@ -49,7 +50,7 @@ use althing::rules::Command;
 use althing::storage::EntryStore;
 use althing::testing::{SignatureMode, TestGroup};
 use althing::{Action, Decision, Event, ProposalId, Timestamp};
-use proptest::test_runner::{Config, FileFailurePersistence};
+use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 
 /// A proptest configuration whose regressions land in `proptest-regressions/` at the top. `PROPTEST_CASES` asks for
 /// another number of cases.
@@ -63,6 +64,15 @@ fn config(cases: u32) -> Config {
         ))),
         ..default
     }
+}
+
+/// The seed is fixed, unless `PROPTEST_RNG_SEED` names another.
+fn seeded(cases: u32) -> Config {
+    let mut config = config(cases);
+    if config.rng_seed == RngSeed::Random {
+        config.rng_seed = RngSeed::Fixed(1);
+    }
+    config
 }
 
 /// Writes the ledger of a group as its host does: what follows from a statement stands in the same batch.
