@@ -466,7 +466,7 @@ impl GroupOutcome {
         let is_old = |it: &MemberOutcome| it.obstacle == Some(Obstacle::PredatesConfirmations);
         let mut first = self.summary();
         if self.is_unconfirmable() && self.0.iter().any(is_old) {
-            return vec![first + ", because it predates confirmations"];
+            return vec![first + ", because none of their installations was confirming stops yet"];
         }
 
         let mut idle = None;

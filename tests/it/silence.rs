@@ -107,7 +107,7 @@ fn only_a_member_that_had_no_way_to_confirm_is_excused_and_it_never_counts_as_st
 fn the_sentence_says_why_a_member_cannot_confirm() {
     assert_eq!(
         group(&[], Some(10), Some(10)).to_string(),
-        "no member could confirm it, because it predates confirmations"
+        "no member could confirm it, because none of their installations was confirming stops yet"
     );
     assert_eq!(
         group(&[idle("a"), enrols("b", 10)], Some(10), None).to_string(),

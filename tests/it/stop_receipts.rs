@@ -187,7 +187,7 @@ fn a_member_that_could_not_confirm_is_not_overdue_and_not_confirmed() {
     let late = members(vec![enrols(0, decision)]);
     assert_eq!(
         late.to_string(),
-        "no member could confirm it, because it predates confirmations"
+        "no member could confirm it, because none of their installations was confirming stops yet"
     );
     let silent = members(vec![enrols(0, decision - 1)]);
     assert!(silent.needs_attention());
