@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use althing::Decision;
+use serde::Serialize;
 
 use super::Report;
 
 /// The count of a planned vote. See [`Report::tally`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct VoteTally {
     /// The weight that approved.
