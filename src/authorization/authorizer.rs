@@ -132,6 +132,15 @@ impl Authorizer {
         self
     }
 
+    /// The same authorizer, with its clock moved on to the last entry if that is slightly ahead.
+    pub(crate) fn with_time_of_last_entry(&self) -> Self {
+        let mut later = self.clone();
+        if !self.has_future_entries() {
+            later.clock = self.clock.max(self.view.state.now);
+        }
+        later
+    }
+
     /// Decides whether a subject may act now.
     ///
     /// # Errors

@@ -32,7 +32,6 @@ pub(crate) mod presets;
 pub(crate) mod preview;
 pub(crate) mod repeats;
 pub(crate) mod report;
-pub(crate) mod reported;
 pub(crate) mod row;
 pub(crate) mod row_context;
 pub(crate) mod spelling;

@@ -4,12 +4,21 @@
 //! a call has the ledger's verdict on whether the call was allowed. From time to time the member signs an anchor of its
 //! records into the ledger, so that no earlier record can be changed or removed unnoticed (SIGN-7).
 //!
-//! [`PredictionLog`] records a model's predictions, [`Records`] imports the lines of a log, and [`RecordLog`] searches
-//! and verifies the records. The code has four parts: `import` turns the rows of a log into records, `usage` judges and
-//! counts them, `privacy` pseudonymizes and encrypts them, and `store` keeps them on disk.
+//! In the code, `import` and `predictions` turn calls into records, `usage` judges and counts them, `privacy`
+//! pseudonymizes and encrypts them, and `store` keeps them on disk.
+//!
+//! # `Records` or `PredictionLog`?
+//!
+//! | You have | Use |
+//! | --- | --- |
+//! | a model's answer, as values | [`PredictionLog`] |
+//! | lines of a log, an agent's actions, events, or many threads that can't batch | [`Records`] |
+//!
+//! They write one chain, and can be mixed. [`RecordLog`] searches and verifies it.
 
 mod error;
 mod import;
+mod predictions;
 mod privacy;
 mod store;
 mod usage;
@@ -35,9 +44,10 @@ pub use import::preview::{MappingDraft, RecordSurvey, Survey};
 #[doc(hidden)]
 pub use import::repeats::Route;
 pub use import::report::{CallGroup, LogReport, LogWarning};
-pub use import::reported::{Prediction, PredictionLog, RecordedPrediction};
 #[doc(hidden)]
 pub use import::times::Offsets;
+pub use predictions::Prediction;
+pub use predictions::log::{PredictionLog, RecordedPrediction};
 pub use privacy::persons::{forget, pseudonym};
 pub use privacy::sealing::{OpenedRecord, RecordKey};
 pub use store::completeness::Completeness;

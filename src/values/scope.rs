@@ -371,7 +371,13 @@ impl Context {
         self.get(key).or_else(|| self.get(&limited()?))
     }
 
-    fn named(&self, name: &str) -> Option<&str> {
+    pub(crate) fn without(&self, keys: &[&str]) -> Self {
+        let mut rest = self.clone();
+        rest.0.retain(|key, _| !keys.contains(&key.as_str()));
+        rest
+    }
+
+    pub(crate) fn named(&self, name: &str) -> Option<&str> {
         self.get(&ScopeKey(name.into()))
     }
 

@@ -1,9 +1,11 @@
 //! Records through the library: many writers, many persons, any bytes, any history.
 
+mod agreement;
 mod counts;
 mod duplicates;
 mod intervals;
 mod mapping;
+mod predictions;
 mod reading;
 
 use std::collections::BTreeSet;

@@ -493,13 +493,8 @@ impl<'a> LogReader<'a> {
             None => (None, inherited.flatten()),
         };
 
-        if key.is_some() && !self.settings.has_erasable {
-            let settings = Settings {
-                has_erasable: true,
-                ..self.settings.clone()
-            };
-            settings.save(self.ledger)?;
-            self.settings = settings;
+        if key.is_some() {
+            self.settings.note_erasable(self.ledger)?;
         }
         row.check_privacy(is_wanted, key.is_some(), report);
         Ok((pseudonym, key))

@@ -36,10 +36,11 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
 /// [`RecordLog::forget`](crate::records::RecordLog::forget) also records the erasure.
 ///
 /// # Errors
-/// [`RecordsError`] if the keys can't be written, or another process holds the write lock for longer than `wait`.
+/// [`RecordsError`] if the directory has neither a ledger nor records, the keys can't be written, or another process
+/// holds the write lock for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let until = erased_until(ledger, person, system_time());
-    let _lock = RecordBook::open(ledger, wait)?;
+    let _lock = RecordBook::open_for_erasure(ledger, wait)?;
     super::erasures::destroy(ledger, person, until)?;
     Ok(())
 }

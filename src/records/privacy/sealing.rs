@@ -270,12 +270,25 @@ impl<'a> OpenedRecord<'a> {
     }
 
     /// Returns the hash of the input, unless there was none or it was erased.
-    pub(crate) fn input(&self) -> Option<Digest> {
-        let hash = match &self.content {
-            Some(content) => content.fields.get("input")?.as_str()?,
-            None => self.stored.input?.trim_matches('"'),
-        };
-        hash.parse().ok()
+    #[must_use]
+    pub fn input(&self) -> Option<Digest> {
+        match self.sealed_field("input") {
+            Some(hash) => hash.parse().ok(),
+            None => self.stored.input(),
+        }
+    }
+
+    /// Returns a field that was moved into the ciphertext.
+    pub(crate) fn sealed_field(&self, name: &str) -> Option<&str> {
+        self.content.as_ref()?.fields.get(name)?.as_str()
+    }
+
+    /// Returns whether the call had this output. If that was too long to keep, its hash decides.
+    pub(crate) fn has_output(&self, output: &str) -> bool {
+        match self.sealed_field("cut").or(self.stored.cut) {
+            Some(hash) => hash.trim_matches('"') == Digest::of(output.as_bytes()).to_string(),
+            None => self.output() == output,
+        }
     }
 
     /// Returns whether the call's input has this hash. It is false if the content was erased or its key is elsewhere.

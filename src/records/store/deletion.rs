@@ -59,7 +59,8 @@ impl std::fmt::Debug for RecordDeletion {
 
 impl RecordDeletion {
     /// Finds the files in which every record was recorded before a time, and verifies the log as
-    /// [`verify`](crate::records::verify) does.
+    /// [`verify`](crate::records::verify) does. Deleting can hide that a chain was replaced, so in a group of
+    /// several members, call `Node::verify_records` first.
     ///
     /// # Errors
     /// [`RecordsError`].

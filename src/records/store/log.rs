@@ -38,6 +38,17 @@ pub enum VerifyLogError {
     Anchor(Box<RecordsAnchor>),
 }
 
+impl VerifyLogError {
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Records(error) => error.code(),
+            Self::Anchor(_) => "records.other",
+        }
+    }
+}
+
 /// The records in a ledger directory. To add to them, use [`Records`](crate::records::Records).
 #[derive(Debug, Clone)]
 pub struct RecordLog {
@@ -129,7 +140,8 @@ impl RecordLog {
     /// Verifies the chain, and checks it against the anchors that `owners` signed under `name`
     /// (by default the log's own) and against the anchor that this directory remembers.
     ///
-    /// Anyone who can rewrite the records can also delete the remembered anchor, so an auditor should name the owner.
+    /// Anyone who can rewrite the records can also delete the remembered anchor and rename the log, so an auditor should
+    /// give both the owner and the name. If the group has only ever had one member, that is the default owner.
     ///
     /// # Errors
     /// [`VerifyLogError`].
@@ -168,7 +180,8 @@ impl RecordLog {
         // Only the latest anchor of a log can identify it, or go into a receipt.
         let matching = audit.verified.clone();
         audit.verified.anchors.retain(|it| !earlier.contains(it));
-        let expected = self.expected_anchors(state, owners, name, &audit.verified.anchors)?;
+        let owners = Self::owners(state, owners);
+        let expected = self.expected_anchors(state, &owners, name, &audit.verified.anchors)?;
         let predecessors = earlier.iter().filter(|anchor| {
             let mut latest = expected.iter();
             latest.any(|it| it.node == anchor.node && it.log == anchor.log)
@@ -190,6 +203,17 @@ impl RecordLog {
 
         AnchorMemory::load(&self.ledger).update(&self.ledger, state, &audit.verified);
         Ok(audit)
+    }
+
+    /// Returns the members that were named, or else the only member that the group has ever had.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn owners(state: &State, named: &[NodeId]) -> Vec<NodeId> {
+        let mut ever = state.members.ever();
+        match (named, ever.next(), ever.next()) {
+            ([], Some((only, _)), None) => vec![only],
+            _ => named.to_vec(),
+        }
     }
 
     /// Returns the latest anchors that the records have to match: those that this directory knows to be its own, and
@@ -314,7 +338,7 @@ impl RecordLog {
         self.open_with(record, &mut None)
     }
 
-    fn open_with<'a>(
+    pub(crate) fn open_with<'a>(
         &self,
         record: &StoredRecord<'a>,
         keys: &mut Option<PersonKeys>,
@@ -338,7 +362,8 @@ impl RecordLog {
     /// pseudonym. Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
     ///
     /// # Errors
-    /// [`RecordsError`]. On a full disk, the keys may be destroyed without the record.
+    /// [`RecordsError`], also if the directory has neither a ledger nor records. On a full disk, the keys may be
+    /// destroyed without the record.
     pub fn forget(
         &self,
         person: &str,
@@ -346,7 +371,7 @@ impl RecordLog {
         now: Timestamp,
     ) -> Result<bool, RecordsError> {
         let until = crate::records::privacy::persons::erased_until(&self.ledger, person, now);
-        let mut book = RecordBook::open(&self.ledger, wait)?;
+        let mut book = RecordBook::open_for_erasure(&self.ledger, wait)?;
         erasures::erase(&self.ledger, &mut book, person, (now, until))
     }
 }

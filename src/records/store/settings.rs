@@ -53,6 +53,19 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Notes that the log has encrypted records, before the first of them is written.
+    pub(crate) fn note_erasable(&mut self, ledger: &Path) -> Result<(), RecordsError> {
+        if !self.has_erasable {
+            let noted = Self {
+                has_erasable: true,
+                ..self.clone()
+            };
+            noted.save(ledger)?;
+            *self = noted;
+        }
+        Ok(())
+    }
+
     /// The settings of a log without the file, unless its records show that it had one.
     pub(crate) fn unless_lost(ledger: &Path) -> Result<Self, RecordsError> {
         let settings = Self::of_records(ledger)?;

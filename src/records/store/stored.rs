@@ -9,7 +9,9 @@ use crate::records::import::log_line::unquoted;
 use crate::records::{RecordEvent, RecordKind, RecordMark, RecordsError, is_late};
 use crate::rules::grants::CheckReason;
 use crate::values::canonical::ObjectReader;
-use crate::values::id::GrantId;
+use crate::values::digest::Digest;
+use crate::values::id::{GrantId, Subject};
+use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
 /// A record on the chain, borrowed from its line.
@@ -27,6 +29,7 @@ pub struct StoredRecord<'a> {
     // Canonical JSON, so that equal values have equal text.
     pub(crate) about: Option<&'a str>,
     pub(crate) context: Option<&'a str>,
+    pub(crate) cut: Option<&'a str>,
     pub(crate) grant: Option<&'a str>,
     pub(crate) model: Option<&'a str>,
     output: &'a str,
@@ -57,7 +60,7 @@ impl<'a> StoredRecord<'a> {
         // The reader only moves forward, so fields must be read in their canonical order.
         let mut data = ObjectReader::new(line.data);
         let (about, context) = (data.string("about"), data.value("context"));
-        data.string("cut");
+        let cut = data.string("cut");
         let happened_at = data.string("happened_at")?.trim_matches('"');
         let input = data.string("input");
         let (mut grant, mut reason) = (None, None);
@@ -82,6 +85,7 @@ impl<'a> StoredRecord<'a> {
             reason,
             about,
             context,
+            cut,
             grant,
             model: data.string("model"),
             output: data.string("output")?,
@@ -120,7 +124,45 @@ impl<'a> StoredRecord<'a> {
         unquoted(self.grant?).parse().ok()
     }
 
-    /// The imported row, without the fields that were extracted from it.
+    /// The model or agent that the call was judged as.
+    #[must_use]
+    pub fn subject(&self) -> Option<Subject> {
+        unquoted(self.subject?).parse().ok()
+    }
+
+    /// The model's version.
+    #[must_use]
+    pub fn version(&self) -> Option<Cow<'a, str>> {
+        self.version.map(unquoted)
+    }
+
+    /// The context that the call was judged by.
+    #[must_use]
+    pub fn context(&self) -> Context {
+        let stored = marks::strip(self.context.unwrap_or("{}"));
+        serde_json::from_str(&stored).unwrap_or_default()
+    }
+
+    /// The request id.
+    #[must_use]
+    pub fn request(&self) -> Option<Cow<'a, str>> {
+        self.request.map(unquoted)
+    }
+
+    /// The person's [pseudonym](crate::records::RecordLog::pseudonyms).
+    #[must_use]
+    pub fn person(&self) -> Option<Digest> {
+        unquoted(self.person?).parse().ok()
+    }
+
+    /// The hash of the input. An erasable record shows it only once it is [opened](crate::records::RecordLog::open).
+    #[must_use]
+    pub fn input(&self) -> Option<Digest> {
+        unquoted(self.input?).parse().ok()
+    }
+
+    /// A prediction's output, or the imported row without the fields that were extracted from it. In an erasable
+    /// record, this is ciphertext.
     #[must_use]
     pub fn output(&self) -> Cow<'a, str> {
         unquoted(self.output)

@@ -92,10 +92,12 @@ pub struct RecordCounts {
 /// Verifies the whole chain, and judges its calls again by `state`, which should have its [deadlines
 /// applied](State::settled).
 ///
+/// In a group that has ever had several members, this does not notice a chain that was replaced as a whole. To rule that
+/// out, call `Node::verify_records` in `althing-hosting`, or give [`RecordLog::audit`] both the owner and the name.
+///
 /// # Errors
 /// [`RecordsError`] for the first line that was changed, removed or inserted, and [`RecordsError::Missing`] if the
-/// records no longer match the anchor that this directory remembers. [`RecordLog::verify`] also checks a given member's
-/// anchor.
+/// records no longer match the anchor of the group's only member, or the one that this directory remembers.
 pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
     RecordLog::at(ledger)
         .verify(state, &[], None)
@@ -198,9 +200,7 @@ impl VerdictCounts {
         match record.reason {
             None => {}
             Some(CheckReason::Granted) => {
-                self.recalled += u64::from(
-                    !was_allowed() && !crate::records::import::reported::has_earlier_grant(record),
-                );
+                self.recalled += u64::from(!was_allowed() && !judgement::has_earlier_grant(record));
             }
             Some(_) if record.has(RecordMark::Unjudged) => self.unjudged += 1,
             Some(_) => self.denied += 1,

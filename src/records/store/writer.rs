@@ -54,7 +54,8 @@ type PositionValue = Box<dyn FnOnce(&LogReport) -> String + Send>;
 
 /// A handle for recording what a member's models and agents did, each call with the ledger's verdict.
 ///
-/// Clones share one writer, and can be used from any thread. Other processes may write to the same log.
+/// Clones share one writer, and can be used from any thread. Other processes may write to the same log. For a
+/// model's answers, [`PredictionLog` may suit you better](crate::records#records-or-predictionlog).
 ///
 /// ```no_run
 /// use althing::records::{LogForm, RecordKind};

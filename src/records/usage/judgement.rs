@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::authorization::{Authorizer, LocalDenial, Question, RevokedAgents, Unavailable};
 use crate::records::import::row::Doubt;
 use crate::records::store::marks::Marks;
-use crate::records::{RecordKind, RecordMark};
+use crate::records::{RecordKind, RecordMark, StoredRecord};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
@@ -107,7 +107,36 @@ pub(crate) fn in_history(
     (verdict.is_allowed(), period)
 }
 
+/// Returns whether a record was imported with a grant of an earlier ledger, which this ledger does not know. Only such
+/// records name a grant as of entry 1, the founding.
+pub(crate) fn has_earlier_grant(record: &StoredRecord<'_>) -> bool {
+    record
+        .line
+        .data
+        .contains(r#""judgement":{"entry":1,"grant":"#)
+}
+
 impl Judgement {
+    /// The verdict of the ledger that this one was migrated from. Entry 1, the founding, names that ledger's head.
+    pub(crate) const fn of_earlier_ledger(grant: Option<GrantId>) -> Self {
+        let reason = match grant {
+            Some(_) => CheckReason::Granted,
+            None => CheckReason::NoGrant,
+        };
+        Self {
+            entry: 1,
+            grant,
+            reason,
+        }
+    }
+
+    pub(crate) const fn allowing_grant(self) -> Option<GrantId> {
+        match self.reason {
+            CheckReason::Granted => self.grant,
+            _ => None,
+        }
+    }
+
     /// Judges a call as of the time `at`, and adds any marks that follow from the answer to `marks`.
     pub(crate) fn authorize(
         authorizer: &Authorizer,

@@ -220,9 +220,9 @@ fn owners(
     if let Some(name) = &asked.member {
         return Ok(vec![resolve::member(state, name)?]);
     }
-    let ever = Vec::from_iter(state.members.ever().map(|(node, _)| node).take(2));
-    if ever.len() == 1 {
-        return Ok(ever);
+    let implied = RecordLog::owners(state, &[]);
+    if !implied.is_empty() {
+        return Ok(implied);
     }
 
     let keys = session.keys().list()?;
@@ -317,7 +317,7 @@ impl From<VerifyLogError> for CliError {
     fn from(error: VerifyLogError) -> Self {
         match error {
             VerifyLogError::Records(error) => error.into(),
-            error => Self::new(ExitReason::Mismatch, "records.other", error.to_string())
+            error => Self::new(ExitReason::Mismatch, error.code(), error.to_string())
                 .hint("if another machine anchors under that name, give this log its own with `althing serve --record-log NAME`, or with --log; if the disk was put back from a snapshot, run `althing restore --in-place`; otherwise it was altered"),
         }
     }

@@ -1,0 +1,204 @@
+//! Retries, times and erasures of predictions.
+
+use althing::authorization::Question;
+use althing::records::{
+    Prediction, PredictionLog, RecordDeletion, RecordLog, RecordQuery, RecordsError, forget,
+    pseudonym,
+};
+use althing::testing::{TestGroup, actions};
+use althing::{Command, Context, Decision, Digest, GrantKind, Seconds};
+use serde_json::json;
+
+use super::{Machine, WAIT};
+
+fn context(key: &str, value: &str) -> Context {
+    let mut context = Context::default();
+    context.set(key, value).unwrap();
+    context
+}
+
+/// Ana's request `r1`.
+fn call(model: &str, version: &str, input: &[u8], output: &str) -> Prediction {
+    let version = version.parse().unwrap();
+    Prediction::new(
+        actions::model(model),
+        version,
+        Digest::of(input),
+        output.into(),
+    )
+    .with_context(context("env", "prod"))
+    .with_request(Some("r1".parse().unwrap()))
+    .with_person(Some("ana".parse().unwrap()))
+}
+
+fn original() -> Prediction {
+    call("triage", "1", b"pulse", "0.5")
+}
+
+#[test]
+fn a_retry_is_a_conflict_only_if_the_record_still_shows_a_difference() {
+    // Whether it is a conflict before an erasure, and after it.
+    for (retry, expected) in [
+        (original(), [false, false]),
+        (
+            original().with_time(TestGroup::default().now),
+            [false, false],
+        ),
+        (call("triage", "1", b"other", "0.5"), [true, false]),
+        (call("triage", "1", b"pulse", "0.9"), [true, false]),
+        (call("triage", "2", b"pulse", "0.5"), [true, true]),
+        (call("dosage", "1", b"pulse", "0.5"), [true, true]),
+        (
+            original().with_context(context("env", "test")),
+            [true, true],
+        ),
+    ] {
+        let machine = Machine::new();
+        let records = RecordLog::at(machine.path());
+        records.set_erasable(true, WAIT).unwrap();
+        let mut log = PredictionLog::of(&machine.ledger).unwrap();
+
+        let batch = [original(), retry];
+        let first = log.append_once(&batch, &machine.ledger).unwrap();
+        assert_eq!(log.last_number(), 1);
+        records.forget("ana", WAIT, machine.ledger.now()).unwrap();
+        let second = log.append_once(&batch, &machine.ledger).unwrap();
+
+        for (retried, is_conflict) in [first[1], second[1]].into_iter().zip(expected) {
+            assert_eq!(retried.is_conflict, is_conflict, "{:?}", batch[1]);
+            assert_eq!(
+                (retried.is_new, retried.hash, retried.grant),
+                (false, first[0].hash, first[0].grant)
+            );
+        }
+    }
+}
+
+#[test]
+fn an_identical_retry_matches_an_older_record_that_keeps_less() {
+    let long = "x".repeat(1 << 20);
+    for is_erasable in [false, true] {
+        for prediction in [
+            original(),
+            call("triage", "1", b"pulse", &long),
+            original().with_context(context("althing.ext", "1 event")),
+            original().with_request(Some("sha256:1".parse().unwrap())),
+        ] {
+            let machine = Machine::new();
+            RecordLog::at(machine.path())
+                .set_erasable(is_erasable, WAIT)
+                .unwrap();
+            let mut log = PredictionLog::of(&machine.ledger).unwrap();
+
+            // Like the releases up to 0.1.8, an import adds no version to the context.
+            let batch = [prediction];
+            log.import(&batch, machine.ledger.now()).unwrap();
+            let retry = log.append_once(&batch, &machine.ledger).unwrap()[0];
+            assert_eq!((retry.is_new, retry.is_conflict), (false, false));
+        }
+    }
+}
+
+#[test]
+fn a_request_whose_record_was_pruned_is_new_again() {
+    let machine = Machine::new();
+    let mut log = PredictionLog::of(&machine.ledger).unwrap();
+    let mut is_new = || log.append_once(&[original()], &machine.ledger).unwrap()[0].is_new;
+    assert_eq!([is_new(), is_new()], [true, false]);
+
+    let later = machine.ledger.now().saturating_add(Seconds::days(70));
+    let deletion = RecordDeletion::find(machine.path(), later, later, WAIT).unwrap();
+    deletion.carry_out(later).unwrap();
+    assert!(is_new());
+}
+
+#[test]
+fn a_prediction_gets_the_verdict_of_its_answer_even_if_the_hosts_clock_is_faster() {
+    let mut group = TestGroup::of(&[1]);
+    group.pass(&[0], actions::authorize("triage"));
+    let now = group.tick();
+    group.wait(30);
+    let revocation = group.propose(0, actions::revoke("triage"));
+    let machine = Machine::of(&group);
+
+    let (model, context) = (actions::model("triage"), Context::default());
+    let ask = || {
+        *machine.clock.lock().unwrap() = now;
+        let question = Question::new(GrantKind::Model, &model, &context);
+        machine
+            .ledger
+            .authorizer()
+            .unwrap()
+            .authorize(question)
+            .unwrap()
+    };
+    let before = ask();
+    let ballot = group.ballot(0, revocation, Decision::Approve);
+    *machine.clock.lock().unwrap() = group.now;
+    machine.ledger.submit(Command::Vote(ballot)).unwrap();
+    let after = ask();
+    assert!(before.is_allowed() && !after.is_allowed());
+
+    let batch = [
+        original().with_time(before.at()),
+        original().with_time(after.at()),
+        original(),
+    ];
+    let mut log = PredictionLog::of(&machine.ledger).unwrap();
+    let recorded = log.append(&batch, &machine.ledger).unwrap();
+    assert!(
+        recorded
+            .iter()
+            .map(|it| it.grant.is_some())
+            .eq([true, false, false])
+    );
+    assert_eq!(machine.column("happened_at"), vec![json!(now); 3]);
+}
+
+#[test]
+fn a_stored_record_returns_what_its_prediction_set() {
+    let machine = Machine::new();
+    let mut log = PredictionLog::of(&machine.ledger).unwrap();
+    log.append(&[original()], &machine.ledger).unwrap();
+
+    let mut judged_context = context("env", "prod");
+    judged_context.set("version", "1").unwrap();
+    let mut count = 0;
+    let found = RecordQuery::default().search::<RecordsError>(machine.path(), |record| {
+        assert_eq!(record.subject(), Some(actions::model("triage")));
+        assert_eq!(record.version().unwrap(), "1");
+        assert_eq!(record.input(), Some(Digest::of(b"pulse")));
+        assert_eq!(record.output(), "0.5");
+        assert_eq!(record.context(), judged_context);
+        assert_eq!(record.request().unwrap(), "r1");
+        assert_eq!(
+            Some(record.person().unwrap()),
+            pseudonym(machine.path(), "ana")?
+        );
+        count += 1;
+        Ok(())
+    });
+    found.unwrap();
+    assert_eq!(count, 1);
+}
+
+#[test]
+fn a_person_is_forgotten_only_in_a_directory_with_a_ledger_or_records() {
+    let machine = Machine::new();
+    let mut apart = PredictionLog::open(&machine.path().join("apart"), WAIT).unwrap();
+    apart.append(&[original()], &machine.ledger).unwrap();
+
+    for (name, expected) in [
+        ("", true),
+        ("apart", true),
+        ("mistyped", false),
+        ("ledger", false),
+        ("apart/records", false),
+    ] {
+        let dir = machine.path().join(name);
+        let recorded = RecordLog::at(&dir).forget("ana", WAIT, machine.ledger.now());
+        assert_eq!(recorded.is_ok(), expected, "{name}");
+        assert_eq!(forget(&dir, "ana", WAIT).is_ok(), expected, "{name}");
+        assert_eq!(dir.join("records").exists(), expected, "{name}");
+    }
+}
