@@ -43,7 +43,11 @@ pub enum SignError {
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The key does not belong to a member.
-    #[error("no member votes with this key{}", if *was_known { " any more: it was replaced by another" } else { "" })]
+    #[error("{}", if *was_known {
+        "no member votes with this key any more: it was replaced by another"
+    } else {
+        "this key can't sign that for any member: a vote needs a member's voting key, and an anchor its machine key"
+    })]
     NoMember {
         /// Whether it belonged to a member in the past.
         was_known: bool,
@@ -66,6 +70,13 @@ pub enum SignError {
     /// The ledger's head can't be encoded as a checkpoint.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
+}
+
+/// Returns whether a key was a member's, and is now neither a voting key nor a machine key.
+fn is_former_key(key: &PublicKey, state: &State) -> bool {
+    let mut members = state.members.iter();
+    let is_current = members.any(|(_, it)| [it.voting_key(), it.head_key()].contains(&Some(key)));
+    state.members.knows_key(key) && !is_current
 }
 
 impl SignError {
@@ -160,7 +171,7 @@ impl JournaledKey {
                 name: left.name.to_string(),
             },
             None => SignError::NoMember {
-                was_known: state.members.knows_key(key),
+                was_known: is_former_key(key, state),
             },
         })
     }
@@ -173,7 +184,7 @@ impl JournaledKey {
         let mut signers = state.head_signers().into_iter();
         let signer = signers.find(|it| it.key == *self.key.public_key());
         signer.map(|it| it.node).ok_or_else(|| SignError::NoMember {
-            was_known: state.members.knows_key(self.key.public_key()),
+            was_known: is_former_key(self.key.public_key(), state),
         })
     }
 

@@ -72,7 +72,9 @@ pub mod internal {
     pub use crate::changes::Changes;
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::node::cosigning::CheckpointKeeper;
-    pub use crate::node::{AbandonedDatabase, HostAbsence, StopSummary, UnrecordedAnchor};
+    pub use crate::node::{
+        AbandonedDatabase, AnchorProgress, HostAbsence, NextAnchor, StopSummary,
+    };
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Plans, Replication,

@@ -47,7 +47,7 @@
 //! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and work out how far it has come |
 //! | `actions/stop_wording.rs` | puts that into words |
 //! | [`submit`] | sends signed statements to this ledger, the host or the cluster |
-//! | [`anchors`] | keeps a closing host's anchor for its next start |
+//! | [`anchors`] | anchors the records in the ledger, and verifies them against their anchors |
 //! | [`gate`] | checks whether the host may write: its key, its history, its clock and its wait after starting |
 //! | [`record`] | writes to the host's ledger; no other file submits statements to it |
 //!
@@ -146,7 +146,7 @@ use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 pub use actions::{
     AlsoSigned, Committed, OtherStop, Plans, StopOutcome, StopRequest, StopSummary, Submission,
 };
-pub use anchors::UnrecordedAnchor;
+pub use anchors::{AnchorProgress, NextAnchor};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, note_move_to_database, set_original};
 pub use election::{Election, check_address};

@@ -7,6 +7,8 @@
     reason = "tests change files, and fail loudly"
 )]
 
+#[path = "embedded/anchors.rs"]
+mod anchors;
 #[path = "embedded/clocks.rs"]
 mod clocks;
 #[path = "../examples/nodes/events.rs"]

@@ -14,11 +14,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::records::{Preset, RecordDeletion, RecordLog};
+use althing::Refusal;
+use althing::records::{Preset, RecordDeletion};
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
-use althing::{Command, Refusal};
-use althing_hosting::internal::{Replication, UnrecordedAnchor, codes};
+use althing_hosting::internal::{NextAnchor, codes};
 use althing_views::layout::{self, plural};
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
@@ -179,27 +179,14 @@ fn sign_head(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     sign(&anchor.signing, session, output, |state, now| {
-        let log = RecordLog::at(session.dir()?);
-        let machine = session.own_head_key(anchor.signing.signer.as_deref(), state)?;
-        let node = machine.head_signer(state)?;
-        let verified = log.verify(state, &[node], anchor.log.as_ref())?;
-        let name = log.name_or(anchor.log.as_ref(), state)?;
+        let key = session.own_head_key(anchor.signing.signer.as_deref(), state)?;
+        let next = NextAnchor::with_key(session.node()?, key, anchor.log.as_ref(), state)?;
+        let tree = next.verify(state)?;
         session.confirm(&format!(
             "You sign the head of {}.\n",
-            plural(verified.tree.size as usize, "record")
+            plural(tree.size as usize, "record")
         ))?;
-
-        // The ledger takes only one anchor of these records, and a closing server may have signed it already.
-        let unrecorded = Replication::of(session.node()?).unrecorded_anchor(node, &name, state);
-        if let Some(UnrecordedAnchor::Kept(kept)) = unrecorded
-            && kept.content().root == verified.tree.root
-        {
-            return Ok(Command::AnchorRecords(*kept));
-        }
-
-        let signed = machine.anchor(name, verified.tree, state, now)?;
-        log.bind(state, signed.content());
-        Ok(Command::AnchorRecords(signed))
+        Ok(next.sign(tree, state, now)?)
     })
     .map_err(explain_unrecorded)
 }

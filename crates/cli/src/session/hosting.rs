@@ -125,6 +125,7 @@ impl From<NodeError> for CliError {
             NodeError::Unavailable(error) => error.into(),
             NodeError::NoSuchPoint(error) => error.into(),
             NodeError::Name(error) => error.into(),
+            NodeError::Records(error) => error.into(),
             error => {
                 let exit = match error.reason() {
                     Some(Reason::Copy | Reason::ClusterNode) => ExitReason::NoAuthority,

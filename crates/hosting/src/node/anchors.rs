@@ -1,25 +1,277 @@
-//! Anchors that wait in the outbox.
+//! Anchors the records in the ledger, and verifies them against their anchors (SIGN-7).
 
 use std::slice;
 use std::sync::atomic::Ordering::SeqCst;
 
-use super::{NodeError, Replication};
+use super::{Node, NodeError, Replication};
+use crate::error::CopyError;
+use crate::machine_key::MachineKey;
 use crate::protocol::queue::QueueStatus;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::statements::is_recorded;
 use crate::store::installation::guards;
 use crate::store::queue;
+use althing::ledger::signing::JournaledKey;
+use althing::records::{RecordAudit, RecordLog, RecordsError, VerifyLogError};
 use althing::rules::statements::RecordsAnchor;
+use althing::storage::LockTimeout;
+use althing::values::merkle::TreeRoot;
 use althing::values::slug::Slug;
-use althing::{Command, NodeId, Signed, State};
+use althing::{Command, NodeId, Seconds, Signed, State, Timestamp};
 
-/// An anchor that was signed, and that the ledger does not show.
-#[derive(Debug)]
-pub enum UnrecordedAnchor {
-    /// It is recorded as soon as the host takes anchors.
-    Kept(Box<Signed<RecordsAnchor>>),
-    /// It needs a new signature, as after a key rotation.
-    Lost,
+/// How many statements of a member's daily budget (CON-16) frequent anchors must leave for proposals. Without this
+/// reserve, a service that keeps restarting could use up the whole budget.
+const RESERVE: u32 = 50;
+
+/// How many statements even a log's daily anchor leaves, so that a member with many machines can still sign a stop.
+const DAILY_RESERVE: u32 = 20;
+
+impl Node {
+    /// Verifies the records beside the ledger, and signs their head into the ledger with the member's machine key. After
+    /// that, [`verify_records`](Self::verify_records) notices any change to them. Call it daily and at shutdown.
+    ///
+    /// Each of a member's machines needs its own `name`. The call also succeeds if there is nothing new, or if an anchor
+    /// is kept until the host answers. No further anchor is signed while one is kept.
+    ///
+    /// # Errors
+    /// `records.other` if the records don't match an earlier anchor, and `key.no-machine` without a member's
+    /// [keys](crate::NodeBuilder::keys). `records.anchor-reserve` if the member needs the rest of today's statements for
+    /// proposals and stops.
+    pub fn anchor_records(&self, name: &Slug) -> Result<(), NodeError> {
+        let mut next = NextAnchor::of(self, Some(name))?;
+        // A program that doesn't follow the host would never send a kept anchor.
+        if let Some(kept) = next.kept.take() {
+            if next.deliver(Command::AnchorRecords(kept), false)? == AnchorProgress::Kept {
+                return Ok(());
+            }
+            next = NextAnchor::of(self, Some(name))?;
+        }
+
+        // Verification by the command and the server goes by the saved name. Renaming a log that has anchors would hide
+        // changes from them.
+        let state = self.ledger().state()?;
+        let saved_name = next.log.name(&state)?;
+        let needs_name =
+            saved_name != next.name && last_anchor(&state, next.member, &saved_name).is_none();
+
+        next.submit(false)?;
+        if needs_name {
+            next.log.set_name(name.clone(), LockTimeout::default())?;
+        }
+        Ok(())
+    }
+
+    /// Verifies the records beside the ledger against the anchors that this node's member signed under `name`. The caller
+    /// supplies the name, because a forged log could call itself anything.
+    ///
+    /// This proves nothing about the records that the result's `completeness` counts as `not_anchored`, `pruned` or
+    /// `lost`. An auditor without keys gives [`RecordLog::audit`] the owner and the name instead.
+    ///
+    /// # Errors
+    /// [`NodeError::Records`] if the records were changed, `records.not-anchored` unless one of those anchors matches,
+    /// and `key.no-machine` without a member's [keys](crate::NodeBuilder::keys).
+    pub fn verify_records(&self, name: &Slug) -> Result<RecordAudit, NodeError> {
+        let state = self.ledger().state()?;
+        let member = self.anchor_key(&state)?.head_signer(&state)?;
+        let audit = RecordLog::at(self.dir()).audit(&state, &[member], Some(name))?;
+
+        // The audit also accepts an anchor whose records have all been pruned, which nothing can be compared with.
+        let has_match = audit.verified.anchors.iter().any(|it| it.node == member);
+        if audit.member == Some(member) && has_match {
+            return Ok(audit);
+        }
+        let reason = Reason::Guarded {
+            code: "records.not-anchored",
+            hint: "check the name; if the log is new, restored or pruned, anchor it first",
+        };
+        let member = state.members.name_of(member);
+        Err(reason.because(format!(
+            "the ledger has no anchor of these records that {member} signed as `{name}`"
+        )))
+    }
+
+    /// The key is looked up each time, because it may have been rotated since the node was opened.
+    fn anchor_key(&self, state: &State) -> Result<JournaledKey, NodeError> {
+        if let Some(keys) = &self.settings.keys
+            && let Some(key) = MachineKey::of_member(keys, state).map_err(CopyError::from)?
+        {
+            return Ok(key.open()?);
+        }
+        let reason = Reason::Guarded {
+            code: "key.no-machine",
+            hint: "open the node with the key directory that has the member's current key in `machines`",
+        };
+        Err(reason.because("anchors need a member's machine key, and this node has none"))
+    }
+}
+
+/// What became of an attempt to anchor the records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AnchorProgress {
+    /// No anchor was needed.
+    NotNeeded,
+    /// The anchor is in the ledger.
+    Recorded,
+    /// An anchor waits in the outbox.
+    Kept,
+}
+
+/// The steps to a log's next anchor. The server adds a schedule to them, and the command line a question.
+pub struct NextAnchor<'a> {
+    node: &'a Node,
+    log: RecordLog,
+    key: JournaledKey,
+    member: NodeId,
+    /// The name that the caller gave, if any.
+    given_name: Option<&'a Slug>,
+    /// The name to sign, which changes with each restore.
+    name: Slug,
+    /// An anchor that is recorded as soon as the host takes anchors.
+    kept: Option<Signed<RecordsAnchor>>,
+    /// The log's last anchor in the ledger.
+    pub last: Option<RecordsAnchor>,
+    /// True if a queued anchor needs a new signature, as after a key rotation.
+    pub replaces_lost: bool,
+    /// True if the member can spare a statement for this anchor today.
+    pub is_affordable: bool,
+}
+
+impl<'a> NextAnchor<'a> {
+    /// An anchor with the current machine key of the node's member.
+    pub fn of(node: &'a Node, name: Option<&'a Slug>) -> Result<Self, NodeError> {
+        let state = node.ledger().state()?;
+        Self::with_key(node, node.anchor_key(&state)?, name, &state)
+    }
+
+    /// An anchor with a key that the user has chosen.
+    pub fn with_key(
+        node: &'a Node,
+        key: JournaledKey,
+        given_name: Option<&'a Slug>,
+        state: &State,
+    ) -> Result<Self, NodeError> {
+        let log = RecordLog::at(node.dir());
+        let member = key.head_signer(state)?;
+        let name = log.name_or(given_name, state)?;
+        let last = last_anchor(state, member, &name).cloned();
+
+        let now = node.ledger().now().max(state.now);
+        let statements_left = state
+            .members
+            .get(member)
+            .map_or(0, |it| it.statements_left(now));
+        let is_daily = last
+            .as_ref()
+            .is_none_or(|last| last.anchored_at.saturating_add(Seconds::DAY) <= now);
+        let reserve = if is_daily { DAILY_RESERVE } else { RESERVE };
+
+        let mut next = Self {
+            node,
+            log,
+            key,
+            member,
+            given_name,
+            name,
+            kept: None,
+            last,
+            replaces_lost: false,
+            is_affordable: statements_left > reserve,
+        };
+        next.read_outbox(state);
+        Ok(next)
+    }
+
+    fn read_outbox(&mut self, state: &State) {
+        for queued in queue::load(self.node.dir()).statements.iter().rev() {
+            if let Command::AnchorRecords(signed) = &queued.command
+                && signed.content().node == self.member
+                && signed.content().log == self.name
+                && !is_recorded(&queued.command, state)
+            {
+                match queued.status {
+                    QueueStatus::Lost(_) => self.replaces_lost = true,
+                    _ => self.kept = Some(signed.clone()),
+                }
+                return;
+            }
+        }
+    }
+
+    /// Returns whether an earlier anchor waits for the host. A longer anchor would supersede that one, and hide any
+    /// change to the records in between.
+    #[must_use]
+    pub const fn has_to_wait(&self) -> bool {
+        self.kept.is_some()
+    }
+
+    /// Verifies the records against the member's anchors, and returns the root to sign.
+    pub fn verify(&self, state: &State) -> Result<TreeRoot, VerifyLogError> {
+        Ok(self
+            .log
+            .verify(state, &[self.member], self.given_name)?
+            .tree)
+    }
+
+    /// Signs a verified root, and notes that the anchor is this directory's.
+    pub fn sign(
+        &self,
+        tree: TreeRoot,
+        state: &State,
+        now: Timestamp,
+    ) -> Result<Command, NodeError> {
+        // The ledger takes only one anchor of these records, and a closing server may have signed it already.
+        if let Some(kept) = &self.kept
+            && kept.content().root == tree.root
+        {
+            return Ok(Command::AnchorRecords(kept.clone()));
+        }
+
+        let signed = self.key.anchor(self.name.clone(), tree, state, now)?;
+        self.log.bind(state, signed.content());
+        Ok(Command::AnchorRecords(signed))
+    }
+
+    /// Verifies, signs and submits, unless there is nothing new. `is_shutdown` is for a closing server.
+    pub fn submit(&self, is_shutdown: bool) -> Result<AnchorProgress, NodeError> {
+        let state = self.node.ledger().state()?;
+        let anchored = self.last.as_ref().map_or(0, |last| last.size);
+        let tree = match self.verify(&state) {
+            Ok(tree) if tree.size > anchored => tree,
+            Ok(_) => return Ok(AnchorProgress::NotNeeded),
+            Err(VerifyLogError::Records(RecordsError::None(_))) if anchored == 0 => {
+                return Ok(AnchorProgress::NotNeeded);
+            }
+            Err(error) => return Err(error.into()),
+        };
+
+        if !self.is_affordable {
+            let reason = Reason::Guarded {
+                code: "records.anchor-reserve",
+                hint: "anchor less often; the daily budget starts again at 00:00 UTC",
+            };
+            return Err(reason.because(
+                "the new records were not anchored, because the member needs the rest of today's statements for proposals and stops",
+            ));
+        }
+
+        let anchor = self.sign(tree, &state, self.node.signing_time()?)?;
+        self.deliver(anchor, is_shutdown)
+    }
+
+    fn deliver(&self, anchor: Command, is_shutdown: bool) -> Result<AnchorProgress, NodeError> {
+        if is_shutdown && Replication::of(self.node).keep_for_next_start(&anchor)? {
+            return Ok(AnchorProgress::Kept);
+        }
+        match self.node.submit(&[anchor]) {
+            Ok(_) => Ok(AnchorProgress::Recorded),
+            Err(error) if error.is_kept() => Ok(AnchorProgress::Kept),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+fn last_anchor<'a>(state: &'a State, member: NodeId, log: &Slug) -> Option<&'a RecordsAnchor> {
+    state.records.get(&member)?.get(log)
 }
 
 impl Replication<'_> {
@@ -44,28 +296,5 @@ impl Replication<'_> {
         let term = node.latest_view()?.state.term;
         queue::change(node.dir(), |queue| queue.accept(anchor, term, node.now()))?;
         Ok(true)
-    }
-
-    /// The latest anchor of a member's log that is queued here.
-    #[must_use]
-    pub fn unrecorded_anchor(
-        &self,
-        member: NodeId,
-        log: &Slug,
-        state: &State,
-    ) -> Option<UnrecordedAnchor> {
-        for queued in queue::load(self.node.dir()).statements.iter().rev() {
-            if let Command::AnchorRecords(signed) = &queued.command
-                && signed.content().node == member
-                && signed.content().log == *log
-                && !is_recorded(&queued.command, state)
-            {
-                return Some(match queued.status {
-                    QueueStatus::Lost(_) => UnrecordedAnchor::Lost,
-                    _ => UnrecordedAnchor::Kept(Box::new(signed.clone())),
-                });
-            }
-        }
-        None
     }
 }

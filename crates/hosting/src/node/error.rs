@@ -13,6 +13,7 @@ use althing::guards::Hazard;
 use althing::ledger::past::NoSuchPoint;
 use althing::ledger::signing::SignError;
 use althing::names::NameError;
+use althing::records::{RecordsError, VerifyLogError};
 use althing::{LedgerError, StatementFailure, Timestamp};
 
 /// Why a [`Node`](crate::Node) could not do what it was asked to.
@@ -43,6 +44,9 @@ pub enum NodeError {
     /// A proposal could not be built.
     #[error(transparent)]
     Statement(#[from] StatementFailure),
+    /// The records can't be read, or were changed.
+    #[error(transparent)]
+    Records(#[from] VerifyLogError),
 }
 
 /// A request that an installation turns down.
@@ -96,6 +100,7 @@ impl NodeError {
             Self::Name(error) => error.code(),
             Self::NoSuchPoint(error) => error.code(),
             Self::Statement(error) => error.code(),
+            Self::Records(error) => error.code(),
         }
     }
 
@@ -184,6 +189,12 @@ impl From<io::Error> for NodeError {
 impl From<LedgerError> for NodeError {
     fn from(error: LedgerError) -> Self {
         Self::Ledger(error.into())
+    }
+}
+
+impl From<RecordsError> for NodeError {
+    fn from(error: RecordsError) -> Self {
+        Self::Records(error.into())
     }
 }
 

@@ -1,6 +1,7 @@
 //! What a host that has just started waits for.
 
-use althing::testing::actions::{authorize, revoke};
+use althing::records::{Prediction, PredictionLog};
+use althing::testing::actions::{authorize, model, revoke};
 use althing::values::merkle::TreeRoot;
 use althing::{Command, Decision, Digest, ProposalStatus};
 use althing_hosting::Node;
@@ -99,6 +100,34 @@ fn a_closing_host_records_its_last_anchor_only_after_its_next_start() {
     world.wait(3);
     world.settle();
     assert_eq!(world.view(0).state.records.len(), 1);
+}
+
+#[test]
+fn a_program_keeps_one_anchor_while_the_host_is_away_and_sends_it_before_the_next() {
+    let world = World::new(3);
+    world.settle();
+    let node = world.node(1).unwrap();
+    let name = "ward".parse().unwrap();
+    let record_and_anchor = || {
+        let call = Prediction::new(model("x"), "1".parse().unwrap(), Digest::ZERO, "0.5".into());
+        let mut log = PredictionLog::of(node.ledger()).unwrap();
+        log.append(&[call], node.ledger()).unwrap();
+        node.anchor_records(&name).unwrap();
+    };
+    let before = world.view(0).head.seq;
+
+    world.cut_off(1, true);
+    record_and_anchor();
+    record_and_anchor();
+    assert_eq!(
+        node.verify_records(&name).unwrap_err().code(),
+        "records.not-anchored"
+    );
+
+    world.cut_off(1, false);
+    record_and_anchor();
+    assert_eq!(world.view(0).head.seq, before + 2);
+    assert_eq!(node.verify_records(&name).unwrap().completeness.anchored, 3);
 }
 
 #[test]
