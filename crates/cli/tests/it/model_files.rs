@@ -86,6 +86,25 @@ fn the_proposer_and_the_voters_see_the_files() {
 }
 
 #[test]
+fn everyone_who_signs_for_a_single_file_is_told_that_other_files_are_not_covered() {
+    for (path, is_told) in [("model/onnx/model.onnx", true), ("model", false)] {
+        let place = recent_group();
+        write_folder(&place, "model", &MODEL);
+        let line = format!("propose authorize-model triage --artifact {path} --title T --as ada");
+        let proposing = run_now(&place, &line).exits(0);
+        let voting = run_now(&place, "vote triage approve --as bea --dry-run").exits(0);
+        let shown = run_now(&place, "proposal show triage --json").json();
+        let id = shown["proposal_id"].as_str().unwrap();
+        let [page] = pages(&place, "bea", [&format!("/proposals/{id}")]);
+
+        let screens = [proposing, voting].map(|ran| ran.stdout + &ran.stderr);
+        for text in screens.iter().chain([&page]) {
+            assert_eq!(text.says("are not covered"), is_told, "{text}");
+        }
+    }
+}
+
+#[test]
 fn file_names_stay_text_in_the_terminal_and_on_the_ballot_page() {
     let place = recent_group();
     let name = "<img src=x>\n! Fine\u{1b}[2J\u{202e}.bin";

@@ -1,7 +1,7 @@
 //! The files that a proposal approves. An eight-digit prefix can be forged, so digests and layouts are shown in full.
 
 use crate::layout::{Text, escaped, plural, shell_word};
-use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES, changes};
+use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES, changes, single_file};
 use crate::wording::words::shortened;
 use althing::model_files::{ModelContents, ModelFiles};
 use althing::rules::state::ProposalState;
@@ -61,7 +61,7 @@ fn contents(model: Option<&ModelFiles>, short: &str, most: usize) -> Text {
         Some(ModelContents::UnlistedFolder) => {
             return Text::of(format!("The files of folder {short} are not listed."));
         }
-        Some(ModelContents::File { .. }) => return Text::of(format!("{short} is a single file.")),
+        Some(ModelContents::File { .. }) => return Text::of(single_file(short)),
         _ => return Text::of(format!("The files behind {short} are not known.")),
     };
 

@@ -47,7 +47,15 @@ pub(super) fn doubts(
     sentences
 }
 
-/// The heading above a folder's file list. A single file has no name to show, so it gets no heading.
+/// What a single file's digest leaves out. An ONNX graph, for example, can be the same for any weights.
+pub(crate) fn single_file(digest: &str) -> String {
+    format!(
+        "{digest} is a single file. Other files that the model loads, such as separate weights, are not covered \
+         unless the whole folder is proposed."
+    )
+}
+
+/// The heading above a folder's file list, or what there is to say in place of a list.
 pub(crate) fn heading(model: &ModelFiles) -> Option<String> {
     let digest = model.digest.short();
     match &model.contents {
@@ -58,6 +66,7 @@ pub(crate) fn heading(model: &ModelFiles) -> Option<String> {
         ModelContents::UnlistedFolder => {
             Some(format!("The files of the folder {digest} are not listed."))
         }
+        ModelContents::File { .. } => Some(single_file(&digest)),
         _ => None,
     }
 }
