@@ -21,6 +21,7 @@ use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::Signature;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
+use althing::{MlDsaVerifier, Refusal, SignatureVerifier as _};
 use althing_views::SettledState;
 use althing_views::layout::{Column, Table, Text, escaped, fields, plural, quoted};
 use althing_views::nodes::NodeList;
@@ -90,7 +91,13 @@ impl FoundingFile {
                 let message = format!("{}: expected the same founding as before", path.display());
                 return Err(CliError::usage("founding.other", message));
             }
-            merged.signatures.extend(file.signatures);
+            for founder in &file.statement.content().founders {
+                if let Some(signature) = file.signatures.get(&founder.node())
+                    && !merged.is_signed_by(founder)
+                {
+                    merged.signatures.insert(founder.node(), signature.clone());
+                }
+            }
         }
         Ok(merged)
     }
@@ -137,15 +144,39 @@ impl FoundingFile {
         Ok(())
     }
 
-    /// The names of the founders who have not signed.
+    fn is_signed_by(&self, founder: &Founder) -> bool {
+        let Some(signature) = self.signatures.get(&founder.node()) else {
+            return false;
+        };
+        MlDsaVerifier.verify(&founder.voting_key, &self.statement.message(), signature)
+    }
+
+    /// The founders whose signature is in the file, but is not for this statement.
+    fn with_invalid_signature(&self) -> Vec<Founder> {
+        let mut founders = self.statement.content().founders.clone();
+        founders.retain(|it| self.signatures.contains_key(&it.node()) && !self.is_signed_by(it));
+        founders
+    }
+
+    /// The names of the founders who have not signed the statement as it is now.
     pub fn missing(&self) -> Vec<String> {
         let founders = self.statement.content().founders.iter();
-        let missing = founders.filter(|it| !self.signatures.contains_key(&it.node()));
+        let missing = founders.filter(|it| !self.is_signed_by(it));
         missing.map(|founder| founder.name.to_string()).collect()
     }
 
     /// The founding with all signatures.
     pub fn complete(self) -> Result<Genesis, CliError> {
+        let invalid = self.with_invalid_signature();
+        if let Some(founder) = invalid.first() {
+            let node = founder.node();
+            let mut failure = CliError::from(Refusal::Signature { node });
+            failure.message = format!("the file {}", changed_after(&invalid));
+            return Err(failure.hint(
+                "use the file as it was signed, or have them read and sign this one with `althing founding sign FILE`",
+            ));
+        }
+
         let missing = self.missing();
         if !missing.is_empty() {
             let message = format!("the signatures of {} are missing", missing.join(", "));
@@ -184,10 +215,16 @@ impl FoundingFile {
             created_at: founding.created_at,
             founders: founding.founders.clone(),
             missing: self.missing(),
+            with_invalid_signature: self.with_invalid_signature(),
             is_known: false,
             is_migration: althing_legacy::is_migration(founding),
         }
     }
+}
+
+fn changed_after(signers: &[Founder]) -> String {
+    let names = Vec::from_iter(signers.iter().map(|founder| founder.name.as_str()));
+    format!("was changed after {} signed it", names.join(", "))
 }
 
 /// A founding, as founders see it before they sign.
@@ -204,6 +241,8 @@ pub struct FoundingReport {
     #[serde(skip)]
     founders: Vec<Founder>,
     missing: Vec<String>,
+    #[serde(skip)]
+    with_invalid_signature: Vec<Founder>,
     /// True once the user has been shown the terms.
     #[serde(skip)]
     is_known: bool,
@@ -237,6 +276,12 @@ impl FoundingReport {
         text.gap()
             .append(fields(&[("ledger id", self.ledger.to_string())]));
         text.gap();
+        if !self.with_invalid_signature.is_empty() {
+            let cause = changed_after(&self.with_invalid_signature);
+            text.warning(format!(
+                "This file {cause}, so they have not agreed to these terms."
+            ));
+        }
         for remark in &self.members.remarks {
             text.warning(escaped(remark));
         }

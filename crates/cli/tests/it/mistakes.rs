@@ -1,6 +1,10 @@
 //! What goes wrong, and what people are told then.
 
-use crate::harness::Place;
+use std::fs;
+
+use serde_json::json;
+
+use crate::harness::{Place, Says as _};
 
 /// Command, exit code, error code, and words that help.
 const MISTAKES: &[(&str, i32, &str, &str)] = &[
@@ -352,4 +356,46 @@ fn a_directory_named_after_a_founder_does_not_hide_its_key() {
     place.ok("key new ada");
     std::fs::create_dir(place.path("ada")).unwrap();
     place.ok("init --name Clinics --founder ada");
+}
+
+#[test]
+fn a_founding_that_was_edited_counts_only_the_signatures_made_since() {
+    let place = Place::empty();
+    place.ok("key new ada");
+    place.ok("key new bea");
+    place.ok("init --name Clinics --founder ada --founder bea --out signed.json");
+    let signed = fs::read_to_string(place.path("signed.json")).unwrap();
+    for copy in ["ada.json", "bea.json"] {
+        place.file(copy, signed.replace("Clinics", "Hospitals"));
+    }
+
+    assert_eq!(
+        place.json("founding show signed.json")["missing"],
+        json!([])
+    );
+    assert_eq!(
+        place.json("founding show ada.json")["missing"],
+        json!(["ada", "bea"])
+    );
+    let cause = "was changed after ada, bea signed it";
+    assert!(place.ok("founding show ada.json").stdout.says(cause));
+    let refused = place.run("init --from ada.json --json").json();
+    assert_eq!(refused["error"]["code"], "statement.signature");
+    assert!(refused["error"]["message"].to_string().contains(cause));
+
+    // Each copy then has one new signature and one old one.
+    assert!(
+        place
+            .ok("founding sign ada.json --as ada")
+            .stderr
+            .says(cause)
+    );
+    assert_eq!(
+        place.json("founding sign bea.json --as bea")["missing"],
+        json!(["ada"])
+    );
+    assert_eq!(
+        place.json("init --from ada.json bea.json")["name"],
+        "Hospitals"
+    );
 }
