@@ -9,6 +9,7 @@ pub mod header;
 mod history;
 mod row;
 mod stage;
+mod status_column;
 mod terms;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,7 +131,7 @@ pub struct ImportPlan {
     /// Values of the status column that are not understood.
     pub unknown_statuses: BTreeSet<String>,
     /// How the spreadsheet was read.
-    reading: String,
+    pub reading: String,
 }
 
 impl ImportPlan {

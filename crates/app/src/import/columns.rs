@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use super::header::{Header, Heading};
 use super::stage::Stage;
+use super::status_column::likely_status;
 use althing_views::wording::words::shortened;
 
 /// The rows that have content, each with the number that the spreadsheet shows.
@@ -14,7 +15,7 @@ pub type Rows = Vec<(u64, Vec<String>)>;
 /// The cell limit for transposing a sheet. Transposing pads short rows, so it can need much more memory.
 const MAX_TURNED_CELLS: usize = 1_000_000;
 /// How many columns are searched for a status.
-const SEARCHED_COLUMNS: usize = 200;
+pub(super) const SEARCHED_COLUMNS: usize = 200;
 
 /// The placeholder text of a formula that was never calculated.
 const UNCALCULATED: &str = "#CALC!";
@@ -270,7 +271,7 @@ impl Register {
             || status.is_some_and(|column| header.headings[*column].parts().count() == 1);
         if !mapping.columns.contains_key(&Field::Status)
             && !header.has(Field::Status)
-            && let Some(column) = likely_status(&header, &rows)
+            && let Some(column) = likely_status(&header, &rows, &mapping.in_use)
         {
             header.positions.insert(Field::Status, column);
         }
@@ -321,7 +322,7 @@ impl Register {
         }
     }
 
-    pub(crate) fn heading(&self, field: Field) -> Option<&Heading> {
+    pub fn heading(&self, field: Field) -> Option<&Heading> {
         self.header
             .headings
             .get(*self.header.positions.get(&field)?)
@@ -438,29 +439,6 @@ impl Register {
         }
         format!("column {letters}")
     }
-}
-
-/// Guesses the status column when no heading is a usual one. Picks the unread column with the most planned or retired
-/// values, or else one with "status" in its heading.
-fn likely_status(header: &Header, rows: &Rows) -> Option<usize> {
-    let unread = header
-        .headings
-        .iter()
-        .enumerate()
-        .take(SEARCHED_COLUMNS)
-        .filter(|(column, _)| !header.is_read(*column));
-    let fits = unread.map(|(column, heading)| {
-        let cells = rows.iter().filter_map(|(_, cells)| cells.get(column));
-        let stages = cells.filter_map(|cell| Stage::named(cell));
-        let out_of_use = stages.filter(|stage| *stage != Stage::InUse).count();
-        (
-            out_of_use,
-            plain(&heading.label).contains("status"),
-            Reverse(column),
-        )
-    });
-    let (out_of_use, is_called_status, Reverse(column)) = fits.max()?;
-    (out_of_use > 0 || is_called_status).then_some(column)
 }
 
 /// Transposes a sheet. Only short sheets qualify, because each of their rows would be a field.

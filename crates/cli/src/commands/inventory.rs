@@ -1,5 +1,6 @@
 //! `althing inventory import`: one proposal for each new or changed row of a spreadsheet.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::PathBuf;
@@ -101,6 +102,8 @@ struct ImportReport<'a> {
     refused: &'a [Difference],
     missing: &'a [Difference],
     invalid: &'a [String],
+    /// The heading of the column that each field was read from.
+    columns: BTreeMap<&'static str, &'a str>,
     dry_run: bool,
     #[serde(skip)]
     was_previewed: bool,
@@ -119,6 +122,8 @@ impl CommandReport for ImportReport<'_> {
         if self.dry_run {
             text.append(preview(self.plan, self.terms));
             summary += " Nothing was signed.";
+        } else if !self.was_previewed {
+            text.line(escaped(&self.plan.reading));
         }
         if !self.was_previewed {
             text.gap().append(rows_to_check(self.plan));
@@ -188,6 +193,7 @@ fn notes(plan: &ImportPlan) -> Text {
 fn preview(plan: &ImportPlan, terms: &ImportTerms) -> Text {
     let mut text = Text::new();
     if plan.today.is_empty() {
+        text.line(escaped(&plan.reading));
         return text;
     }
 
@@ -376,7 +382,8 @@ pub fn run(
         plan = plan_in(&view.state, &terms);
     }
 
-    if !import.dry_run && !plan.today.is_empty() {
+    let has_preview = !import.dry_run && !plan.today.is_empty();
+    if has_preview {
         let mut shown = preview(&plan, &terms);
         session.confirm(&shown.gap().append(rows_to_check(&plan)).to_string())?;
         session.writable_node()?;
@@ -413,6 +420,9 @@ pub fn run(
         let place = row.place.as_deref().unwrap_or_default();
         format!("{place}: {} is not approved ({})", row.name, row.status)
     });
+    let columns = Field::ALL
+        .into_iter()
+        .filter_map(|field| Some((field.name(), register.heading(field)?.label.as_str())));
     output.report(&ImportReport {
         proposed: rows.collect(),
         known: plan.known,
@@ -422,8 +432,9 @@ pub fn run(
         refused: &plan.refused,
         missing: &plan.missing,
         invalid: &plan.problems,
+        columns: columns.collect(),
         dry_run: import.dry_run,
-        was_previewed: !import.dry_run && session.has_shown(),
+        was_previewed: has_preview && session.has_shown(),
         plan: &plan,
         terms: &terms,
     });

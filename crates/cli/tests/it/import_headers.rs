@@ -2,6 +2,8 @@
 
 use althing_app::import::columns::{Field, Mapping, Register};
 
+use crate::harness::{Place, Says as _};
+
 /// "field=column" for each field, or the question that is asked instead.
 fn read(sheet: &str, chosen: &[(Field, &str)]) -> String {
     let rows = sheet
@@ -125,5 +127,71 @@ fn ordinary_headings_are_recognized() {
         ),
     ] {
         assert_eq!(read(sheet, &[]), expected, "{sheet}");
+    }
+}
+
+#[test]
+fn of_two_columns_the_one_with_the_systems_statuses_is_read_on_either_side() {
+    for (other, expected) in [
+        (
+            "DPIA Status,Done,Open,Done",
+            "Rollout Status,Active,Active,Live",
+        ),
+        (
+            "DPIA Status,Planned,Done,Done",
+            "Rollout Status,Active,Active,Live",
+        ),
+        (
+            "DPIA Status,Approved,Pending,Planned",
+            "Rollout Status,Active,Active,On hold",
+        ),
+        (
+            "DPIA Status,Planned,Active,Cancelled",
+            "System Status,Active,Active,Active",
+        ),
+        (
+            "DPIA Status,Done,Open,Done",
+            "System Status,Approved,Approved,Pending",
+        ),
+        (
+            "Contract Status,Active,Active,Active",
+            "Phase,Live,Planned,Testing",
+        ),
+        ("Tool Status,Green,Amber,Green", "Phase,Live,Planned,Live"),
+        (
+            "Environment,production,production,production",
+            "Rollout Status,In service,Sunset,Sunset",
+        ),
+    ] {
+        for (left, right, column) in [(other, expected, 2), (expected, other, 1)] {
+            let cells = left.split(',').zip(right.split(','));
+            let rows = ["Name", "Alpha", "Beta", "Gamma"].into_iter().zip(cells);
+            let sheet = String::from_iter(
+                rows.map(|(name, (left, right))| format!("{name},{left},{right}\n")),
+            );
+            assert_eq!(
+                read(&sheet, &[]),
+                format!("name=0 status={column}"),
+                "{sheet}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_status_column_is_named_once_even_if_no_row_is_proposed() {
+    let place = Place::founded();
+    for status in ["Done", "Active"] {
+        place.file(
+            "list.csv",
+            format!("Name,Owner,DPIA Status\nAlpha,Ops,{status}\n"),
+        );
+        let import = "inventory import list.csv --as ada";
+        for line in [&format!("{import} --dry-run"), import] {
+            let ran = place.ok(line);
+            let text = ran.stdout + &ran.stderr;
+            assert_eq!(text.times_said("status from “DPIA Status”"), 1, "{text}");
+        }
+        assert_eq!(place.json(import)["columns"]["status"], "DPIA Status");
     }
 }
