@@ -5,7 +5,7 @@ from hashlib import sha256
 from typing import Any
 
 from ._content import is_sparse
-from ._inputs import has_repeated_keys
+from ._conversion import has_repeated_keys
 
 
 def hash_arrays(value: Any) -> Any:

@@ -15,7 +15,7 @@ from typing import Any
 
 from ._arrays import as_numpy, is_numeric, mask_signature, signature
 from ._content import describe_content, is_instance
-from ._inputs import Input, Partial, has_complete_repr
+from ._conversion import Converter, Partial, has_complete_repr, type_name
 
 MAX_DEPTH = 32
 
@@ -41,7 +41,7 @@ class _Summarizer:
         if value is None or isinstance(value, (str, int, float, Enum)):
             return value
         if id(value) in self._parents:  # The enclosing summary covers its content.
-            return Partial(not_summarized=_type_name(value))
+            return Partial(not_summarized=type_name(value))
         if len(self._parents) >= MAX_DEPTH:
             return _placeholder(value)
 
@@ -144,7 +144,7 @@ def _labels_signature(value: Any) -> dict[str, str]:
 
 
 def _placeholder(value: Any) -> dict[str, Any]:
-    described: dict[str, Any] = {"not_summarized": _type_name(value)}
+    described: dict[str, Any] = {"not_summarized": type_name(value)}
     with suppress(Exception):
         described["shape"] = [int(length) for length in value.shape]
 
@@ -157,16 +157,10 @@ def _placeholder(value: Any) -> dict[str, Any]:
     return Partial(described, repr_sha256=snapshot.sha256)
 
 
-def _type_name(value: object) -> str:
-    return f"{type(value).__module__}.{type(value).__qualname__}"
-
-
-class _Snapshot(Input):
+class _Snapshot:
     """Hashes a value as if it were an argument, but without the warning about input hashes."""
 
     def __init__(self, value: object) -> None:
-        super().__init__("", value)
-        self.sha256 = sha256(self.json.encode()).hexdigest()
-
-    def _note_gap(self, what: str) -> None:
-        self.is_complete = False
+        converter = Converter()
+        self.sha256 = sha256(converter.to_json(value).encode()).hexdigest()
+        self.is_complete = not converter.gaps

@@ -12,7 +12,7 @@ from decimal import Decimal
 from enum import Enum
 from hashlib import sha256
 from pathlib import PurePosixPath
-from types import SimpleNamespace
+from types import GeneratorType, SimpleNamespace
 from uuid import UUID
 
 import numpy as np
@@ -282,3 +282,45 @@ def test_a_person_in_the_context_warns_once(record_of, caplog):
             pass
     assert [message.split()[0] for message in caplog.messages] == ["user_id=", "patient="]
     assert "readable context" in caplog.text and "person=" in caplog.text and "Anna" not in caplog.text
+
+
+@pytest.fixture
+def output_of(record_of, served):
+    """Has a model return a value, and returns what is recorded of it."""
+
+    def call(value):
+        result = althing.audited(MODEL, on_failure="raise", **PROD)(lambda: value)()
+        if isinstance(value, GeneratorType):
+            list(result)
+        (record,) = served.records("--request", althing.last_request())
+        return json.loads(record["output"])
+
+    return call
+
+
+def test_a_file_or_an_image_is_recorded_by_its_content_as_a_result_too(output_of, caplog):
+    sound = io.BytesIO(b"sound")
+    of_sound = {"file_sha256": sha256(b"sound").hexdigest(), "position": 0}
+    image = Image.new("L", (2, 1), 7)
+    of_image = {"mode": "L", "size": [2, 1], "pixels_sha256": sha256(bytes([7, 7])).hexdigest()}
+
+    assert output_of(sound) == of_sound
+    assert output_of(Case([image])) == {"scan": [of_image]}
+    assert output_of(chunk for chunk in (sound, image)) == [of_sound, of_image]
+    assert sound.read() == b"sound" and not caplog.text
+
+
+def test_a_result_that_leaves_only_its_address_gets_one_warning(output_of, caplog):
+    class Opaque:
+        pass
+
+    class Label:
+        def __repr__(self):
+            return "Label(cat)"
+
+    assert output_of([Label(), "<text at 0x10>"]) == ["Label(cat)", "<text at 0x10>"]
+    assert not caplog.text
+    for value in Opaque(), {"answer": Opaque()}:
+        output_of(value)
+    (warning,) = caplog.messages
+    assert "Opaque" in warning and "record_as" in warning

@@ -11,7 +11,7 @@ import pytest
 from conftest import MODEL
 
 import althing_ledger as althing
-from althing_ledger import _inputs, _values, _warnings
+from althing_ledger import _conversion, _inputs, _values, _warnings
 
 RANDOM = numpy.random.default_rng(107)
 IMAGE = RANDOM.integers(0, 256, (40, 50, 3), dtype="uint8")
@@ -72,17 +72,16 @@ def written(value):
 @pytest.mark.parametrize("name", AWKWARD)
 def test_a_shortcut_writes_what_the_general_conversion_writes(name, monkeypatch):
     quick = written(AWKWARD[name])
-    for module in (_inputs, _values):
-        monkeypatch.setattr(module, "shortcut", lambda _: None)
-        monkeypatch.setattr(module, "dumps", json.dumps)
+    monkeypatch.setattr(_conversion, "shortcut", lambda _: None)
+    monkeypatch.setattr(_conversion, "dumps", json.dumps)
     is_equal = quick == written(AWKWARD[name])  # A diff of megabytes would take minutes.
     assert is_equal
 
 
 def test_no_element_of_an_image_or_cell_of_a_plain_frame_is_visited(monkeypatch):
     visits = []
-    convert = _inputs.Input._convert
-    monkeypatch.setattr(_inputs.Input, "_convert", lambda self, value: visits.append(1) or convert(self, value))
+    convert = _conversion.Converter.convert
+    monkeypatch.setattr(_conversion.Converter, "convert", lambda self, value: visits.append(1) or convert(self, value))
     _inputs.Input("forest", {"image": IMAGE, "frame": pandas.DataFrame(numpy.ones((10, 100)))})
     assert len(visits) < 30
 
