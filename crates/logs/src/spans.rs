@@ -49,9 +49,11 @@ const OPERATIONS: &[&str] = &[
 /// The requested name comes first, because a response often adds a date to it.
 const MODELS: &[&str] = &[
     "attributes.gen_ai.request.model",
+    "attributes.llm.request.model_name",
     "attributes.llm.invocation_parameters.model",
     "attributes.mlflow.spanInputs.model",
     "attributes.gen_ai.response.model",
+    "attributes.llm.response.model_name",
     "attributes.llm.model_name",
     "attributes.embedding.model_name",
     "attributes.reranker.model_name",

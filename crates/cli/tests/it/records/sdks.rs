@@ -134,3 +134,15 @@ fn only_an_operation_that_runs_a_model_is_a_call() {
     let log = export(&[(&[], &Vec::from_iter(&spans))]);
     assert_eq!(judge(&place, "prediction", &log), [RUN[2]; 6].join(", "));
 }
+
+#[test]
+fn openinference_is_judged_by_the_requested_model() {
+    let pairs = [
+        ("openinference.span.kind", "LLM"),
+        ("llm.request.model_name", "large"),
+        ("llm.response.model_name", "snapshot-7"),
+        ("llm.model_name", "snapshot-7"),
+    ];
+    let log = export(&[(&[], &[&span(1, None, &pairs)])]);
+    assert_eq!(judge(&place(), "prediction", &log), RUN[2]);
+}
