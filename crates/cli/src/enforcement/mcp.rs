@@ -8,10 +8,13 @@ mod jobs;
 mod leases;
 mod message;
 mod outage;
+mod places;
 mod questions;
+mod reading;
 mod reply;
 mod requests;
 mod responses;
+mod unions;
 
 use std::ffi::OsString;
 use std::process::Stdio;

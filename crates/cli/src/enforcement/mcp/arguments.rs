@@ -1,11 +1,16 @@
 //! Finds the values of context keys and limits in a call's arguments.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 
 use serde_json::value::RawValue;
 
-use super::catalog::{ANY_KEY, ArgumentPath, Declared, starts_at};
+use super::catalog::{ArgumentPath, Declared};
 use super::message::{Object, folded, scalar};
+use super::places::Place;
+use super::reading::{Reading, has_fields_beside, is_json, items, read};
 use crate::error::CliError;
 use althing::{Context, Scope};
 
@@ -27,33 +32,14 @@ pub struct Input<'a> {
     pub declared: Option<Declared>,
 }
 
-/// A value, a path within it, and whether the value is a nested instance of a recursive type.
-type Occurrence<'a> = (Option<&'a RawValue>, &'a [String], bool);
-
 impl Input<'_> {
-    /// Where declared arguments belong in this call: at their paths, and again wherever their type recurs.
-    fn occurrences<'a>(
-        &'a self,
-        paths: &[&'a ArgumentPath],
-    ) -> Result<Vec<Occurrence<'a>>, String> {
-        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
-        let mut open: Vec<(_, &[String], _)> = vec![(self.arguments, &[], false)];
-        while let Some((value, start, is_nested)) = open.pop().filter(|_| !paths.is_empty()) {
-            let below = paths.iter().filter_map(|path| path.strip_prefix(start));
-            found.extend(
-                below
-                    .filter(|path| !path.is_empty())
-                    .map(|path| (value, path, is_nested)),
-            );
-            for (at, again) in self.declared.iter().flat_map(|tool| &tool.loops) {
-                if let (Some(value), Some(path)) = (value, at.strip_prefix(start)) {
-                    let instances = structures_at(value, path)?.into_iter();
-                    let new = instances.filter(|inner| seen.insert((inner.get().as_ptr(), again)));
-                    open.extend(new.map(|inner| (Some(inner), again.as_slice(), true)));
-                }
-            }
-        }
-        Ok(found)
+    fn read(&self, place: &Place) -> Result<Reading, String> {
+        let unlisted = Declared::default();
+        read(
+            self.arguments,
+            self.declared.as_ref().unwrap_or(&unlisted),
+            place,
+        )
     }
 }
 
@@ -124,27 +110,30 @@ impl Mappings {
         Ok((context, advice))
     }
 
-    /// Fails for a value that no grant could list, such as `Übersicht.txt` or several files.
+    /// Sets a key if the call has one value for it, which is all that the server would use. Also fails for a value that
+    /// no grant could list, such as `Übersicht.txt`.
     fn set_mapped(
         &self,
         context: &mut Context,
         input: &Input<'_>,
         key: &str,
     ) -> Result<(), String> {
-        let values = Vec::from_iter(self.mapped(input, |mapped, _| mapped == key)?);
-        let value = match values.as_slice() {
-            [] => return Ok(()),
-            [value] => value,
-            _ => return Err("the call has several values for it".to_owned()),
+        let reading = self.read_mapped(input, |mapped| mapped == key)?;
+        let Some(value) = reading.values.first() else {
+            return Ok(());
         };
+        if reading.values.len() > 1 {
+            return Err("the call has several values for it".to_owned());
+        }
+        if let Some(omitted) = reading.omitted {
+            return Err(format!("state the argument {omitted}"));
+        }
 
         // A server ignores an argument that it does not know, so an agent could add one only to satisfy a grant.
-        if let Some(tool) = &input.declared {
-            let is_unknown = |mapped: &str, path: &str| mapped == key && !tool.may_have(path);
-            if !self.mapped(input, is_unknown)?.is_empty() {
-                return Err("this tool has no such argument".to_owned());
-            }
-        } else if self.has_other_arguments(input)? {
+        if !reading.is_used {
+            return Err("the tool does not declare that argument for this call".to_owned());
+        }
+        if input.declared.is_none() && self.has_other_arguments(input)? {
             return Err("the server has not listed this tool's arguments".to_owned());
         }
         context.set(key, value).map_err(|error| error.to_string())
@@ -152,62 +141,75 @@ impl Mappings {
 
     /// Returns whether the call has an argument that is not mapped, which the server could use in place of one that is.
     fn has_other_arguments(&self, input: &Input<'_>) -> Result<bool, String> {
-        let arguments = Object::parse(input.arguments.map_or("{}", RawValue::get))?;
-        let is_mapped = |name| self.0.iter().any(|(_, path)| starts_at(path, name));
-        Ok(arguments.fields().any(|(name, _)| !is_mapped(name)))
+        let Some(arguments) = input.arguments else {
+            return Ok(false);
+        };
+        let places = self.places(None, |_| true);
+        let paths = Vec::from_iter(places.iter().map(|place| place.path.as_slice()));
+        has_fields_beside(arguments, &paths)
     }
 
     /// The declared arguments that a limit applies to: those of its `--map`, or else those with its name.
-    pub fn reached<'a>(&self, declared: &'a Declared, limit: &str) -> Vec<&'a ArgumentPath> {
-        let mapped = declared.paths.iter().filter(|path| self.maps(limit, path));
-        let mapped: Vec<_> = mapped.collect();
+    pub fn reached(&self, declared: &Declared, limit: &str) -> Vec<Place> {
+        let mut mapped = self.places(Some(declared), |key| is_for(limit, key));
+        mapped.retain(Place::is_declared);
         if !mapped.is_empty() {
             return mapped;
         }
         let is_named = |path: &&ArgumentPath| path.last().is_some_and(|key| is_for(limit, key));
-        declared.paths.iter().filter(is_named).collect()
+        let named = declared.paths.keys().filter(is_named);
+        named.map(|path| Place::of(path)).collect()
     }
 
     /// The paths in `--map` that none of these tools declares.
     pub fn undeclared<'a>(&self, tools: impl Iterator<Item = &'a Declared>) -> Vec<&str> {
         let mut paths: Vec<_> = self.0.iter().map(|(_, path)| path.as_str()).collect();
-        for declared in tools.flat_map(|tool| &tool.paths) {
-            paths.retain(|path| !leads_to(path, declared));
+        for tool in tools {
+            paths.retain(|path| !tool.places(path).iter().any(Place::is_declared));
         }
         paths
     }
 
-    fn maps(&self, limit: &str, path: &[String]) -> bool {
-        let mut mappings = self.0.iter();
-        mappings.any(|(key, mapped)| is_for(limit, key) && leads_to(mapped, path))
+    /// The places that the wanted keys are mapped to. Without a schema, any place may be read.
+    fn places(&self, tool: Option<&Declared>, is_wanted: impl Fn(&str) -> bool) -> Vec<Place> {
+        let wanted = self.0.iter().filter(|(key, _)| is_wanted(key));
+        let places = wanted.flat_map(|(_, path)| match tool {
+            Some(tool) => tool.places(path),
+            None => Place::default().free_form(path),
+        });
+        places.collect()
     }
 
-    fn mapped(
+    /// Reads all the places that the wanted keys are mapped to.
+    fn read_mapped(
         &self,
         input: &Input<'_>,
-        is_wanted: impl Fn(&str, &str) -> bool,
-    ) -> Result<BTreeSet<String>, String> {
-        let mut values = BTreeSet::new();
-        for (_, path) in self.0.iter().filter(|(key, path)| is_wanted(key, path)) {
-            // A star may stand for an object's keys or for an array's items.
-            for path in BTreeSet::from([path.clone(), without_stars(path)]) {
-                let nested: Vec<_> = path.split('.').map(str::to_owned).collect();
-                collect_at(input.arguments, &nested, &mut values)?;
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Reading, String> {
+        let mut all = Reading::default();
+        for place in self.places(input.declared.as_ref(), &is_wanted) {
+            let reading = input.read(&place)?;
+            // A path into a free-form object may be meant for another tool, unless the call itself uses it.
+            if place.is_declared() || !reading.values.is_empty() {
+                all.omitted = all.omitted.or(reading.omitted);
             }
-            // An argument's own name may have dots.
-            collect_at(input.arguments, std::slice::from_ref(path), &mut values)?;
+            all.is_used |= reading.is_used;
+            all.values.extend(reading.values);
         }
-        Ok(values)
+
+        // An undeclared value satisfies no grant, but must be within it too, in case the server reads more than it lists.
+        for place in self.places(None, is_wanted) {
+            all.values.extend(input.read(&place)?.values);
+        }
+        Ok(all)
     }
 
     fn amounts(&self, input: &Input<'_>, limit: &str) -> Result<BTreeSet<String>, String> {
-        let mut values = self.mapped(input, |key, _| is_for(limit, key))?;
-        let declared = input.declared.iter().flat_map(|tool| &tool.paths);
-        let mapped: Vec<_> = declared.filter(|path| self.maps(limit, path)).collect();
-        for (value, path, _) in input.occurrences(&mapped)? {
-            collect_at(value, path, &mut values)?;
-        }
-        if let Some(arguments) = input.arguments.filter(|_| mapped.is_empty()) {
+        let mut values = self.read_mapped(input, |key| is_for(limit, key))?.values;
+        let mapped = self.places(input.declared.as_ref(), |key| is_for(limit, key));
+        if let Some(arguments) = input.arguments
+            && !mapped.iter().any(Place::is_declared)
+        {
             refuse_json_strings(arguments, input.declared.as_ref(), limit)?;
             collect_named(arguments, limit, &mut values)?;
         }
@@ -235,19 +237,9 @@ impl Mappings {
             return Ok((!is_stated).then_some(advice));
         };
 
-        for (value, path, is_nested) in input.occurrences(&self.reached(declared, limit))? {
-            if !collect_at(value, path, &mut BTreeSet::new())? {
-                let (path, place) = (
-                    path.join("."),
-                    if is_nested {
-                        "every nested part of "
-                    } else {
-                        ""
-                    },
-                );
-                return Ok(Some(format!(
-                    "State the argument {path} in {place}the call."
-                )));
+        for place in self.reached(declared, limit) {
+            if let Some(omitted) = input.read(&place)?.omitted {
+                return Ok(Some(format!("State the argument {omitted}.")));
             }
         }
         Ok(None)
@@ -266,14 +258,6 @@ pub fn states(context: &Context, limit: &str) -> bool {
 
 fn is_for(limit: &str, name: &str) -> bool {
     [limit, limited(limit)].contains(&folded(name).as_str())
-}
-
-fn without_stars(path: &str) -> String {
-    path.replace(".*.", ".")
-}
-
-fn leads_to(mapped: &str, declared: &[String]) -> bool {
-    without_stars(mapped) == without_stars(&declared.join("."))
 }
 
 /// Refuses string arguments with JSON that could hide a limited value. Servers may parse a string as JSON, unless the
@@ -310,85 +294,6 @@ fn hides(value: &RawValue, name: &str) -> Result<bool, String> {
     parts
         .into_iter()
         .try_fold(false, |found, part| Ok(found || hides(part, name)?))
-}
-
-fn is_json(text: &str) -> bool {
-    text.trim_start().starts_with(['{', '['])
-}
-
-fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
-    serde_json::from_str(array.get()).map_err(|error| error.to_string())
-}
-
-/// Adds the values at a path to `values`. Returns false if the path is missing, even in just one item of an array.
-fn collect_at(
-    value: Option<&RawValue>,
-    path: &[String],
-    values: &mut BTreeSet<String>,
-) -> Result<bool, String> {
-    let (Some(value), Some((key, rest))) = (value, path.split_first()) else {
-        return Ok(false);
-    };
-
-    if value.get().starts_with('[') {
-        let mut items = items(value)?.into_iter();
-        return items.try_fold(true, |is_complete, item| {
-            Ok(collect_at(Some(item), path, values)? && is_complete)
-        });
-    }
-
-    if !value.get().starts_with('{') {
-        // The official Python server parses a string where it expects an object.
-        if is_json(&scalar(key, value)?) {
-            return Err(format!(
-                "the object with {key} must be sent as JSON, not in a string"
-            ));
-        }
-        return Ok(false);
-    }
-
-    let object = Object::parse(value.get())?;
-    let found = match key.as_str() {
-        ANY_KEY => object.fields().map(|(_, field)| Some(field)).collect(),
-        _ => vec![object.get(key)?],
-    };
-
-    let mut is_complete = true;
-    for field in found {
-        match field {
-            Some(field) if rest.is_empty() => {
-                values.insert(scalar(key, field)?);
-            }
-            inner => is_complete &= collect_at(inner, rest, values)?,
-        }
-    }
-    Ok(is_complete)
-}
-
-/// The objects at a path, and the strings on it that a server might parse into one.
-fn structures_at<'a>(value: &'a RawValue, path: &[String]) -> Result<Vec<&'a RawValue>, String> {
-    let (parts, rest) = match (value.get().as_bytes().first(), path.split_first()) {
-        (Some(b'['), _) => (items(value)?, path),
-        (Some(b'{'), Some((key, rest))) => {
-            let object = Object::parse(value.get())?;
-            match key.as_str() {
-                ANY_KEY => (object.fields().map(|(_, field)| field).collect(), rest),
-                _ => (Vec::from_iter(object.get(key)?), rest),
-            }
-        }
-        (Some(b'{'), None) => return Ok(vec![value]),
-        _ => {
-            let text = serde_json::from_str::<String>(value.get());
-            return Ok(Vec::from_iter(
-                text.is_ok_and(|text| is_json(&text)).then_some(value),
-            ));
-        }
-    };
-    let found: Result<Vec<_>, _> = parts
-        .into_iter()
-        .map(|part| structures_at(part, rest))
-        .collect();
-    Ok(found?.concat())
 }
 
 /// Adds the values of all fields that have a limit's name, at any depth.

@@ -5,9 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
+use super::unions::{Union, Variant};
+
 /// Bounds the walk of one schema, whose references can multiply.
 const MAX_NODES: usize = 20_000;
 const MAX_DEPTH: usize = 64;
+
+const OTHER_FIELDS: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
+const ANNOTATIONS: [&str; 4] = ["title", "description", "examples", "$comment"];
 
 /// The keys that lead to an argument. An array adds no key: a path continues in each of its items.
 pub type ArgumentPath = Vec<String>;
@@ -17,27 +22,20 @@ pub const ANY_KEY: &str = "*";
 
 #[derive(Clone, Default)]
 pub struct Declared {
-    pub paths: BTreeSet<ArgumentPath>,
+    /// Each argument, with the numbers of the schema nodes that declare it.
+    pub paths: BTreeMap<ArgumentPath, Vec<usize>>,
     /// Where a recursive type recurs: a value at the first path has the arguments that are declared below the second.
     pub loops: BTreeSet<(ArgumentPath, ArgumentPath)>,
     /// The top-level arguments that are plain strings, which no server parses as JSON before the tool sees them.
     pub strings: BTreeSet<String>,
-    /// True if the schema leaves the arguments open, as opposed to saying that there are none.
-    is_free_form: bool,
+    /// The objects that name their fields, so that the server ignores any others. All other objects are free-form.
+    pub closed: BTreeSet<ArgumentPath>,
+    pub arrays: BTreeSet<ArgumentPath>,
+    pub unions: BTreeMap<ArgumentPath, Vec<Union>>,
 }
 
-impl Declared {
-    /// Returns whether the tool may take the argument at which a `--map` path starts.
-    pub fn may_have(&self, path: &str) -> bool {
-        let mut arguments = self.paths.iter().filter_map(|declared| declared.first());
-        self.is_free_form || arguments.any(|name| name == ANY_KEY || starts_at(path, name))
-    }
-}
-
-/// Returns whether a `--map` path starts at a top-level argument, whose own name may have dots.
-pub fn starts_at(path: &str, argument: &str) -> bool {
-    let start = path.split('.').next().unwrap_or_default();
-    start == ANY_KEY || [path, start].contains(&argument)
+pub fn below(parent: &[String], key: &str) -> ArgumentPath {
+    [parent, &[key.to_owned()]].concat()
 }
 
 /// The tools in one page of a listing. Those whose schema is too large, or refers to another document, are left out.
@@ -47,13 +45,12 @@ pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
         let root = &tool["inputSchema"];
         let mut walk = Walk {
             root,
-            references: Vec::new(),
+            enclosing: Vec::new(),
+            objects: Vec::new(),
             nodes: 0,
             declared: Declared::default(),
         };
         walk.visit(root, &[], 0)?;
-        let takes_others = root.get("properties").is_none() || root["additionalProperties"] == true;
-        walk.declared.is_free_form = takes_others && walk.declared.paths.is_empty();
         Some((tool["name"].as_str()?.to_owned(), walk.declared))
     };
     tools.filter_map(read).collect()
@@ -61,8 +58,10 @@ pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
 
 struct Walk<'a> {
     root: &'a Value,
-    /// The references being followed, each with the path where it began. Used to detect recursive types.
-    references: Vec<(&'a str, ArgumentPath)>,
+    /// The schemas that enclose the current one, each with the length of its path. Used to detect recursive types.
+    enclosing: Vec<(usize, &'a Value)>,
+    /// The schemas of objects that have been visited, each with the length of its path.
+    objects: Vec<(usize, &'a Value)>,
     nodes: usize,
     declared: Declared,
 }
@@ -74,26 +73,11 @@ impl<'a> Walk<'a> {
             return None;
         }
 
+        self.enclosing.push((path.len(), schema));
         let known = self.declared.paths.len();
-        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-            let has_content = ["contentMediaType", "contentSchema"]
-                .iter()
-                .any(|key| property.get(key).is_some());
-            if depth == 0 && property["type"] == "string" && !has_content {
-                self.declared.strings.insert(name.clone());
-            }
-            let path = self.declare(path, name);
-            self.visit(property, &path, depth + 1)?;
-        }
-
-        let patterns = schema["patternProperties"].as_object().into_iter();
-        let entries = patterns.flat_map(Map::values);
-        let others = ["additionalProperties", "unevaluatedProperties"].map(|key| &schema[key]);
-        for entry in entries.chain(others) {
-            if entry.is_object() {
-                let path = self.declare(path, ANY_KEY);
-                self.visit(entry, &path, depth + 1)?;
-            }
+        self.visit_fields(schema, path, depth)?;
+        if schema.get("items").is_some() {
+            self.declared.arrays.insert(path.to_vec());
         }
 
         for keyword in [
@@ -103,8 +87,6 @@ impl<'a> Walk<'a> {
             "unevaluatedItems",
             "contains",
             "allOf",
-            "anyOf",
-            "oneOf",
             "then",
             "else",
             "contentSchema",
@@ -116,6 +98,12 @@ impl<'a> Walk<'a> {
             };
             for part in parts {
                 self.visit(part, path, depth + 1)?;
+            }
+        }
+
+        for keyword in ["anyOf", "oneOf"] {
+            if let Some(branches) = schema[keyword].as_array() {
+                self.visit_union(branches, path, depth)?;
             }
         }
 
@@ -139,21 +127,75 @@ impl<'a> Walk<'a> {
         if self.declared.paths.len() == known {
             self.declare_keys(&schema["default"], path);
         }
+        self.enclosing.pop();
         Some(())
     }
 
-    fn follow(&mut self, reference: &'a str, path: &[String], depth: usize) -> Option<()> {
-        if let Some((_, start)) = self.references.iter().find(|(open, _)| *open == reference) {
-            self.declared.loops.insert((path.to_vec(), start.clone()));
-            return Some(());
+    fn visit_fields(&mut self, schema: &'a Value, path: &[String], depth: usize) -> Option<()> {
+        let visited = self.nodes;
+        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+            let has_content = ["contentMediaType", "contentSchema"]
+                .iter()
+                .any(|key| property.get(key).is_some());
+            if depth == 0 && property["type"] == "string" && !has_content {
+                self.declared.strings.insert(name.clone());
+            }
+            let path = self.declare(path, name);
+            self.visit(property, &path, depth + 1)?;
         }
 
+        let patterns = schema["patternProperties"].as_object().into_iter();
+        let entries = patterns
+            .flat_map(Map::values)
+            .filter(|entry| entry.is_object());
+        for entry in entries.chain(other_fields(schema)) {
+            let path = self.declare(path, ANY_KEY);
+            self.visit(entry, &path, depth + 1)?;
+        }
+
+        if is_closed(schema) {
+            self.declared.closed.insert(path.to_vec());
+        }
+        if is_closed(schema) || self.nodes > visited {
+            self.objects.push((path.len(), schema));
+        }
+        Some(())
+    }
+
+    fn visit_union(&mut self, branches: &'a [Value], path: &[String], depth: usize) -> Option<()> {
+        let mut variants = Vec::new();
+        for branch in branches {
+            let first_node = self.nodes + 1;
+            let first_object = self.objects.len();
+            self.visit(branch, path, depth + 1)?;
+
+            for (length, schema) in &self.objects[first_object..] {
+                if *length == path.len() {
+                    let nodes = first_node..self.nodes + 1;
+                    variants.push(Variant::new(schema, nodes, is_closed(schema)));
+                }
+            }
+        }
+
+        if variants.len() > 1 {
+            let unions = self.declared.unions.entry(path.to_vec()).or_default();
+            unions.push(Union(variants));
+        }
+        Some(())
+    }
+
+    fn follow(&mut self, reference: &str, path: &[String], depth: usize) -> Option<()> {
         let fragment = percent_decode_str(reference.strip_prefix('#')?).decode_utf8_lossy();
         let target = self.root.pointer(&fragment);
         let target = target.or_else(|| anchored(self.root, &fragment, &mut self.nodes))?;
-        self.references.push((reference, path.to_vec()));
-        self.visit(target, path, depth + 1)?;
-        self.references.pop();
+
+        let mut enclosing = self.enclosing.iter();
+        let Some((start, _)) = enclosing.find(|(_, outer)| is_same_type(outer, target)) else {
+            return self.visit(target, path, depth + 1);
+        };
+        self.declared
+            .loops
+            .insert((path.to_vec(), path[..*start].to_vec()));
         Some(())
     }
 
@@ -168,9 +210,51 @@ impl<'a> Walk<'a> {
     }
 
     fn declare(&mut self, parent: &[String], key: &str) -> ArgumentPath {
-        let path = [parent, &[key.to_owned()]].concat();
-        self.declared.paths.insert(path.clone());
+        let path = below(parent, key);
+        let declared_by = self.declared.paths.entry(path.clone()).or_default();
+        declared_by.push(self.nodes);
         path
+    }
+}
+
+/// A generator may write a recursive type out where it is first used, with its own description, and only then refer to it.
+fn is_same_type(one: &Value, other: &Value) -> bool {
+    let is_incidental = |key: &str| {
+        ANNOTATIONS.contains(&key) || ["default", "$schema", "$defs", "definitions"].contains(&key)
+    };
+    let schemas = [one, other].into_iter().filter_map(Value::as_object);
+    let mut keywords = schemas.flat_map(Map::keys);
+    std::ptr::eq(one, other) || keywords.all(|key| is_incidental(key) || one[key] == other[key])
+}
+
+/// Returns whether a schema accepts every value, as `true` and `{}` do.
+fn accepts_anything(schema: &Value) -> bool {
+    match schema {
+        Value::Object(keywords) => keywords
+            .keys()
+            .all(|key| ANNOTATIONS.contains(&key.as_str())),
+        _ => *schema == true,
+    }
+}
+
+/// The schemas of the fields that an object does not name, if they say anything.
+fn other_fields(schema: &Value) -> impl Iterator<Item = &Value> {
+    let others = OTHER_FIELDS.into_iter().map(|keyword| &schema[keyword]);
+    others.filter(|other| other.is_object() && !accepts_anything(other))
+}
+
+/// Returns whether a server ignores the fields that an object's schema does not name. Tolerating them beside named
+/// fields is no sign that it reads them.
+fn is_closed(schema: &Value) -> bool {
+    if other_fields(schema).next().is_some() {
+        return false;
+    }
+    let others = OTHER_FIELDS.map(|keyword| &schema[keyword]);
+    match schema["properties"].as_object() {
+        Some(named) if !named.is_empty() => true,
+        _ if schema.get("patternProperties").is_some() => false,
+        Some(_) => !others.into_iter().any(accepts_anything),
+        None => others.contains(&&Value::Bool(false)),
     }
 }
 

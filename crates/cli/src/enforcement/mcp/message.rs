@@ -59,6 +59,16 @@ impl<'a> Object<'a> {
         serde_json::from_str(self.exact(name)?.get()).ok()
     }
 
+    /// Returns whether any server could find this field, even as null or in another case.
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name) || self.get(name).is_err()
+    }
+
+    /// The value of each field, or `None` if it is null.
+    pub fn values(&self) -> impl Iterator<Item = Option<&'a RawValue>> {
+        self.0.keys().map(|name| self.exact(name))
+    }
+
     /// The fields that are not null.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &'a RawValue)> {
         let names = self.0.keys();
