@@ -500,6 +500,9 @@ impl Authorizer {
     }
 
     pub(super) fn check_rollback(&self) -> Result<(), Unavailable> {
+        if self.local.is_unfinished {
+            return Err(Unavailable::unfinished());
+        }
         let Some((error, head)) = &self.local.rollback else {
             return Ok(());
         };

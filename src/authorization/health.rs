@@ -168,6 +168,7 @@ impl Authorizer {
         if let Err(problem) = self.check_rollback() {
             let state = match self.local.has(Fault::Restored) {
                 true => Fault::Restored.name(),
+                false if self.local.is_unfinished => Fault::CannotStore.name(),
                 false => "rolled-back",
             };
             return Some((state, problem));

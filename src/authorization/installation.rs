@@ -383,7 +383,7 @@ impl Installation {
         markers.try_for_each(|marker| marker.create(&self.dir, &marker.note(&original.dir)))
     }
 
-    fn markers(&self) -> io::Result<Vec<Marker>> {
+    pub(super) fn markers(&self) -> io::Result<Vec<Marker>> {
         let names = markers::names(&self.dir)?;
         Ok(names
             .iter()
@@ -409,7 +409,7 @@ impl Installation {
     }
 
     /// Removes markers, for this process only if the directory is read-only.
-    fn discard(&self, is_meant: impl Fn(Marker) -> bool) {
+    pub(super) fn discard(&self, is_meant: impl Fn(Marker) -> bool) {
         for marker in self.markers().unwrap_or_default() {
             if is_meant(marker) && marker.remove(&self.dir).is_err() {
                 marker.set_in_memory(&self.dir, None);

@@ -69,6 +69,8 @@ pub(super) enum Marker {
     Copy,
     /// Exported with this many entries: a copy until someone appends to it.
     Export(u64),
+    /// This many entries are being copied here.
+    Unfinished(u64),
     /// The last time at which a cluster node had its quorum.
     Quorum(Timestamp),
 }
@@ -110,6 +112,7 @@ impl Marker {
             Self::UnstoredStop => "unstored-stop".to_owned(),
             Self::Copy => "copy".to_owned(),
             Self::Export(entries) => format!("export.{entries}"),
+            Self::Unfinished(entries) => format!("unfinished.{entries}"),
             Self::Quorum(at) => format!("quorum.{}", micros(at)),
         };
 
@@ -155,6 +158,7 @@ impl Marker {
             ["unstored-stop"] => Self::UnstoredStop,
             ["copy"] => Self::Copy,
             ["export", entries] => Self::Export(entries.parse().ok()?),
+            ["unfinished", entries] => Self::Unfinished(entries.parse().ok()?),
             ["quorum", at] => Self::Quorum(time(at)?),
             _ => return None,
         };

@@ -42,6 +42,7 @@ mod pinned;
 #[doc(hidden)]
 pub mod quorum;
 mod standing;
+mod unfinished;
 
 use crate::values::time::{Seconds, Timestamp};
 

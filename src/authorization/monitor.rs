@@ -40,6 +40,8 @@ pub(crate) struct Snapshot {
     pub(super) faults: Vec<ReportedFault>,
     /// How the ledger differs from a head that was seen earlier, and that head if it is known.
     pub(super) rollback: Option<(HeadError, Option<Head>)>,
+    /// True while the ledger is still being copied here.
+    pub(super) is_unfinished: bool,
     /// Ordered by digest.
     pub(super) blocks: Vec<Block>,
     /// The periods of the blocks that have ended, by the digest of their subject.
@@ -116,6 +118,7 @@ impl Snapshot {
             Marker::Quorum(at) if self.role == Role::ClusterNode => {
                 self.confirmed_at = self.confirmed_at.max(Some(at));
             }
+            Marker::Unfinished(entries) => self.is_unfinished |= state.entries < entries,
             Marker::Copy | Marker::Export(_) | Marker::Quorum(_) => {}
         }
     }
@@ -161,6 +164,7 @@ impl Snapshot {
 
         match self.rollback {
             Some((_, Some(head))) => Err(LedgerError::OtherHistory(head)),
+            _ if self.is_unfinished => Err(LedgerError::Behind),
             _ if self.has(Fault::HostBehind) || self.has(Fault::Fork) || self.has(Fault::Moved) => {
                 Err(LedgerError::Behind)
             }
@@ -274,6 +278,7 @@ impl Monitor {
             signed_size: None,
             faults: Vec::from_iter(is_stalled.then(ReportedFault::stalled_disk)),
             rollback: known.verify_heads(view, files).err(),
+            is_unfinished: false,
             blocks: Vec::new(),
             lifted_blocks: BTreeMap::new(),
             unrecorded_stops: Vec::new(),

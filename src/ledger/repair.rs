@@ -93,8 +93,9 @@ pub fn repair(
         return Err(RepairError::Nothing(Box::new(nothing)));
     }
 
-    make_copy(&Disk, out, reader.reader(), &repair.pieces)?;
-    Installation::at(out).inherit(&Installation::at(dir))?;
+    make_copy(&Disk, out, reader.reader(), &repair.pieces, |partial| {
+        Installation::at(partial).inherit(&Installation::at(dir))
+    })?;
     Ok(repair)
 }
 

@@ -202,7 +202,7 @@ impl StorageFile for File {
 }
 
 /// Creates `path` and any missing ancestors, and syncs the parent of each.
-pub(super) fn create_dirs<S: Storage>(storage: &S, path: &Path) -> io::Result<()> {
+pub(crate) fn create_dirs<S: Storage>(storage: &S, path: &Path) -> io::Result<()> {
     if path.as_os_str().is_empty() {
         return Ok(());
     }

@@ -44,6 +44,14 @@ impl<S: Storage + Clone> LedgerFiles<S> {
         }
     }
 
+    /// Returns whether nothing has been fetched yet.
+    pub(crate) fn has_no_entries(&self) -> bool {
+        match self.segment_files() {
+            Ok(segments) => segments.iter().all(|segment| segment.bytes == 0),
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        }
+    }
+
     /// Opens the files without reading them. Whoever replays them notices any damage.
     fn open_cache(&self, wait: LockTimeout) -> Result<FileStore<S>, OpenError> {
         let prefix = self.stored_prefix();

@@ -20,7 +20,8 @@ pub struct SegmentPiece {
 }
 
 /// Creates a ledger in `dir`, which must not exist, from consecutive pieces of `source` that consist of complete
-/// batches. The copy is atomic and durable: until it is finished, it is named `DIR.partial` (TAIL-3).
+/// batches. The copy is atomic and durable: until it is finished, it is named `DIR.partial` (TAIL-3). `prepare` can
+/// add files to it there.
 ///
 /// # Errors
 /// [`OpenError`]; `Exists` if `dir` or an interrupted copy exists.
@@ -29,6 +30,7 @@ pub fn make_copy<S: Storage + Clone>(
     dir: &Path,
     source: impl Read,
     pieces: &[SegmentPiece],
+    prepare: impl FnOnce(&Path) -> io::Result<()>,
 ) -> Result<(), OpenError> {
     let dir = &files::resolve(dir);
     let partial = partial(dir);
@@ -48,6 +50,7 @@ pub fn make_copy<S: Storage + Clone>(
         ..OpenOptions::default()
     };
     drop(FileStore::open_on(storage.clone(), &partial, options)?);
+    prepare(&partial).map_err(OpenError::io(&partial))?;
     storage
         .rename(&partial, dir)
         .and_then(|()| create_dirs(storage, dir))

@@ -30,6 +30,8 @@ pub(crate) mod diagnosis;
 pub(crate) mod entries;
 pub(crate) mod file;
 pub mod files;
+#[doc(hidden)]
+pub mod filling;
 pub(crate) mod hard_links;
 mod layout;
 pub mod lock;

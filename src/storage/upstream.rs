@@ -16,7 +16,8 @@ use super::AppendError;
 use super::backend::{Storage, StorageFile as _};
 use super::closing::ClosingStatements;
 use super::file::FileStore;
-use super::{EntryStore as _, LockTimeout, io_code, tip_after};
+use super::filling::FillError;
+use super::{EntryStore as _, LedgerReader, LockTimeout, io_code, tip_after};
 use crate::chain::batches::BatchAssembler;
 use crate::chain::line::{EncodedBatch, Head, Line};
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
@@ -94,6 +95,18 @@ pub trait Upstream: Debug + Send + Sync {
 
     /// The store's name for messages. It must not contain secrets.
     fn name(&self) -> String;
+
+    /// Sets the store up and appends the batches of `source` that it lacks, all or nothing. Returns its earlier head.
+    /// `before_commit` runs once the store has accepted every batch, and before any reader sees one. By default it is
+    /// unsupported.
+    #[doc(hidden)]
+    fn fill_ledger(
+        &self,
+        _source: &LedgerReader,
+        _before_commit: Box<dyn FnOnce() -> io::Result<()> + '_>,
+    ) -> Result<Head, FillError> {
+        Err(FillError::Io(io::ErrorKind::Unsupported.into()))
+    }
 
     /// Makes every later read and write fail, without losing a row. With `last`, it fails with
     /// [`UpstreamError::InUse`] unless that is the head. It is idempotent. By default it is unsupported.

@@ -281,6 +281,9 @@ fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
              entries. If it was restored from a backup, run `althing verify --forget`, which keeps the lost stops",
         ),
         _ if is_closed(error) => Some(CLOSED_HINT),
+        _ if crate::upstream::has_no_ledger(error) => Some(
+            "check the URL; if an `althing restore --moved` or `althing import` into it was interrupted, repeat that",
+        ),
         _ => crate::upstream::hint(error),
     }
 }

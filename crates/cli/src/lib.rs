@@ -20,6 +20,7 @@ mod documented;
 mod enforcement;
 mod error;
 mod exit;
+mod filling;
 mod first_release;
 mod guesses;
 mod options;

@@ -15,7 +15,10 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_postgres::error::{DbError, SqlState};
 use tokio_postgres::tls::MakeTlsConnect;
-use tokio_postgres::{AsyncMessage, Client, Config, Error, NoTls, Socket, Statement};
+use tokio_postgres::{
+    AsyncMessage, CancelToken, Client, Config, Error, IsolationLevel, NoTls, Socket, Statement,
+    Transaction,
+};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::address::DatabaseAddress;
@@ -138,7 +141,7 @@ impl Driver {
     /// primary, and the server sends a warning.
     pub(super) fn commit<T>(
         &self,
-        client: &Client,
+        token: &CancelToken,
         limit: Duration,
         request: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, ServerError> {
@@ -147,7 +150,6 @@ impl Driver {
             return Ok(answer?);
         }
 
-        let token = client.cancel_token();
         let cancelled = self.run(async {
             match self.tls.clone() {
                 None => token.cancel_query(NoTls).await?,
@@ -188,6 +190,16 @@ impl Drop for Driver {
             runtime.shutdown_background();
         }
     }
+}
+
+/// Begins a transaction that sees what others have committed while it waited for a lock. The database's default may be
+/// a stricter level, in which it would go on reading from before that wait.
+pub(super) async fn begin(client: &mut Client) -> Result<Transaction<'_>, Error> {
+    let transaction = client.build_transaction();
+    transaction
+        .isolation_level(IsolationLevel::ReadCommitted)
+        .start()
+        .await
 }
 
 async fn start_session<T>(

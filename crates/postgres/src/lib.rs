@@ -17,6 +17,8 @@
 mod address;
 mod connection;
 mod failure;
+mod moves;
+mod rows;
 mod schema;
 mod servers;
 mod table;

@@ -1,7 +1,7 @@
 //! The table and its constraints.
 
 use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, Error};
+use tokio_postgres::{Client, Error, Transaction};
 
 use althing::chain::line::Head;
 use althing::storage::closing::ClosingStatements;
@@ -76,8 +76,7 @@ CREATE TRIGGER append_only_table BEFORE TRUNCATE ON {schema}.batches
 "#;
 
 /// Creates the tables in `schema`. It is idempotent, and safe to run concurrently.
-pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Error> {
-    let transaction = client.transaction().await?;
+pub(super) async fn create(transaction: &Transaction<'_>, schema: &str) -> Result<(), Error> {
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended('althing schema ' || $1, 0))";
     transaction.execute(lock, &[&schema]).await?;
 
@@ -94,7 +93,7 @@ pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Erro
         let insert = format!("INSERT INTO {schema}.format (version) VALUES ($1)");
         transaction.execute(&insert, &[&VERSION]).await?;
     }
-    transaction.commit().await
+    Ok(())
 }
 
 /// Returns the version of the tables, or `None` if they don't exist.
@@ -114,36 +113,28 @@ pub(super) fn closing_statements(schema: &str) -> ClosingStatements {
     }
 }
 
-/// Closes the ledger unless it is closed already. Returns `false`, and changes nothing, if the table stays locked or does
-/// not end at `last`.
+/// Renames the table unless it is closed already. Returns `false` if it stays locked or does not end at `last`.
 pub(super) async fn close(
-    client: &mut Client,
+    transaction: &Transaction<'_>,
     schema: &str,
     last: Option<&Head>,
 ) -> Result<bool, Error> {
-    let transaction = client.transaction().await?;
     if !is_closed(transaction.client(), schema).await? {
         // Every reader queues behind a rename that waits for its lock.
         let close = closing_statements(schema).close;
         let close = format!("SET LOCAL lock_timeout = '1s'; {close}");
         match transaction.batch_execute(&close).await {
-            Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {
-                return transaction.rollback().await.map(|()| false);
-            }
+            Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(false),
             renamed => renamed?,
         }
     }
 
-    if let Some(last) = last {
-        let select =
-            format!("SELECT hash FROM {schema}.closed_batches ORDER BY first DESC LIMIT 1");
-        let row = transaction.query_opt(&select, &[]).await?;
-        if row.is_none_or(|row| row.get::<_, &[u8]>(0) != last.hash.as_bytes()) {
-            // Dropping the transaction would keep the table locked until the next request.
-            return transaction.rollback().await.map(|()| false);
-        }
-    }
-    transaction.commit().await.map(|()| true)
+    let Some(last) = last else {
+        return Ok(true);
+    };
+    let select = format!("SELECT hash FROM {schema}.closed_batches ORDER BY first DESC LIMIT 1");
+    let row = transaction.query_opt(&select, &[]).await?;
+    Ok(row.is_some_and(|row| row.get::<_, &[u8]>(0) == last.hash.as_bytes()))
 }
 
 pub(super) async fn is_closed(client: &Client, schema: &str) -> Result<bool, Error> {

@@ -9,26 +9,25 @@ use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error, Statement};
 
 use super::address::DatabaseAddress;
-use super::connection::Connection;
+use super::connection::{Connection, begin};
 use super::failure::{Cause, ServerError, is_conflict};
-use super::schema;
+use super::{moves, rows, schema};
 use althing::chain::line::{EncodedBatch, Head};
 use althing::storage::closing::{self, ClosingStatements};
-use althing::storage::{AppendError, LockTimeout, Upstream, UpstreamBatch, UpstreamError};
-use althing::values::digest::Digest;
+use althing::storage::filling::FillError;
+use althing::storage::{
+    AppendError, LedgerReader, LockTimeout, Upstream, UpstreamBatch, UpstreamError,
+};
 
 /// The default timeout for an append, and for finding another server after a disconnect.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The same timeout for a caller that can do without the database. It is shorter than two request timeouts.
 const URGENT_PATIENCE: Duration = Duration::from_secs(8);
-
-/// Forces a commit without changing any table, by emitting a message that nothing reads.
-const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'althing', '')";
 
 /// The delay between connection attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -149,6 +148,11 @@ impl PostgresTable {
         self.patience = self.first.max(URGENT_PATIENCE);
         self.is_urgent = true;
         self
+    }
+
+    /// The timeout for a transaction's commit, which may have to wait for a standby.
+    fn commit_timeout(&self) -> Duration {
+        self.patience.max(self.address.silence_timeout())
     }
 
     fn failed(&self, source: io::Error) -> UpstreamError {
@@ -298,35 +302,27 @@ impl PostgresTable {
         insert: &Statement,
         batch: &EncodedBatch,
     ) -> Result<Result<(), AppendError>, Error> {
-        let first = (batch.previous().seq + 1).cast_signed();
-        let last = batch.head().seq.cast_signed();
-        let hash = batch.head().hash.as_bytes().as_slice();
-        let row: [&(dyn ToSql + Sync); 4] = [&first, &last, &hash, &batch.bytes()];
-        match client.execute(insert, &row).await {
+        match rows::insert(client, insert, batch).await {
             Err(error) if is_conflict(&error) => {}
-            inserted => return inserted.map(|_| Ok(())),
+            inserted => return inserted.map(Ok),
         }
 
         let schema = &self.address.schema;
+        let first = (batch.previous().seq + 1).cast_signed();
+        let hash = batch.head().hash.as_bytes().as_slice();
         let select = format!("SELECT hash FROM {schema}.batches WHERE first = $1");
         let found = client.query_opt(&select, &[&first]).await?;
         // Each line's hash covers all earlier lines, so if the last hash matches, the whole batch does.
         if found.is_some_and(|row| row.get::<_, &[u8]>(0) == hash) {
             // The batch may exist only on the primary, if the earlier commit did not wait for the standbys. A new
             // commit waits for them, which makes the earlier one durable too.
-            client.execute(COMMIT, &[]).await?;
+            client.execute(rows::FORCE_COMMIT, &[]).await?;
             return Ok(Ok(()));
         }
 
-        let select = format!("SELECT last, hash FROM {schema}.batches ORDER BY first DESC LIMIT 1");
-        let head = client.query_opt(&select, &[]).await?;
-        let head = head.map_or(Head::GENESIS, |row| Head {
-            seq: row.get::<_, i64>(0).cast_unsigned(),
-            hash: digest(row.get(1)),
-        });
         Ok(Err(AppendError::HeadMoved {
             expected: *batch.previous(),
-            found: head,
+            found: rows::head(client, schema).await?,
         }))
     }
 
@@ -343,15 +339,16 @@ impl PostgresTable {
         } = connection;
         let insert = match insert {
             Some(insert) => insert,
-            None => insert.insert(driver.run(client.prepare(&format!(
-                "INSERT INTO {}.batches (first, last, hash, lines) VALUES ($1, $2, $3, $4)",
-                self.address.schema
-            )))?),
+            None => insert.insert(driver.run(rows::prepare_insert(client, &self.address.schema))?),
         };
 
         // Clear any earlier warning, so that only a warning about this commit counts.
         driver.take_doubt();
-        let outcome = driver.commit(client, self.patience, self.insert(client, insert, batch))?;
+        let outcome = driver.commit(
+            &client.cancel_token(),
+            self.patience,
+            self.insert(client, insert, batch),
+        )?;
         if outcome.is_ok() && driver.take_doubt() {
             let doubt = io::Error::other("the server warns that its standbys may not have it");
             return Ok(Err(AppendError::DurabilityUnknown(doubt)));
@@ -387,10 +384,12 @@ impl Slot {
 
 impl Upstream for PostgresTable {
     fn set_up(&self) -> Result<(), UpstreamError> {
-        // Creating the schema ends with a commit, which may have to wait for a standby.
-        let limit = self.patience.max(self.address.silence_timeout());
         self.ask(|Connection { client, driver, .. }| {
-            driver.run_within(limit, schema::create(client, &self.address.schema))
+            driver.run_within(self.commit_timeout(), async {
+                let transaction = begin(client).await?;
+                schema::create(&transaction, &self.address.schema).await?;
+                transaction.commit().await
+            })
         })
     }
 
@@ -508,16 +507,49 @@ impl Upstream for PostgresTable {
         self.address.to_string()
     }
 
+    fn fill_ledger(
+        &self,
+        source: &LedgerReader,
+        before_commit: Box<dyn FnOnce() -> io::Result<()> + '_>,
+    ) -> Result<Head, FillError> {
+        // This is not retried, because `before_commit` may have moved the source.
+        let mut slot = self.lock();
+        let filled = slot.connection(&self.address).and_then(|connection| {
+            let schema = &self.address.schema;
+            moves::fill(
+                connection,
+                schema,
+                source,
+                before_commit,
+                self.commit_timeout(),
+            )
+        });
+        filled.map_err(|error| {
+            slot.disconnect();
+            self.failed(error.into_source())
+        })?
+    }
+
     fn close_ledger(&self, last: Option<&Head>) -> Result<(), UpstreamError> {
-        // The commit may have to wait for a standby.
-        let limit = self.patience.max(self.address.silence_timeout());
-        let is_closed = self.ask(|Connection { client, driver, .. }| {
-            driver.run_within(limit, schema::close(client, &self.address.schema, last))
-        })?;
-        if !is_closed {
-            return Err(UpstreamError::InUse { name: self.name() });
+        let mut was_sent = false;
+        let is_closed = self.ask(|connection| {
+            moves::close(
+                connection,
+                &self.address.schema,
+                last,
+                self.commit_timeout(),
+            )
+            .inspect_err(|error| was_sent |= error.cause == Cause::NoAnswer)
+        });
+        match is_closed {
+            Ok(true) => Ok(()),
+            // The unanswered attempt may still commit, and may be what holds the table's lock.
+            _ if was_sent => Err(self.failed(io::Error::other(
+                "the request to close it got no answer, so it may or may not be closed",
+            ))),
+            Ok(false) => Err(UpstreamError::InUse { name: self.name() }),
+            Err(error) => Err(error),
         }
-        Ok(())
     }
 
     fn closing_statements(&self) -> Option<ClosingStatements> {
@@ -544,9 +576,4 @@ async fn take_lock(client: &Client, key: &str, time: Duration) -> Result<bool, E
         Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => Ok(false),
         Err(error) => Err(error),
     }
-}
-
-/// Converts a stored hash for use in an error message. A value of the wrong length is hashed.
-fn digest(bytes: &[u8]) -> Digest {
-    <[u8; 32]>::try_from(bytes).map_or(Digest::of(bytes), Digest::from_bytes)
 }

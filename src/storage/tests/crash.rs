@@ -403,7 +403,7 @@ fn a_repaired_copy_appears_atomically() {
         bytes: batches.concat().len() as u64,
     });
     let disk = Simulated::default();
-    make_copy(&disk, out, damaged.reader(), &pieces).unwrap();
+    make_copy(&disk, out, damaged.reader(), &pieces, |_| Ok(())).unwrap();
 
     let mut state = CrashImage::holding(&Image::new());
     let (mut whole, mut tried) = (0, 0);

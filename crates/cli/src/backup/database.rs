@@ -1,17 +1,18 @@
 //! The database's part in a move: closing it for a final backup, and filling it from one.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::install::Staging;
-use crate::commands::import::{OTHER_HISTORY, append_all};
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use crate::filling::{check_finished, fill_database};
 use crate::session::CliSession;
-use crate::upstream::{first_line, local_data};
+use crate::upstream::{first_line, has_no_ledger, local_data};
 use althing::authorization::{Fault, Installation, Role};
 use althing::storage::closing::is_closed;
-use althing::storage::{LedgerFiles, LedgerReader, Upstream, UpstreamError};
+use althing::storage::filling::FillError;
+use althing::storage::{LedgerFiles, LedgerReader, Upstream, UpstreamError, files};
 use althing::{Head, LedgerId};
 use althing_hosting::internal::codes;
 use althing_views::layout::escaped;
@@ -45,7 +46,8 @@ pub fn prepare_to_close(database: &dyn Upstream, session: &CliSession) -> Result
 /// any other, a database that was closed after an election would become a second host.
 pub fn close(database: &dyn Upstream, session: &CliSession) -> Result<(), CliError> {
     let dir = session.ledger_dir();
-    if !database.check().is_err_and(|error| is_closed(&error)) {
+    let was_closed = database.check().is_err_and(|error| is_closed(&error));
+    if !was_closed {
         let fetched = LedgerFiles::of_dir(dir).refresh_from(database, None, session.wait());
         fetched.map_err(|error| unfinished(error.into()))?;
     }
@@ -57,10 +59,11 @@ pub fn close(database: &dyn Upstream, session: &CliSession) -> Result<(), CliErr
         return Ok(());
     };
     let hint = match &error {
+        _ if was_closed => return Err(unfinished(error.into())),
         UpstreamError::InUse { .. } => {
             "nothing was changed; repeat the command when nothing else is writing to the table or has it locked"
         }
-        _ if kind_of(&error) == Some(ErrorKind::PermissionDenied) => {
+        UpstreamError::Failed { source, .. } if source.kind() == ErrorKind::PermissionDenied => {
             "nothing was changed; repeat the command with the role that owns the table in the URL"
         }
         _ => return Err(unfinished(error.into())),
@@ -74,18 +77,18 @@ pub fn unfinished(error: CliError) -> CliError {
     error.hint("this installation stays disabled, and no entry is lost; remove the cause, and repeat the command")
 }
 
-/// The directory for the local data of a ledger that moves into the session's database.
-pub fn place_for(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, CliError> {
+/// Where to unpack a ledger that moves into the session's database: beside the place for its local data.
+pub fn staging_place(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, CliError> {
+    Ok(place_for(ledger, session)?.with_extension("new"))
+}
+
+/// The directory for the local data. What is there now may be set aside: it was disabled by a final backup, was left by
+/// an interrupted move, or has only blocks.
+fn place_for(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, CliError> {
     let dir = local_data::future_dir(session.ledger_dir(), ledger)?;
-    let shown = escaped(&dir.display().to_string());
-    // The ledger has been in a database before, and its final backup has taken this data along.
-    if Installation::at(&dir).has(Fault::Moved) {
-        let kept = local_data::set_aside(&dir).map_err(|error| CliError::file(&dir, &error))?;
-        session.warn(&format!(
-            "the disabled local data in {shown} is now kept as {}",
-            escaped(&kept.display().to_string())
-        ));
-    } else if local_data::id_in(&dir).is_some() {
+    let local = Installation::at(&dir);
+    if local_data::is_in_use(&dir) && !local.has(Fault::Moved) && !local.is_unfinished(0) {
+        let shown = escaped(&dir.display().to_string());
         let message = format!("this machine already has local data for this ledger, in {shown}");
         return Err(CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(
             "if an earlier restore has finished, start `althing serve`; otherwise move that directory aside",
@@ -94,18 +97,53 @@ pub fn place_for(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, CliE
     Ok(dir)
 }
 
-/// Appends the entries of an unpacked final backup that the database lacks.
-pub fn fill(
+/// Fills the database from an unpacked final backup. The local data is installed before the commit, so that this
+/// machine never has the entries without the blocks. Any other backup is only the local data of a filled database.
+pub fn move_in(
     database: &dyn Upstream,
+    ledger: LedgerId,
     staging: &Staging,
+    is_final: bool,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let source = LedgerReader::open(&staging.ledger())?;
-    let mut ledger = session.open_or_create_in(&staging.dir().join("database"))?;
-    append_all(&source, &mut ledger).map_err(|error| match error.code.as_str() {
-        OTHER_HISTORY => other_database(database).hint(ELSEWHERE),
-        _ => error,
-    })
+    let dir = place_for(ledger, session)?;
+    let unpacked = staging.ledger();
+    let install = || install_local_data(&unpacked, &dir, session);
+    if is_final {
+        let source = LedgerReader::open(&unpacked)?;
+        check_finished(&unpacked, &source)?;
+        fill_database(database, &source, session.wait(), install).map_err(|error| match error {
+            FillError::OtherHistory(_) => other_database(database).hint(ELSEWHERE),
+            error => error.into(),
+        })?;
+    } else {
+        install().map_err(|error| CliError::file(&dir, &error))?;
+    }
+
+    local_data::attach(database, session.ledger_dir())?;
+    Installation::at(dir).mark_finished();
+    Ok(())
+}
+
+fn install_local_data(unpacked: &Path, dir: &Path, session: &CliSession) -> io::Result<()> {
+    let new = Installation::at(unpacked);
+    new.mark_unfinished(None)?;
+    if dir.exists() {
+        let old = Installation::at(dir);
+        // A final backup has taken its blocks along, and they may have been lifted since.
+        if !old.has(Fault::Moved) {
+            new.copy_blocks(&old)?;
+        }
+        let kept = local_data::set_aside(dir)?;
+        session.warn(&format!(
+            "this machine's earlier local data is no longer used, and is kept as {}",
+            escaped(&kept.display().to_string())
+        ));
+    }
+
+    let dir = files::resolve(dir);
+    files::rename(unpacked, &dir)?;
+    files::sync_dir(files::parent_of(&dir))
 }
 
 /// Checks that the backup that is unpacked in `dir` can fill the database, or else is its local data.
@@ -121,8 +159,8 @@ pub fn check_fits(
         }
         return match database.check() {
             Err(error) if is_closed(&error) => Err(CliError::from(error).hint(ELSEWHERE)),
-            // An empty database has no tables yet.
-            Err(_) => Ok(()),
+            Err(error) if has_no_ledger(&error) => Ok(()),
+            Err(error) => Err(error.into()),
             Ok(()) => match first_line(database)? {
                 Some(found) if Some(&found) != local_data::first_line_in(dir).as_ref() => {
                     Err(other_database(database).hint(ELSEWHERE))
@@ -143,19 +181,12 @@ pub fn check_fits(
 
 /// Adds advice to the error of a database that has no ledger.
 pub fn explain_empty(error: UpstreamError) -> CliError {
-    if kind_of(&error) != Some(ErrorKind::NotFound) {
+    if !has_no_ledger(&error) {
         return error.into();
     }
     CliError::from(error).hint(
         "restore the database first; to move a host into it, restore its `althing backup FILE --final` with --moved",
     )
-}
-
-fn kind_of(error: &UpstreamError) -> Option<ErrorKind> {
-    match error {
-        UpstreamError::Failed { source, .. } => Some(source.kind()),
-        _ => None,
-    }
 }
 
 /// The error for a directory's backup that may be out of date. A database has no wait, so it would allow at once what

@@ -107,6 +107,9 @@ pub fn run(
     althing::storage::check_exists(dir)?;
 
     let local = Installation::at(dir);
+    if args.is_final && !local.has(Fault::Moved) {
+        rehearse(args, is_piped, session)?;
+    }
     if let Some(database) = database_to_close(args, session) {
         session.expect_online()?;
         if !local.has(Fault::Moved) {
@@ -124,6 +127,36 @@ pub fn run(
         .and_then(|()| back_up(args, is_piped, session, output))
         // If the backup fails, enable this installation again, because there is no archive to restore elsewhere.
         .inspect_err(|_| local.clear(Fault::Moved))
+}
+
+/// Fails if a file can't be read or the archive can't be created, before a final backup has stopped any model.
+fn rehearse(args: &BackupArgs, is_piped: bool, session: &CliSession) -> Result<(), CliError> {
+    if !is_piped {
+        let create = || {
+            if let Err(error) = args.file.metadata()
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                return Err(error);
+            }
+            let path = files::resolve(&args.file);
+            // An empty file would also fit on a full disk.
+            tempfile::tempfile_in(files::parent_of(&path))?.write_all(&[0; 4096])
+        };
+        create().map_err(|error| CliError::file(&args.file, &error))?;
+    }
+    take_snapshot(args, session).map(drop)
+}
+
+/// Also returns the number of private keys in the snapshot.
+fn take_snapshot(args: &BackupArgs, session: &CliSession) -> Result<(Snapshot, usize), CliError> {
+    let dir = session.ledger_dir();
+    let keys = keys_of(session, Installation::at(dir).role())?;
+    let mut snapshot = Snapshot::take(dir, &keys, session.memory().dir())?;
+    let key_count = match args.with_keys {
+        true => snapshot.add_keys(&keys)?,
+        false => 0,
+    };
+    Ok((snapshot, key_count))
 }
 
 /// A replica's database is left alone, because it may be the one that the host writes.
@@ -166,14 +199,9 @@ fn back_up(
 ) -> Result<ExitReason, CliError> {
     let dir = session.ledger_dir();
     let role = Installation::at(dir).role();
-    let keys = keys_of(session, role)?;
 
     let created_at = session.now();
-    let mut snapshot = Snapshot::take(dir, &keys, session.memory().dir())?;
-    let key_count = match args.with_keys {
-        true => snapshot.add_keys(&keys)?,
-        false => 0,
-    };
+    let (snapshot, key_count) = take_snapshot(args, session)?;
     for path in &snapshot.skipped {
         let path = escaped(&path.to_string_lossy());
         session.warn(&format!(
@@ -214,9 +242,10 @@ fn check_destination(file: &Path, is_piped: bool, ledger: &Path) -> Result<(), C
         let dirs = [files::parent_of(file), ledger].map(Path::canonicalize);
         matches!(dirs, [Ok(parent), Ok(ledger)] if parent.starts_with(&ledger))
     };
+    let names_folder = file.as_os_str().as_encoded_bytes().ends_with(b"/");
     let problem = if is_piped && io::stdout().is_terminal() {
         "standard output is a terminal: redirect it, or name a file"
-    } else if !is_piped && file.metadata().is_ok_and(|found| !found.is_file()) {
+    } else if !is_piped && (names_folder || file.metadata().is_ok_and(|found| !found.is_file())) {
         "expected the name of a regular file, or '-' for standard output"
     } else if !is_piped && is_inside() {
         "a backup inside the ledger directory would be lost with it: name a file elsewhere"

@@ -1,5 +1,6 @@
 //! `althing import`: import a ledger from a directory.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -7,22 +8,18 @@ use serde::Serialize;
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
+use crate::filling::{check_finished, fill_database, fill_directory};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, check_intact};
-use crate::upstream::local_data;
+use crate::upstream::{has_no_ledger, local_data};
 use althing::authorization::{Block, Fault, Installation, Role};
-use althing::chain::batches::BatchAssembler;
 use althing::chain::line::Head;
-use althing::chain::lines::{LineEnding, LineReader};
-use althing::chain::verify::{DatedHead, VerifyError};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
-use althing::storage::{EntryStore as _, FileStore, LedgerReader};
+use althing::storage::filling::MissingBatches;
+use althing::storage::{LedgerReader, files};
 use althing::values::digest::Digest;
 use althing_views::layout::{bare_name, escaped, fields};
-
-/// The code for a destination whose entries are not the source's.
-pub const OTHER_HISTORY: &str = "import.other-history";
 
 /// Arguments of `import`.
 #[derive(Debug, Args)]
@@ -31,7 +28,7 @@ pub const OTHER_HISTORY: &str = "import.other-history";
   althing import ./althing-ledger --ledger ./second
 
 The import is byte for byte: nothing is signed or decided again. Blocks are copied too, but tokens
-and records are not, so move a host with `althing backup --final`. Repeat the command to resume an
+and records are not, so move a host with `althing backup --final`. Repeat the command to finish an
 interrupted import."
 ))]
 pub struct ImportArgs {
@@ -80,6 +77,7 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     let source = LedgerReader::open(&import.from)?;
     check_intact(&source)?;
+    check_finished(&import.from, &source)?;
     let view = LedgerView::open(&import.from, &MlDsaVerifier)?;
     session
         .check_import(&import.from, &view)
@@ -87,29 +85,64 @@ pub fn run(
             failure.hint("import a ledger that contains the pinned head, or choose an empty location with --ledger")
         })?;
 
-    let mut ledger = session.open_or_create_ledger()?;
-    let begun = *ledger.head();
-    if begun.seq == 0 {
-        session.mark_copy(session.ledger_dir(), Some(&view.state))?;
-    }
-    // The blocks come first, so that an interrupted import allows no blocked model.
     let from = Installation::at(&import.from);
-    let blocks = Installation::at(session.ledger_dir()).copy_blocks(&from);
-    let blocks = blocks.map_err(|error| CliError::file(session.ledger_dir(), &error))?;
-    append_all(&source, &mut ledger)?;
+    let mut blocks = Vec::new();
+    let begun = fill(&source, &view, session, || {
+        blocks = Installation::at(session.ledger_dir()).copy_blocks(&from)?;
+        Ok(())
+    })?;
     session.pin_created(&view);
     if begun.seq == 0 && from.role() == Role::Host && !from.has(Fault::Moved) {
         warn_of_source(&import.from, session);
     }
 
+    let head = source.tip().map_or(Head::GENESIS, |tip| tip.head);
     output.report(&ImportReport {
-        entries: ledger.head().seq,
-        imported: ledger.head().seq - begun.seq,
-        head: ledger.head().hash,
+        entries: head.seq,
+        imported: head.seq.saturating_sub(begun.seq),
+        head: head.hash,
         to: session.ledger_name(),
         blocks,
     });
     Ok(ExitReason::Ok)
+}
+
+/// Appends the missing entries, and returns the earlier head. The blocks are copied before those entries can allow a
+/// model, but not if the destination refuses the entries.
+fn fill(
+    source: &LedgerReader,
+    view: &LedgerView,
+    session: &CliSession,
+    copy_blocks: impl FnOnce() -> io::Result<()>,
+) -> Result<Head, CliError> {
+    let dir = session.ledger_dir();
+    let Some(database) = session.upstream() else {
+        return fill_directory(dir, source, session.wait(), |begun| {
+            if begun.seq == 0 {
+                session.mark_copy(dir, Some(&view.state))?;
+            }
+            copy_blocks().map_err(|error| CliError::file(dir, &error))
+        });
+    };
+
+    if let Err(error) = database.check()
+        && !has_no_ledger(&error)
+    {
+        return Err(error.into());
+    }
+    // Otherwise this machine would refuse the database that it has just filled.
+    if let Some(cached) = LedgerReader::open(dir)
+        .ok()
+        .and_then(|cache| cache.tip().map(|tip| tip.head))
+    {
+        MissingBatches::after(&cached, source)?;
+    }
+    let begun = fill_database(database, source, session.wait(), || {
+        files::create_state_dirs(dir)?;
+        copy_blocks()
+    })?;
+    session.fetch_database()?;
+    Ok(begun)
 }
 
 fn warn_of_source(dir: &Path, session: &CliSession) {
@@ -122,46 +155,4 @@ fn warn_of_source(dir: &Path, session: &CliSession) {
          restore FILE --moved` instead.",
         escaped(&dir.display().to_string())
     ));
-}
-
-/// Appends the batches of `source` that `ledger` lacks, unchanged.
-pub fn append_all(source: &LedgerReader, ledger: &mut FileStore) -> Result<(), CliError> {
-    let begun = *ledger.head();
-    let broken = |error: VerifyError| {
-        CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
-    };
-
-    if begun.seq > source.tip().map_or(0, |tip| tip.head.seq) {
-        return Err(other_history(&begun));
-    }
-
-    let mut lines = LineReader::new(source.reader());
-    let mut batches = BatchAssembler::after(DatedHead::default());
-    while let Some(line) = lines
-        .next_line()
-        .map_err(|error| CliError::new(ExitReason::ChainBroken, error.code(), error.to_string()))?
-        .filter(|line| line.ending == LineEnding::LineFeed)
-    {
-        let Some(batch) = batches.push(line.bytes, |_| Ok(())).map_err(broken)? else {
-            continue;
-        };
-        if batch.head().seq > begun.seq {
-            if *ledger.head() != *batch.previous() {
-                return Err(other_history(ledger.head()));
-            }
-            ledger.append(batch.previous(), &batch)?;
-        } else if batch.head().seq == begun.seq && *batch.head() != begun {
-            return Err(other_history(&begun));
-        }
-    }
-    Ok(())
-}
-
-fn other_history(head: &Head) -> CliError {
-    CliError::new(
-        ExitReason::Refused,
-        OTHER_HISTORY,
-        format!("a ledger already exists here, and its entry {head} is not in the imported one"),
-    )
-    .hint("choose an empty location with --ledger")
 }

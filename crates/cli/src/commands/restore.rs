@@ -268,7 +268,7 @@ fn restore_archive(
     let keys = session.keys();
     let target = match session.upstream() {
         // The database may still be empty, so it can't say which ledger it has.
-        Some(_) if args.moved => database::place_for(ledger, session)?,
+        Some(_) if args.moved => database::staging_place(ledger, session)?,
         Some(database) => {
             database.check().map_err(database::explain_empty)?;
             local_data::attach(database, session.ledger_dir())?;
@@ -303,15 +303,15 @@ fn restore_archive(
     staging.install_journals(keys)?;
     let mut report = note_restore(&dir, &view, Some(header.created_at), pinned, args, session)?;
     report.has_left_database = leaves_database;
-    if let Some(database) = session.upstream() {
-        if is_move {
-            if !header.is_database {
-                let noted = note_move_to_database(&dir, view.head.seq);
-                noted.map_err(|error| CliError::file(&dir, &error))?;
-            }
-            database::fill(database, &staging, session)?;
+    if let Some(database) = session.upstream()
+        && args.moved
+    {
+        if !header.is_database {
+            let noted = note_move_to_database(&dir, view.head.seq);
+            noted.map_err(|error| CliError::file(&dir, &error))?;
         }
-        local_data::attach(database, session.ledger_dir())?;
+        database::move_in(database, ledger, &staging, is_move, session)?;
+        return Ok((view, report));
     }
     staging.finish()?;
     if report.role == Role::ClusterNode && keys.dir().exists() {

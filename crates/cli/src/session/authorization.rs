@@ -28,9 +28,7 @@ impl CliSession {
     /// Marks the ledger in `dir` as a replica unless this user has the host's key, and returns whether it did. `state`
     /// is `None` if this version can't replay the ledger.
     pub fn mark_copy(&self, dir: &Path, state: Option<&State>) -> Result<bool, CliError> {
-        // The cache of a database is as current as the database.
-        let is_cache = self.upstream.is_some() && dir == self.ledger;
-        if is_cache || state.is_some_and(|state| self.claim_host(dir, state).unwrap_or(false)) {
+        if state.is_some_and(|state| self.claim_host(dir, state).unwrap_or(false)) {
             return Ok(false);
         }
 

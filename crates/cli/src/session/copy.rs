@@ -7,11 +7,12 @@ use std::time::Duration;
 use super::CliSession;
 use crate::error::CliError;
 use crate::upstream;
+use althing::authorization::Installation;
 use althing::chain::line::Head;
 use althing::side_files::HOST;
 use althing::storage::upstream::compare;
 use althing::storage::{
-    EntryStore as _, FileStore, LedgerFiles, LedgerReader, OpenError, OpenOptions, Upstream,
+    EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions, Upstream,
 };
 use althing_hosting::internal::SyncOptions;
 use althing_hosting::internal::codes;
@@ -104,7 +105,7 @@ impl CliSession {
     }
 
     /// Updates the cache of a database, which need not exist yet.
-    pub(super) fn fetch_database(&self) -> Result<(), CliError> {
+    pub fn fetch_database(&self) -> Result<(), CliError> {
         let Some(upstream) = self.upstream.as_deref().filter(|_| !self.is_offline()) else {
             return Ok(());
         };
@@ -120,7 +121,7 @@ impl CliSession {
             upstream::make_place(&self.ledger)?;
         }
 
-        match LedgerFiles::of_dir(&self.ledger).refresh_from(upstream, None, self.wait()) {
+        match Installation::at(&self.ledger).fill_cache(upstream, self.wait()) {
             // After a failover to another member, this directory follows the new host, and the database falls behind.
             Err(OpenError::Upstream(_)) if self.followed()?.is_some() => Ok(()),
             fetched => Ok(fetched?),
@@ -146,42 +147,29 @@ impl CliSession {
             self.refuse_gone()
         };
 
-        if self.upstream.is_none() {
+        let Some(upstream) = &self.upstream else {
             use OpenError::{NotFound, NotInitialized};
             let there = LedgerReader::open(&self.ledger);
             if let Err(NotFound { .. } | NotInitialized { .. }) = there {
                 take_the_place()?;
             }
-            return Ok(FileStore::create(&self.ledger)?);
-        }
+            let ledger = FileStore::create(&self.ledger)?;
+            // A join or an import may have failed here before its first entry.
+            Installation::at(&self.ledger).mark_finished();
+            return Ok(ledger);
+        };
 
-        let ledger = self.open_or_create_ledger()?;
+        upstream.set_up()?;
+        upstream::make_place(&self.ledger)?;
+        let mut ledger = open_copy(&self.ledger, self.wait().into())?;
+        ledger.follow(Arc::clone(upstream));
+        ledger.resume(self.wait())?;
         if *ledger.head() != Head::GENESIS {
             let path = PathBuf::from(self.ledger_name());
             return Err(OpenError::Exists { path }.into());
         }
 
         take_the_place()?;
-        Ok(ledger)
-    }
-
-    /// Opens the ledger for writing, or makes an empty one.
-    pub fn open_or_create_ledger(&self) -> Result<FileStore, CliError> {
-        self.open_or_create_in(&self.ledger)
-    }
-
-    /// As [`open_or_create_ledger`](Self::open_or_create_ledger), with the files in `dir`.
-    pub fn open_or_create_in(&self, dir: &Path) -> Result<FileStore, CliError> {
-        let options = OpenOptions::from(self.wait());
-        let Some(upstream) = &self.upstream else {
-            return Ok(open_copy(dir, options)?);
-        };
-
-        upstream.set_up()?;
-        upstream::make_place(dir)?;
-        let mut ledger = open_copy(dir, options)?;
-        ledger.follow(Arc::clone(upstream));
-        ledger.resume(self.wait())?;
         Ok(ledger)
     }
 

@@ -74,13 +74,18 @@ pub fn future_dir(dir: &Path, id: LedgerId) -> Result<PathBuf, CliError> {
     let link = parent_of(dir);
     let shared = link.with_file_name(id.to_string()).join(VERSION);
     let is_linked = fs::read_link(link).is_ok_and(|to| to == Path::new(&id.to_string()));
-    if !is_linked && (link.is_symlink() || dir.exists()) {
+    if !is_linked && (link.is_symlink() || is_in_use(dir)) {
         let message = "this machine has local data of another ledger for this database";
         return Err(CliError::new(ExitReason::Mismatch, "restore.other-database", message)
             .hint("name an empty database; if this one is empty now, run `althing verify --forget` first"));
     }
     super::make_place(&shared)?;
     Ok(shared)
+}
+
+/// Returns whether a ledger directory has more than a look at an empty database leaves behind.
+pub fn is_in_use(dir: &Path) -> bool {
+    id_in(dir).is_some() || has_data(dir)
 }
 
 /// Returns whether a ledger directory has files that can't be fetched from a database again.

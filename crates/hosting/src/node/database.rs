@@ -13,12 +13,15 @@ use althing::authorization::Fault;
 use althing::storage::Upstream;
 use althing::{Command, Ledger, LedgerError, Timestamp};
 
-/// Fetches the ledger if the cache has no entries yet. Returns whether it did.
+/// Fetches the ledger if the cache has never been complete. Returns whether it did.
 pub(super) fn fill_empty_cache(
     replica: &mut Replica,
     database: &dyn Upstream,
 ) -> Result<bool, NodeError> {
-    if replica.copy.existing()?.is_some() {
+    let local = replica.copy.local();
+    if let Some(view) = replica.copy.existing()?
+        && !local.is_unfinished(view.head.seq)
+    {
         return Ok(false);
     }
 
@@ -29,8 +32,7 @@ pub(super) fn fill_empty_cache(
         };
         return Err(reason.because(error));
     }
-    let files = replica.copy.files();
-    let fetched = files.refresh_from(database, None, replica.settings.wait);
+    let fetched = local.fill_cache(database, replica.settings.wait);
     fetched.map_err(LedgerError::from)?;
 
     if replica.copy.existing()?.is_some() {

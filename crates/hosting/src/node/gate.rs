@@ -220,6 +220,7 @@ impl Node {
             Reason::Offline => "nothing enters the ledger offline".to_owned(),
             Reason::ClusterNode => "this is a cluster node's ledger, and it has no host".to_owned(),
             Reason::Behind => "the host lacks entries that it signed earlier".to_owned(),
+            Reason::Unfinished => "only a part of the host's ledger has been copied to it".to_owned(),
             Reason::Restored => "this installation was restored from a backup, and signs nothing until its peers have reported".to_owned(),
             Reason::Clock => {
                 let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));
@@ -275,7 +276,9 @@ impl Node {
 
     /// Why the host's history is or may be incomplete.
     fn missing_history(&self, state: &State) -> Option<Reason> {
-        if guards::lacks_signed_entries(self.dir(), state) {
+        if self.local().is_unfinished(state.entries) {
+            Some(Reason::Unfinished)
+        } else if guards::lacks_signed_entries(self.dir(), state) {
             Some(Reason::Behind)
         } else if self.local().has(Fault::Restored) {
             Some(Reason::Restored)

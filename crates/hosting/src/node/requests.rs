@@ -140,7 +140,12 @@ impl Node {
         match signed {
             // A fresh signature would vouch for an outdated history, or rule out the ballots that are being collected.
             // The last one still lets a replica prove a fork.
-            Err(error) if matches!(error.reason(), Some(Reason::Behind | Reason::Starting)) => {
+            Err(error)
+                if matches!(
+                    error.reason(),
+                    Some(Reason::Behind | Reason::Unfinished | Reason::Starting)
+                ) =>
+            {
                 known_checkpoint(self.dir()).ok_or(error)
             }
             // A candidate's key signs no more heads of this term, but members have to join in order to elect it.

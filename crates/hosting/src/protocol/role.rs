@@ -2,7 +2,7 @@
 
 use super::start::Phase;
 use crate::protocol::codes;
-use althing::authorization::{Fault, Role};
+use althing::authorization::{Fault, Role, Unavailable};
 
 pub(crate) const BEHIND_HINT: &str = "wait for a replica to return the entries, or stop the host's server and run `althing join \
                                MEMBER-URL` there (on PostgreSQL, `althing import` a member's `althing export \
@@ -54,6 +54,8 @@ pub enum Reason {
     Restored,
     /// A final backup has disabled the installation.
     Moved,
+    /// The host's ledger is still being imported.
+    Unfinished,
 }
 
 impl Reason {
@@ -64,7 +66,7 @@ impl Reason {
             Self::Offline => "ledger.offline",
             Self::Copy => "ledger.copy",
             Self::ClusterNode => "ledger.cluster-node",
-            Self::Behind => codes::HOST_BEHIND,
+            Self::Behind | Self::Unfinished => codes::HOST_BEHIND,
             Self::Clock => "clock.unconfirmed",
             Self::Standing => codes::HOST_STANDING,
             Self::Starting => codes::HOST_STARTING,
@@ -91,6 +93,7 @@ impl Reason {
             }
             Self::ClusterNode => "to end the cluster, elect a host with `althing host stand`",
             Self::Behind => BEHIND_HINT,
+            Self::Unfinished => Unavailable::UNFINISHED_HINT,
             Self::Clock => {
                 "correct the host's clock; if it is right, run `althing status` on a replica, or `althing host \
                  confirm-time` on the host"
@@ -120,6 +123,7 @@ impl Reason {
                 | Self::Starting
                 | Self::Restored
                 | Self::Moved
+                | Self::Unfinished
                 | Self::NoCheckpoint
         )
     }

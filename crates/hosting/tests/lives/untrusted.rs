@@ -8,7 +8,7 @@ use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::storage::LockTimeout;
 use althing::testing::actions::{authorize, revoke};
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command};
+use althing::{Checkpoint, Command, Ledger};
 use althing_hosting::{CopyError, HostConnection, HostError, LedgerCopy};
 use serde_json::json;
 
@@ -95,6 +95,26 @@ fn sync(world: &World, server: &Scripted) -> CopyError {
     LedgerCopy::new(world.dir(1), None, LockTimeout::default())
         .sync(server, world.clock(1))
         .unwrap_err()
+}
+
+#[test]
+fn a_first_sync_that_ends_early_allows_nothing() {
+    let world = World::new(3);
+    world.pass_at(0, &[0, 1], authorize("gone"));
+    let part = lines(&world, 0);
+    world.pass_at(0, &[0, 1], revoke("gone"));
+    let checkpoint = signed_by(&world, 0, world.view(0).tree_head());
+
+    let dir = tempfile::tempdir().unwrap();
+    for (lines, is_whole) in [(part, false), (lines(&world, 0), true)] {
+        let mut copy = LedgerCopy::new(dir.path(), None, LockTimeout::default());
+        let synced = copy.sync(&Scripted(lines, checkpoint.clone()), world.clock(0));
+        assert_eq!(synced.is_ok(), is_whole);
+
+        let ledger = Ledger::open(dir.path()).unwrap();
+        let health = ledger.authorizer().unwrap().health();
+        assert_eq!(health.state() == "cannot-store", !is_whole);
+    }
 }
 
 #[test]

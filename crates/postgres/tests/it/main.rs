@@ -17,6 +17,7 @@ mod access;
 mod address;
 mod hostile;
 mod machines;
+mod moves;
 mod node;
 mod pooler;
 mod processes;

@@ -1,5 +1,6 @@
 //! The `althing` program against a real server. `.ci/postgres` builds it and names it in `ALTHING_PROGRAM`.
 
+mod moves;
 mod stops;
 
 use std::fs;

@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use super::{ExportLedgerArgs, check, records};
-use crate::commands::import::append_all;
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use crate::filling::{check_finished, entries_of, fill_directory};
 use crate::output::CliOutput;
-use crate::session::{CliSession, open_copy};
+use crate::session::CliSession;
 use althing::authorization::Installation;
-use althing::storage::{EntryStore as _, OpenOptions};
 
 pub(super) fn run(
     export: &ExportLedgerArgs,
@@ -42,18 +41,18 @@ pub(super) fn run(
 pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Result<u64, CliError> {
     check(session, output)?;
     let source = session.reader()?;
-    let mut copy = open_copy(dir, OpenOptions::default())?;
-
-    // Mark the directory as a copy before writing entries, so that an interrupted export can't be mistaken for the
-    // host's ledger.
+    check_finished(session.ledger_dir(), &source)?;
+    let entries = entries_of(&source);
     let state = session.view().ok().map(|view| view.state);
-    if !session.mark_copy(dir, state.as_deref())? {
-        let entries = source.tip().map_or(0, |tip| tip.head.seq);
+
+    // The directory is marked first, so that it can never be mistaken for the host's ledger.
+    fill_directory(dir, &source, session.wait(), |_| {
+        if session.mark_copy(dir, state.as_deref())? {
+            return Ok(());
+        }
         Installation::at(dir)
             .mark_export(entries)
-            .map_err(|error| CliError::file(dir, &error))?;
-    }
-
-    append_all(&source, &mut copy)?;
-    Ok(copy.head().seq)
+            .map_err(|error| CliError::file(dir, &error))
+    })?;
+    Ok(entries)
 }

@@ -4,6 +4,7 @@ mod agreement;
 mod attention;
 mod backups;
 mod containers;
+mod copies;
 mod damage;
 mod embedding;
 mod kept_ballots;

@@ -95,8 +95,10 @@ impl LedgerCopy {
     pub(crate) fn store(&mut self, after: Head, lines: &[u8]) -> Result<(), LedgerError> {
         if after == Head::GENESIS {
             let store = FileStore::create(&self.dir)?;
-            // Mark the directory before its first entry is stored, so that it is never mistaken for the host's.
+            // Mark the directory before its first entry is stored, so that it is never mistaken for the host's, or
+            // for the whole history.
             self.local().mark_copy()?;
+            self.local().mark_unfinished(None)?;
             let mut writer = LedgerWriter::begin_copy(store, lines, self.loader.verifier())?;
             self.view = Some(LedgerView::of(&writer));
             writer.release();
@@ -269,6 +271,7 @@ impl LedgerCopy {
             }
 
             if vouched_at(&shown, &view.state, &MlDsaVerifier).is_some() {
+                self.local().mark_finished();
                 return Ok((view, shown));
             }
         }
