@@ -306,6 +306,12 @@ impl Authorizer {
             )
             .chain([self.present_from(), self.clock, self.view.state.now])
             .chain(stale.flatten())
+            .chain(
+                local
+                    .past_stops
+                    .iter()
+                    .flat_map(|stop| [stop.from, stop.until]),
+            )
             .chain(local.blocks.iter().filter_map(|block| block.since))
             .chain(
                 (local.lifted_blocks.values().flatten())
@@ -419,6 +425,9 @@ impl Authorizer {
             if let Some(stop) = self.covering_stop(id, grant, includes_delegations, time) {
                 return Some((stop.reason, stop.denial()));
             }
+            if let Some(reason) = self.past_stop(id, grant, includes_delegations, time.latest) {
+                return Some((reason, LocalDenial::Pending));
+            }
             Some((
                 self.doubt(id, grant, context, time)?,
                 LocalDenial::Unconfirmed,
@@ -436,6 +445,25 @@ impl Authorizer {
     ) -> Option<&DroppedDecision> {
         self.unrecorded_stops_in(time)
             .find(|stop| stop.covers(id, grant, includes_delegations, &self.state))
+    }
+
+    /// The reason with which a pending stop denied a grant at `at`. Like a lifted block, it never denies the present.
+    fn past_stop(
+        &self,
+        id: GrantId,
+        grant: &Grant,
+        includes_delegations: bool,
+        at: Timestamp,
+    ) -> Option<CheckReason> {
+        if at >= self.clock {
+            return None;
+        }
+        let stop = self.local.past_stops.iter().find(|stop| {
+            (stop.from..stop.until).contains(&at)
+                && stop.is_about(&grant.terms.subject)
+                && stop.reaches(id, grant.kind, includes_delegations, &self.state)
+        })?;
+        Some(stop.reason())
     }
 
     fn is_blocked(&self, subject: &Subject, time: Interval) -> bool {

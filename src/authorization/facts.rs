@@ -58,7 +58,7 @@ impl Facts {
         })
     }
 
-    /// A note that need not be read again. A pending stop's note only spells out the target that its name hashes.
+    /// A note that need not be read again. A pending stop's note never changes.
     fn lasting_note(&self, marker: Marker) -> Option<Note> {
         let Marker::Pending(_) = marker else {
             return None;

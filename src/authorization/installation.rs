@@ -274,25 +274,36 @@ impl Installation {
     /// Enforces `denials`, and removes the other pending stops for which `is_judged` returns true. A stop that the
     /// caller does not know stays in force, because another process may have been unable to store its statements.
     #[doc(hidden)]
-    pub fn set_pending(&self, denials: &[PendingDenial], is_judged: impl Fn(ProposalId) -> bool) {
-        let (wanted, present): (Vec<_>, _) = (
-            denials.iter().map(PendingDenial::marker).collect(),
-            self.markers().unwrap_or_default(),
-        );
-
-        for (marker, note) in wanted
-            .iter()
-            .filter(|(marker, _)| !present.contains(marker))
-        {
-            if marker.create(&self.dir, note).is_err() {
-                marker.set_in_memory(&self.dir, Some(note.clone()));
+    pub fn set_pending(
+        &self,
+        denials: &[PendingDenial],
+        is_judged: impl Fn(ProposalId) -> bool,
+        now: Timestamp,
+    ) {
+        let present = self.markers().unwrap_or_default();
+        let mut wanted = Vec::new();
+        for (marker, mut note) in denials.iter().map(PendingDenial::marker) {
+            note.at = Some(now);
+            if !present.contains(&marker) && marker.create(&self.dir, &note).is_err() {
+                marker.set_in_memory(&self.dir, Some(note));
             }
+            wanted.push(marker);
         }
 
-        self.discard(|marker| {
+        let is_over = |marker| {
             matches!(marker, Marker::Pending(stop) if is_judged(stop.by))
-                && wanted.iter().all(|(wanted, _)| *wanted != marker)
-        });
+                && !wanted.contains(&marker)
+        };
+        for marker in present {
+            if let Marker::Pending(stop) = marker
+                && is_over(marker)
+                && let Some(past) = stop.ended_at(now, &marker.note(&self.dir))
+            {
+                // If this fails, the stop must end all the same.
+                let _ = marker.rename(&self.dir, Marker::WasPending(past));
+            }
+        }
+        self.discard(is_over);
     }
 
     /// Sets or clears the marker for a complete stop that could not be stored. It makes grants unavailable in every

@@ -63,6 +63,8 @@ pub(super) enum Marker {
     },
     /// A stop that enough members have signed, and that is not recorded.
     Pending(PendingMarker),
+    /// A stop that was pending here, with the period in which it denied. It is kept like a lifted block.
+    WasPending(PendingMarker),
     /// The statements of a complete stop could not be stored.
     UnstoredStop,
     /// The ledger was copied on a machine without the host's key.
@@ -109,6 +111,7 @@ impl Marker {
                 format!("freeze.{by}.{target}.{}.{}", micros(from), micros(until))
             }
             Self::Pending(stop) => format!("pending.{stop}"),
+            Self::WasPending(stop) => format!("was-pending.{stop}"),
             Self::UnstoredStop => "unstored-stop".to_owned(),
             Self::Copy => "copy".to_owned(),
             Self::Export(entries) => format!("export.{entries}"),
@@ -148,13 +151,26 @@ impl Marker {
                 from: time(from)?,
                 until: time(until)?,
             },
-            ["pending", by, target, scope, from, until] => Self::Pending(PendingMarker {
-                by: by.parse().ok()?,
-                target: target.parse().ok()?,
-                scope: scope.parse().ok()?,
-                from: time(from)?,
-                until: time(until)?,
-            }),
+            [
+                kind @ ("pending" | "was-pending"),
+                by,
+                target,
+                scope,
+                from,
+                until,
+            ] => {
+                let stop = PendingMarker {
+                    by: by.parse().ok()?,
+                    target: target.parse().ok()?,
+                    scope: scope.parse().ok()?,
+                    from: time(from)?,
+                    until: time(until)?,
+                };
+                match kind {
+                    "pending" => Self::Pending(stop),
+                    _ => Self::WasPending(stop),
+                }
+            }
             ["unstored-stop"] => Self::UnstoredStop,
             ["copy"] => Self::Copy,
             ["export", entries] => Self::Export(entries.parse().ok()?),
@@ -169,8 +185,8 @@ impl Marker {
 
     /// The marker's content; empty if it is missing or damaged.
     pub(super) fn note(self, dir: &Path) -> Note {
-        // Lifted blocks accumulate and their notes are never shown, so skip reading them.
-        if matches!(self, Self::LiftedBlock { .. }) {
+        // These accumulate and their notes are never shown, so skip reading them.
+        if matches!(self, Self::LiftedBlock { .. } | Self::WasPending(_)) {
             return Note::default();
         }
         let name = self.name();

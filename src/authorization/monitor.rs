@@ -10,6 +10,7 @@ use super::dropped::target_with;
 use super::facts::{Facts, FactsCache, Stamp};
 use super::fault::ReportedFault;
 use super::markers::{Marker, Note};
+use super::pending::PendingMarker;
 use super::pinned::{is_entry, verify_entry};
 use super::quorum::vouched_at;
 use super::{
@@ -47,6 +48,8 @@ pub(crate) struct Snapshot {
     /// The periods of the blocks that have ended, by the digest of their subject.
     pub(super) lifted_blocks: BTreeMap<Digest, Vec<std::ops::Range<Timestamp>>>,
     pub(super) unrecorded_stops: Vec<DroppedDecision>,
+    /// The stops that were pending, each with the period in which it denied here.
+    pub(super) past_stops: Vec<PendingMarker>,
     pub(super) override_period: Option<std::ops::Range<Timestamp>>,
     pub(super) max_staleness: Option<Seconds>,
     /// Computed on the first question that involves a delegation.
@@ -73,7 +76,14 @@ impl Snapshot {
                 let periods = self.lifted_blocks.entry(subject).or_default();
                 periods.push(from..until);
             }
-            Marker::Pending(stop) => self.unrecorded_stops.extend(stop.in_force(note, state)),
+            Marker::Pending(stop) => match stop.recorded_at(state) {
+                Some(at) => self.past_stops.extend(stop.ended_at(at, note)),
+                None => self.unrecorded_stops.extend(stop.in_force(note, state)),
+            },
+            Marker::WasPending(stop) => {
+                let end = stop.recorded_at(state).unwrap_or(stop.until);
+                self.past_stops.extend(stop.ended_at(end, note));
+            }
             Marker::UnstoredStop => self.faults.push(ReportedFault {
                 fault: Fault::CannotStore,
                 term: state.term,
@@ -282,6 +292,7 @@ impl Monitor {
             blocks: Vec::new(),
             lifted_blocks: BTreeMap::new(),
             unrecorded_stops: Vec::new(),
+            past_stops: Vec::new(),
             override_period: None,
             max_staleness: known.max_staleness,
             revoked_agents: OnceLock::new(),

@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use super::DroppedDecision;
 use super::dropped::{digest_of_target, target_with};
+use super::installation::digest_of;
 use super::markers::{Marker, Note};
+use super::{DroppedDecision, elapsed};
 use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget, GrantTerms};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::digest::Digest;
-use crate::values::id::{GrantId, ProposalId};
+use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
 /// What a pending stop denies. Replication verifies and counts its ballots.
@@ -132,18 +133,52 @@ impl PendingMarker {
             return None;
         }
         let target = target_with(self.target, note, state)?;
-        let (reason, applies) = match self.scope {
-            StopScope::Freeze => (CheckReason::Frozen, !self.is_lifted(&target, state)),
-            _ => (CheckReason::Revoked, self.revokes_any(&target, state)),
+        let applies = match self.scope {
+            StopScope::Freeze => !self.is_lifted(&target, state),
+            _ => self.revokes_any(&target, state),
         };
         applies.then(|| DroppedDecision {
             proposal: self.by,
             target,
-            reason,
+            reason: self.reason(),
             until: Some(self.until).filter(|until| *until != Timestamp::MAX),
             since: Some(self.from),
             marker: Marker::Pending(self),
         })
+    }
+
+    /// The stop with the period in which it has denied here. Most stops are recorded at once, and are not worth a file.
+    pub(super) fn ended_at(self, end: Timestamp, note: &Note) -> Option<Self> {
+        let from = note.at.map_or(self.from, |arrival| arrival.max(self.from));
+        let until = self.until.min(end);
+        (elapsed(from, until).get() > 0).then_some(Self {
+            from,
+            until,
+            ..self
+        })
+    }
+
+    /// When the ledger took over from this marker, if it has.
+    pub(super) fn recorded_at(self, state: &State) -> Option<Timestamp> {
+        if !self.has_taken_effect(state) {
+            return None;
+        }
+        Some(state.proposals.get(self.by)?.ended.as_ref()?.at)
+    }
+
+    pub(super) fn is_about(self, subject: &Subject) -> bool {
+        [
+            digest_of(subject),
+            digest_of_target(&FreezeTarget::Everything),
+        ]
+        .contains(&self.target)
+    }
+
+    pub(super) const fn reason(self) -> CheckReason {
+        match self.scope {
+            StopScope::Freeze => CheckReason::Frozen,
+            _ => CheckReason::Revoked,
+        }
     }
 
     /// Returns whether the stop is in the ledger and has worked. A revocation of a single grant passes without effect

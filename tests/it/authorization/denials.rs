@@ -56,7 +56,7 @@ fn renewal(model: &str, grant: GrantId) -> Action {
 fn enforce(site: &Site, group: &mut TestGroup, stop: Action, from: Timestamp) -> ProposalId {
     let vote = group.propose(0, stop.clone());
     let denial = PendingDenial::new(vote, &stop, from).unwrap();
-    site.local().set_pending(&[denial], |_| true);
+    site.local().set_pending(&[denial], |_| true, from);
     vote
 }
 
@@ -224,6 +224,36 @@ fn a_pending_freeze_ends_only_with_a_lifting_that_is_not_older() {
 }
 
 #[test]
+fn the_time_in_which_a_stop_was_pending_here_stays_denied_once_it_is_recorded() {
+    for stop in [actions::revoke("plain"), actions::freeze("plain", 3)] {
+        let mut group = TestGroup::of(&[1]);
+        group.pass(&[0], actions::authorize("plain"));
+        group.pass(&[0], actions::authorize("other"));
+        let site = Site::host(&group);
+        let vote = group.propose(0, stop.clone());
+        let denial = PendingDenial::new(vote, &stop, group.now).unwrap();
+        let arrival = after(group.now, 60);
+        site.local().set_pending(&[denial], |_| true, arrival);
+
+        group.wait(3_600);
+        group.vote(0, vote, Decision::Approve).unwrap();
+        site.catch_up(&group);
+        let answers = || {
+            let ledger = site.at(group.now);
+            [
+                ("plain", before(arrival)),
+                ("plain", arrival),
+                ("other", arrival),
+            ]
+            .map(|(model, at)| was_allowed(&ledger, model, at))
+        };
+        assert_eq!(answers(), [true, false, true]);
+        site.local().set_pending(&[], |_| true, group.now);
+        assert_eq!(answers(), [true, false, true]);
+    }
+}
+
+#[test]
 fn a_stop_that_could_not_be_stored_makes_grants_unavailable() {
     let group = group();
     let site = Site::host(&group);
@@ -244,6 +274,7 @@ fn a_stop_that_finds_no_directory_still_counts_in_this_process() {
     local.set_pending(
         &[PendingDenial::new(vote, &stop, group.now).unwrap()],
         |_| true,
+        group.now,
     );
     local.set_unstored_stop(true);
 

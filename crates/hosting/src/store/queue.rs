@@ -75,7 +75,11 @@ impl<'a> StoredQueue<'a> {
         let local = Installation::at(self.dir);
         let denials = self.queue.stops.settle(facts);
         if !denials.judged.is_empty() {
-            local.set_pending(&denials.in_force, |id| denials.judged.contains(&id));
+            local.set_pending(
+                &denials.in_force,
+                |id| denials.judged.contains(&id),
+                facts.now,
+            );
         }
 
         let pool = &self.queue.stops;
@@ -193,7 +197,7 @@ pub(crate) fn deny_new_stops(
     }
 
     let denials = queue.stops.settle(facts);
-    Installation::at(dir).set_pending(&denials.in_force, |_| false);
+    Installation::at(dir).set_pending(&denials.in_force, |_| false, facts.now);
     Some(queue.stops)
 }
 
