@@ -53,14 +53,20 @@ pub enum RecordsError {
     #[error(transparent)]
     Read(#[from] ReadLineError),
     /// A line was changed, removed or inserted.
-    #[error(transparent)]
-    Chain(#[from] VerifyError),
+    #[error("record {}: {}", .0.seq(), .0)]
+    Chain(VerifyError),
     /// Records are missing.
     #[error("record {seq} is missing or was replaced, and no deletion record accounts for it")]
     Missing {
         /// The number of a missing record.
         seq: u64,
     },
+}
+
+impl From<VerifyError> for RecordsError {
+    fn from(error: VerifyError) -> Self {
+        Self::Chain(error)
+    }
 }
 
 impl RecordsError {

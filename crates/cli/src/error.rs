@@ -334,13 +334,9 @@ impl From<RecordsError> for CliError {
             ),
             RecordsError::Open(error) => error.into(),
             RecordsError::Append(error) => LedgerError::from(error).into(),
-            RecordsError::Chain(error) => {
-                let text = format!("record {}: {text}", error.seq());
-                Self::new(ExitReason::ChainBroken, code, text)
-            }
-            RecordsError::Missing { .. } | RecordsError::Malformed { .. } => {
-                Self::new(ExitReason::ChainBroken, code, text)
-            }
+            RecordsError::Chain(_)
+            | RecordsError::Missing { .. }
+            | RecordsError::Malformed { .. } => Self::new(ExitReason::ChainBroken, code, text),
             RecordsError::None(_) => Self::new(ExitReason::Failure, code, text)
                 .hint("create them with `althing record prediction`"),
             RecordsError::Person(_) => Self::new(ExitReason::Failure, code, text)

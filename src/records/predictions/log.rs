@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::Prediction;
 use super::batch::PredictionBatch;
-use super::retries::{RecentRequests, is_conflict};
+use super::retries::{RecentRequests, is_conflict, read_lines};
 use crate::ledger::Ledger;
 use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::book::RecordBook;
@@ -172,31 +172,32 @@ impl PredictionLog {
 
         // Writing comes first, so that a retry within the batch is compared with a stored record too.
         let mut written = self.write(new, ledger)?.into_iter();
+        let lines = read_lines(&self.dir, originals.iter().flatten().copied().collect())?;
         let mut keys = None;
         let mut results = Vec::new();
         for (prediction, original) in predictions.iter().zip(originals) {
             match original {
-                Some(number) => results.push(self.compare(prediction, number, &mut keys)?),
+                Some(seq) => {
+                    let line = lines.get(&seq).ok_or(RecordsError::Missing { seq })?;
+                    results.push(self.compare(prediction, line, &mut keys)?);
+                }
                 None => results.extend(written.next()),
             }
         }
         Ok(results)
     }
 
-    /// Returns the outcome of a retry of the record `number`.
+    /// Returns the outcome of a retry of the record in `line`.
     fn compare(
         &self,
         retry: &Prediction,
-        number: u64,
+        line: &[u8],
         keys: &mut Option<PersonKeys>,
     ) -> Result<RecordedPrediction, RecordsError> {
         let log = RecordLog::at(&self.dir);
-        let line = log
-            .line(number)?
-            .ok_or(RecordsError::Missing { seq: number })?;
-        let record = StoredRecord::read(&line)?;
+        let record = StoredRecord::read(line)?;
         Ok(RecordedPrediction {
-            number,
+            number: record.line.seq,
             hash: record.line.entry_hash,
             grant: match record.reason {
                 Some(CheckReason::Granted) => record.grant(),

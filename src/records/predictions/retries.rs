@@ -82,6 +82,28 @@ impl RecentRequests {
     }
 }
 
+/// Reads the lines with these numbers. A repeated batch has nearby numbers, and reading on is quicker than searching.
+pub(super) fn read_lines(
+    dir: &Path,
+    mut numbers: Vec<u64>,
+) -> Result<BTreeMap<u64, Vec<u8>>, RecordsError> {
+    const NEARBY: u64 = 100;
+
+    let files = LedgerFiles::of_dir(&records_dir(dir));
+    let mut lines = BTreeMap::new();
+    numbers.sort_unstable();
+    for run in numbers.chunk_by(|number, next| next - number <= NEARBY) {
+        let range = files.range(run[0], run[run.len() - 1]);
+        for (number, line) in (run[0]..).zip(range.map_err(AppendError::Io)?) {
+            let line = line.map_err(AppendError::Io)?;
+            if run.binary_search(&number).is_ok() {
+                lines.insert(number, line);
+            }
+        }
+    }
+    Ok(lines)
+}
+
 /// Returns whether anything that a record still shows differs from a prediction. The time doesn't count, because a
 /// retry comes later. Nor does the context's copy of the version, which older records lack.
 pub(super) fn is_conflict(record: &OpenedRecord<'_>, retry: &Prediction) -> bool {

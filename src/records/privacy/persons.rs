@@ -14,7 +14,7 @@ use super::tombstones::{Tag, Tombstone, Tombstones};
 use crate::keys::secret::SecretError;
 use crate::ledger::clock::system_time;
 use crate::records::import::spelling;
-use crate::records::store::book::{RecordBook, records_dir};
+use crate::records::store::book::{RecordBook, check_directory, records_dir};
 use crate::records::{RecordQuery, RecordsError};
 use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
@@ -39,8 +39,9 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
 /// [`RecordsError`] if the directory has neither a ledger nor records, the keys can't be written, or another process
 /// holds the write lock for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
+    check_directory(ledger)?;
     let until = erased_until(ledger, person, system_time());
-    let _lock = RecordBook::open_for_erasure(ledger, wait)?;
+    let _lock = RecordBook::open(ledger, wait)?;
     super::erasures::destroy(ledger, person, until)?;
     Ok(())
 }

@@ -21,6 +21,27 @@ pub(crate) fn records_dir(ledger: &Path) -> PathBuf {
     ledger.join("records")
 }
 
+/// Refuses a directory that has neither a ledger nor records. In a mistyped directory, an erasure or a search would
+/// otherwise succeed, and find nobody.
+pub(crate) fn check_directory(ledger: &Path) -> Result<(), RecordsError> {
+    let has_chain = |dir: &Path| {
+        LedgerFiles::of_dir(dir)
+            .segments()
+            .is_ok_and(|it| !it.is_empty())
+    };
+    // Only the keys tell the folder `records` itself from a ledger's directory.
+    let has_keys = |dir: &Path| dir.join("persons").exists();
+
+    let records = records_dir(ledger);
+    let has_records = has_chain(&records) || has_keys(&records);
+    let has_ledger = has_chain(ledger) && !has_keys(ledger);
+    if !has_records && !has_ledger {
+        let path = ledger.to_owned();
+        return Err(OpenError::NotFound { path }.into());
+    }
+    Ok(())
+}
+
 /// One member's record files, open for writing. A write lock lets only one process append at a time.
 pub(crate) struct RecordBook {
     pub(crate) dir: PathBuf,
@@ -50,27 +71,6 @@ impl RecordBook {
             naming::copy_to_settings(ledger)?;
         }
         Ok(Self { dir, store, wait })
-    }
-
-    /// As [`open`](Self::open), but refuses a directory that has neither a ledger nor records. An erasure in a mistyped
-    /// directory would otherwise succeed, and erase nobody.
-    pub(crate) fn open_for_erasure(ledger: &Path, wait: LockTimeout) -> Result<Self, RecordsError> {
-        let has_chain = |dir: &Path| {
-            LedgerFiles::of_dir(dir)
-                .segments()
-                .is_ok_and(|it| !it.is_empty())
-        };
-        // Only the keys tell the folder `records` itself from a ledger's directory.
-        let has_keys = |dir: &Path| dir.join("persons").exists();
-
-        let records = records_dir(ledger);
-        let has_records = has_chain(&records) || has_keys(&records);
-        let has_ledger = has_chain(ledger) && !has_keys(ledger);
-        if !has_records && !has_ledger {
-            let path = ledger.to_owned();
-            return Err(OpenError::NotFound { path }.into());
-        }
-        Self::open(ledger, wait)
     }
 
     /// Takes the write lock, and catches up with the records that other processes have written meanwhile.

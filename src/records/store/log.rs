@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use super::anchors::{self, AnchorMemory};
-use super::book::{RecordBook, records_dir};
+use super::book::{RecordBook, check_directory, records_dir};
 use super::naming;
 use super::restores::Restores;
 use super::settings::Settings;
@@ -142,6 +142,7 @@ impl RecordLog {
     ///
     /// Anyone who can rewrite the records can also delete the remembered anchor and rename the log, so an auditor should
     /// give both the owner and the name. If the group has only ever had one member, that is the default owner.
+    /// Records that the owner has never anchored verify too: [`audit`](Self::audit) says whose anchor they match.
     ///
     /// # Errors
     /// [`VerifyLogError`].
@@ -301,13 +302,15 @@ impl RecordLog {
     /// spelling, and replaces the query's pseudonym.
     ///
     /// # Errors
-    /// As [`RecordQuery::search`], or if the keys are needed and cannot be read.
+    /// As [`RecordQuery::search`], if the directory has neither a ledger nor records, or if the keys are needed and cannot
+    /// be read.
     pub fn search<E: From<RecordsError>>(
         &self,
         query: &RecordQuery,
         person: Option<&str>,
         mut see: impl FnMut(&OpenedRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
+        check_directory(&self.ledger)?;
         let pseudonyms = match person.map(|person| self.pseudonyms(person)).transpose()? {
             Some(pseudonyms) if pseudonyms.is_empty() => return Ok(()),
             Some(pseudonyms) => pseudonyms,
@@ -370,8 +373,9 @@ impl RecordLog {
         wait: LockTimeout,
         now: Timestamp,
     ) -> Result<bool, RecordsError> {
+        check_directory(&self.ledger)?;
         let until = crate::records::privacy::persons::erased_until(&self.ledger, person, now);
-        let mut book = RecordBook::open_for_erasure(&self.ledger, wait)?;
+        let mut book = RecordBook::open(&self.ledger, wait)?;
         erasures::erase(&self.ledger, &mut book, person, (now, until))
     }
 }

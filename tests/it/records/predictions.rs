@@ -183,7 +183,7 @@ fn a_stored_record_returns_what_its_prediction_set() {
 }
 
 #[test]
-fn a_person_is_forgotten_only_in_a_directory_with_a_ledger_or_records() {
+fn an_erasure_or_a_search_needs_a_directory_with_a_ledger_or_records() {
     let machine = Machine::new();
     let mut apart = PredictionLog::open(&machine.path().join("apart"), WAIT).unwrap();
     apart.append(&[original()], &machine.ledger).unwrap();
@@ -196,6 +196,9 @@ fn a_person_is_forgotten_only_in_a_directory_with_a_ledger_or_records() {
         ("apart/records", false),
     ] {
         let dir = machine.path().join(name);
+        let found =
+            RecordLog::at(&dir).search::<RecordsError>(&RecordQuery::default(), None, |_| Ok(()));
+        assert_eq!(found.is_ok(), expected, "{name}");
         let recorded = RecordLog::at(&dir).forget("ana", WAIT, machine.ledger.now());
         assert_eq!(recorded.is_ok(), expected, "{name}");
         assert_eq!(forget(&dir, "ana", WAIT).is_ok(), expected, "{name}");

@@ -36,7 +36,7 @@ impl Node {
     /// # Errors
     /// `records.other` if the records don't match an earlier anchor, and `key.no-machine` without a member's
     /// [keys](crate::NodeBuilder::keys). `records.anchor-reserve` if the member needs the rest of today's statements for
-    /// proposals and stops.
+    /// proposals and stops. `host.starting` while a restarted host waits for its replicas; try again later.
     pub fn anchor_records(&self, name: &Slug) -> Result<(), NodeError> {
         let mut next = NextAnchor::of(self, Some(name))?;
         // A program that doesn't follow the host would never send a kept anchor.
@@ -47,15 +47,23 @@ impl Node {
             next = NextAnchor::of(self, Some(name))?;
         }
 
-        // Verification by the command and the server goes by the saved name. Renaming a log that has anchors would hide
-        // changes from them.
+        // A new name must not free the records from what this directory has anchored under the old one.
         let state = self.ledger().state()?;
         let saved_name = next.log.name(&state)?;
-        let needs_name =
-            saved_name != next.name && last_anchor(&state, next.member, &saved_name).is_none();
+        let is_renamed = saved_name != next.name;
+        if is_renamed
+            && next
+                .log
+                .inherited(&state)?
+                .iter()
+                .any(|it| it.log == saved_name)
+        {
+            next.log.verify(&state, &[], None)?;
+        }
 
         next.submit(false)?;
-        if needs_name {
+        if is_renamed {
+            // The command and the server go by the saved name.
             next.log.set_name(name.clone(), LockTimeout::default())?;
         }
         Ok(())
@@ -153,7 +161,8 @@ impl<'a> NextAnchor<'a> {
         let log = RecordLog::at(node.dir());
         let member = key.head_signer(state)?;
         let name = log.name_or(given_name, state)?;
-        let last = last_anchor(state, member, &name).cloned();
+        let logs = state.records.get(&member);
+        let last = logs.and_then(|logs| logs.get(&name)).cloned();
 
         let now = node.ledger().now().max(state.now);
         let statements_left = state
@@ -268,10 +277,6 @@ impl<'a> NextAnchor<'a> {
             Err(error) => Err(error),
         }
     }
-}
-
-fn last_anchor<'a>(state: &'a State, member: NodeId, log: &Slug) -> Option<&'a RecordsAnchor> {
-    state.records.get(&member)?.get(log)
 }
 
 impl Replication<'_> {

@@ -78,6 +78,22 @@ fn a_rebuilt_chain_is_neither_verified_nor_anchored_whatever_it_calls_itself() {
 }
 
 #[test]
+fn a_log_can_change_its_name_unless_it_was_rebuilt() {
+    let host = TestNode::of(&TestGroup::default());
+    let node = host.node();
+    let dir = host.installed().ledger_dir();
+    record(node, "genuine");
+    anchor(node, "records").unwrap();
+    anchor(node, "ward").unwrap();
+    let saved_name = RecordLog::at(dir).name(&node.ledger().state().unwrap());
+    assert_eq!(saved_name.unwrap().as_str(), "ward");
+
+    fs::remove_dir_all(dir.join("records")).unwrap();
+    record(node, "forged");
+    assert_eq!(anchor(node, "other").unwrap_err(), "records.other");
+}
+
+#[test]
 fn in_a_group_of_one_a_rebuilt_chain_is_refused_without_an_owner_or_a_name() {
     let host = TestNode::of(&TestGroup::of(&[1]));
     let node = host.node();
