@@ -187,7 +187,10 @@ impl RecordLog {
             let mut latest = expected.iter();
             latest.any(|it| it.node == anchor.node && it.log == anchor.log)
         });
-        for anchor in expected.iter().chain(predecessors) {
+        // Another name does not free a log from the anchor that it remembers.
+        let memory = AnchorMemory::load(&self.ledger);
+        let remembered = memory.latest(state, &audit.verified.anchors);
+        for anchor in expected.iter().chain(predecessors).chain(remembered) {
             if !matching.continues(anchor) && !restores.explain(anchor) {
                 return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
             }
@@ -202,7 +205,7 @@ impl RecordLog {
         audit.completeness.lost = restores.lost();
         audit.restores = restores.0;
 
-        AnchorMemory::load(&self.ledger).update(&self.ledger, state, &audit.verified);
+        memory.update(&self.ledger, state, &audit.verified);
         Ok(audit)
     }
 

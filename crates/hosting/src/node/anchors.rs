@@ -47,20 +47,7 @@ impl Node {
             next = NextAnchor::of(self, Some(name))?;
         }
 
-        // A new name must not free the records from what this directory has anchored under the old one.
-        let state = self.ledger().state()?;
-        let saved_name = next.log.name(&state)?;
-        let is_renamed = saved_name != next.name;
-        if is_renamed
-            && next
-                .log
-                .inherited(&state)?
-                .iter()
-                .any(|it| it.log == saved_name)
-        {
-            next.log.verify(&state, &[], None)?;
-        }
-
+        let is_renamed = next.log.name(&*self.ledger().state()?)? != next.name;
         next.submit(false)?;
         if is_renamed {
             // The command and the server go by the saved name.

@@ -88,9 +88,15 @@ fn a_log_can_change_its_name_unless_it_was_rebuilt() {
     let saved_name = RecordLog::at(dir).name(&node.ledger().state().unwrap());
     assert_eq!(saved_name.unwrap().as_str(), "ward");
 
-    fs::remove_dir_all(dir.join("records")).unwrap();
+    fs::remove_dir_all(dir.join("records/ledger")).unwrap();
     record(node, "forged");
     assert_eq!(anchor(node, "other").unwrap_err(), "records.other");
+
+    // A machine that has lost its records starts a new log, which can't pass for the old one.
+    fs::remove_dir_all(dir.join("records")).unwrap();
+    record(node, "new");
+    anchor(node, "other").unwrap();
+    assert_eq!(verify(node, "ward").unwrap_err(), "records.other");
 }
 
 #[test]

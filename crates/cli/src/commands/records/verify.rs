@@ -201,6 +201,15 @@ pub fn verify_all(
         all.push(verified?);
     }
 
+    if let Some(named) = &asked.member {
+        let signers = all.iter().filter_map(|log| log.audit.member);
+        for signer in signers.filter(|signer| !owners.contains(signer)) {
+            let signer = state.members.name_of(signer);
+            session.warn(&escaped(&format!(
+                "these records were anchored by {signer}, not by {named}"
+            )));
+        }
+    }
     if owners.is_empty() {
         owners.extend(all.iter().find_map(|log| log.audit.member));
     }
