@@ -204,6 +204,18 @@ fn a_copy_that_was_cut_edited_emptied_or_anchored_again_fails() {
     assert_eq!(Vec::from_iter(exits), [12, 10, 12, 12]);
 }
 
+#[test]
+fn an_auditor_who_names_the_wrong_member_is_told_who_anchored_the_records() {
+    let place = Place::founded();
+    record(&place, "Anna Lind");
+    place.ok("records anchor --as ada");
+    let auditor = hand_over(&place);
+    for (member, is_told) in [("ada", false), ("bea", true)] {
+        let ran = auditor.ok(&format!("records verify --member {member}"));
+        assert_eq!(ran.stderr.contains("anchored by ada"), is_told);
+    }
+}
+
 fn verify_independently(auditor: &Place, options: &[&str]) -> Ran {
     let script = concat!(
         env!("CARGO_MANIFEST_DIR"),
