@@ -63,14 +63,14 @@ EXCEPTIONS = (
     Exemption(
         1,
         "A stop may not be acknowledged while the clock of a signer or of the host is more than two hours off.",
-        "Peers refuse a login with such a date, so that an old one can't be used again.",
+        "Peers refuse a signed request with such a date, so that nobody can replay an old request.",
         "not acknowledged although the signers could meet",
         _has_distant_clock,
     ),
     Exemption(
         3,
         "An entrance that reaches the host or the database does not warn of a stop that has not arrived there."
-        " After an election, that includes the former host's database, until it is"
+        " After an election, machines on the former host's database allow without a warning until it is"
         " [closed](../guides/postgresql.md#after-another-member-becomes-the-host).",
         "The host can't know what members have signed while they could not reach it.",
         "unaware without a warning",
@@ -85,8 +85,9 @@ EXCEPTIONS = (
     ),
     Exemption(
         4,
-        "If all members are on PostgreSQL, they have to sign a receipt by hand.",
-        "Only replicas send the host their signatures.",
+        "If all members are on PostgreSQL, they have to"
+        " [sign a receipt by hand](receipts.md#in-a-group-without-servers).",
+        "Only replicas send the host their signatures, and such members have no replica.",
         "no receipt",
         _is_all_on_database,
     ),
@@ -106,7 +107,7 @@ EXCEPTIONS = (
     ),
     Exemption(
         4,
-        "A signer without a server delivers a kept stop only with its next command.",
+        "If a stop could not be sent, a signer without a server sends it again only with its next command.",
         "No process is left there to send it.",
         "delivered only by a command",
         _has_no_server,
