@@ -199,6 +199,7 @@ impl ImportPlan {
         let mut listed = Listed::default();
         for (((stage, said), place, cells), row) in rows.into_iter().zip(read) {
             let status = shortened(said, 40);
+            let mut cause = format!("its status is “{status}”");
             let row =
                 row.map(|row| history.drop_outdated_review(departments.assign(&history, row)));
             let names =
@@ -229,17 +230,21 @@ impl ImportPlan {
                     continue;
                 }
                 (row, _) => {
-                    if stage == Stage::Unknown {
+                    if let Some(heading) = register.contradicting_column(cells, said) {
+                        // Declaring that word to mean "in use" would also apply to the status column.
+                        let heading = shortened(heading, 40);
+                        cause = format!(
+                            "it says “{status}” under “{heading}” (if the system is in use, clear that cell)"
+                        );
+                    } else if stage == Stage::Unknown {
                         plan.unknown_statuses.insert(said.to_owned());
                     }
                     let standing = row.as_ref().ok().and_then(|row| history.standing(row));
                     if let Ok(row) = row {
                         seen.entry(row.key()).or_insert((place.clone(), None));
                     }
-                    plan.skipped.push(format!(
-                        "{place}: {}",
-                        skipped_for_status(&status, standing)
-                    ));
+                    plan.skipped
+                        .push(format!("{place}: {}", with_standing(cause, standing)));
                     continue;
                 }
             };
@@ -250,7 +255,7 @@ impl ImportPlan {
                     let first = earlier.map(|(first, _)| first);
                     match first.or_else(|| names.find_map(|name| unreadable.get(&name))) {
                         Some(first) => Some(Outcome::Skip(format!(
-                            "its status is “{status}”, but {first} has the same name"
+                            "{cause}, but {first} has the same name"
                         ))),
                         None if register.revokes(cells) => history.retire(&row),
                         None => history.retire(&row).map(|_| {
@@ -284,9 +289,9 @@ impl ImportPlan {
             }
             history.note_name(&row.facts.name);
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
-            match outcome.unwrap_or_else(|| {
-                Outcome::Skip(skipped_for_status(&status, history.standing(&row)))
-            }) {
+            match outcome
+                .unwrap_or_else(|| Outcome::Skip(with_standing(cause, history.standing(&row))))
+            {
                 Outcome::Known => {
                     plan.known += 1;
                     if let Some(address) = row.address.take() {
@@ -413,7 +418,7 @@ fn reading(register: &Register) -> String {
         unread.partition(|(_, heading)| heading.parts().any(Stage::is_asked_by));
     for (columns, what) in [
         (asking, "These columns say which rows to leave out"),
-        (ignored, "These columns are ignored"),
+        (ignored, "These columns are not imported"),
     ] {
         let labels = Vec::from_iter(columns.iter().map(|(_, heading)| short(&heading.label)));
         if !labels.is_empty() {
@@ -441,9 +446,9 @@ fn may_be_unused(heading: &str) -> String {
 }
 
 /// Why a row is skipped, and what the ledger says about its system in spite of that.
-fn skipped_for_status(status: &str, standing: Option<&str>) -> String {
+fn with_standing(cause: String, standing: Option<&str>) -> String {
     match standing {
-        Some(standing) => format!("its status is “{status}”, but {standing}"),
-        None => format!("its status is “{status}”"),
+        Some(standing) => format!("{cause}, but {standing}"),
+        None => cause,
     }
 }

@@ -269,11 +269,11 @@ impl Register {
         let status = header.positions.get(&Field::Status);
         let is_status_certain = mapping.columns.contains_key(&Field::Status)
             || status.is_some_and(|column| header.headings[*column].parts().count() == 1);
-        if !mapping.columns.contains_key(&Field::Status)
-            && !header.has(Field::Status)
-            && let Some(column) = likely_status(&header, &rows, &mapping.in_use)
-        {
-            header.positions.insert(Field::Status, column);
+        if !mapping.columns.contains_key(&Field::Status) && !header.has(Field::Status) {
+            header.note(
+                Field::Status,
+                likely_status(&header, &rows, &mapping.in_use),
+            );
         }
 
         let lower_rows = &top[header.main_row + 1..];
@@ -411,6 +411,16 @@ impl Register {
         answered
             .or(doubt.map(|said| (Stage::Unknown, said)))
             .unwrap_or((stage, status))
+    }
+
+    /// The heading under which a row says `said`, if that contradicts its status.
+    pub(crate) fn contradicting_column(&self, cells: &[String], said: &str) -> Option<&str> {
+        if self.cell(cells, Field::Status) == said {
+            return None;
+        }
+        let mut columns = self.header.headings.iter().zip(cells);
+        let (heading, _) = columns.find(|(_, cell)| *cell == said)?;
+        Some(&heading.label)
     }
 
     /// The headings of the ignored columns in which a row says no, if that may mean that it is not in use.

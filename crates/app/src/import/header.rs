@@ -60,7 +60,7 @@ impl Heading {
 }
 
 /// The result of looking for a field's column.
-enum Match {
+pub(super) enum Match {
     Column(usize),
     /// The field may be in any of these columns.
     Unclear(Vec<usize>),
@@ -158,7 +158,7 @@ impl Header {
         }
     }
 
-    fn note(&mut self, field: Field, found: Option<Match>) {
+    pub(super) fn note(&mut self, field: Field, found: Option<Match>) {
         match found {
             Some(Match::Column(column)) => drop(self.positions.insert(field, column)),
             Some(Match::Unclear(columns)) => drop(self.unclear.insert(field, columns)),
@@ -243,7 +243,7 @@ fn filled(cells: &[String]) -> usize {
     cells.iter().filter(|cell| !cell.is_empty()).count()
 }
 
-fn cell(cells: &[String], column: usize) -> &str {
+pub(super) fn cell(cells: &[String], column: usize) -> &str {
     cells.get(column).map_or("", String::as_str)
 }
 

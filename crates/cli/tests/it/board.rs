@@ -180,7 +180,7 @@ fn an_import_names_the_columns_that_it_ignores() {
         .ok("inventory import systems.csv --as ada --dry-run")
         .stdout;
     assert!(
-        shown.says("These columns are ignored: Type, Review by."),
+        shown.says("These columns are not imported: Type, Review by."),
         "{shown}"
     );
 }
@@ -211,7 +211,7 @@ fn headings_are_matched_by_their_words() {
         "owner from “Dept. responsible”",
         "owner-mail from “Contact e-mail”",
         "purpose from “What it's for”",
-        "ignored: Owner phone, Vendor e-mail",
+        "not imported: Owner phone, Vendor e-mail",
     ] {
         assert!(text.says(expected), "{text}");
     }

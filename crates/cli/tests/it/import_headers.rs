@@ -131,51 +131,50 @@ fn ordinary_headings_are_recognized() {
 }
 
 #[test]
-fn of_two_columns_the_one_with_the_systems_statuses_is_read_on_either_side() {
-    for (other, expected) in [
-        (
-            "DPIA Status,Done,Open,Done",
-            "Rollout Status,Active,Active,Live",
-        ),
-        (
-            "DPIA Status,Planned,Done,Done",
-            "Rollout Status,Active,Active,Live",
-        ),
-        (
-            "DPIA Status,Approved,Pending,Planned",
-            "Rollout Status,Active,Active,On hold",
-        ),
-        (
-            "DPIA Status,Planned,Active,Cancelled",
-            "System Status,Active,Active,Active",
-        ),
-        (
-            "DPIA Status,Done,Open,Done",
-            "System Status,Approved,Approved,Pending",
-        ),
-        (
-            "Contract Status,Active,Active,Active",
-            "Phase,Live,Planned,Testing",
-        ),
-        ("Tool Status,Green,Amber,Green", "Phase,Live,Planned,Live"),
-        (
-            "Environment,production,production,production",
-            "Rollout Status,In service,Sunset,Sunset",
-        ),
-    ] {
-        for (left, right, column) in [(other, expected, 2), (expected, other, 1)] {
+fn status_columns_that_disagree_are_asked_for_unless_one_is_the_systems() {
+    let cases = "\
+        DPIA Status,Done,Open | System Status,Active,Active | second
+        DPIA Status,Planned,Active | Tool status,Approved,On hold | second
+        DPIA Status,Approved,Open | Phase,Live,Planned | second
+        DPIA Status,, | Phase,Live,Planned | second
+        Environment,production,production | Rollout Status,In service,Sunset | second
+        Licence status,Active,Active | Deployment status,Rolled out,Switched off | ask
+        Operating system status,Active,Active | Phase,Testing,Planned | ask
+        Tool Status,Green,Amber | Phase,Live,Planned | ask
+        Model Status,Active,Active | System Status,Live,Retired | ask";
+    for case in cases.lines() {
+        let [first, second, expected] =
+            Vec::from_iter(case.trim().split(" | ")).try_into().unwrap();
+        for (left, right, column) in [(first, second, 2), (second, first, 1)] {
             let cells = left.split(',').zip(right.split(','));
-            let rows = ["Name", "Alpha", "Beta", "Gamma"].into_iter().zip(cells);
+            let rows = ["Name", "Alpha", "Beta"].into_iter().zip(cells);
             let sheet = String::from_iter(
                 rows.map(|(name, (left, right))| format!("{name},{left},{right}\n")),
             );
-            assert_eq!(
-                read(&sheet, &[]),
-                format!("name=0 status={column}"),
-                "{sheet}"
-            );
+
+            let mut found = read(&sheet, &[]);
+            if expected == "ask" {
+                assert!(found.contains("status may be in"), "{sheet}");
+                found = read(
+                    &sheet,
+                    &[(Field::Status, second.split(',').next().unwrap())],
+                );
+            }
+            assert_eq!(found, format!("name=0 status={column}"), "{sheet}");
         }
     }
+}
+
+#[test]
+fn a_column_that_contradicts_the_status_is_named_and_its_word_is_not_offered_as_in_use() {
+    let place = Place::founded();
+    place.file(
+        "list.csv",
+        "Name,Owner,Contract,Status\nAlpha,Ops,Retired,Live\n",
+    );
+    let shown = place.ok("inventory import list.csv --as ada").stdout;
+    assert!(shown.says("“Retired” under “Contract”"), "{shown}");
+    assert!(!shown.says("--in-use"), "{shown}");
 }
 
 #[test]
