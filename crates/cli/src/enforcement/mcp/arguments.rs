@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::value::RawValue;
 
@@ -32,7 +32,38 @@ pub struct Input<'a> {
     pub declared: Option<Declared>,
 }
 
+/// What a caller can do about the values that are missing from a context.
+#[derive(Default)]
+pub struct Advice {
+    keys: BTreeMap<String, String>,
+    limit: Option<String>,
+}
+
+impl Advice {
+    /// The sentences for a denial in which the keys in `outside` did not match the grant.
+    pub fn sentences(mut self, outside: &BTreeSet<String>) -> impl Iterator<Item = String> {
+        // If that grant is for another tool, it does not show which keys matter for this one.
+        if !outside.contains("tool") {
+            self.keys.retain(|key, _| outside.contains(key));
+        }
+        self.keys.into_values().chain(self.limit)
+    }
+}
+
 impl Input<'_> {
+    /// The tool's listing, unless it has no arguments and the call has some. An SDK may list a schema that it can't
+    /// convert as an empty one.
+    fn plausible_listing(&self) -> Result<Option<&Declared>, String> {
+        if let (Some(tool), Some(arguments)) = (&self.declared, self.arguments)
+            && tool.paths.is_empty()
+            && !tool.closed.is_empty()
+            && has_fields_beside(arguments, &[])?
+        {
+            return Ok(None);
+        }
+        Ok(self.declared.as_ref())
+    }
+
     fn read(&self, place: &Place) -> Result<Reading, String> {
         let unlisted = Declared::default();
         read(
@@ -74,8 +105,9 @@ impl Mappings {
         base: &Context,
         input: &Input<'_>,
         limits: &BTreeSet<String>,
-    ) -> Result<(Context, Option<String>), String> {
-        let (mut context, mut advice) = (base.clone(), None);
+    ) -> Result<(Context, Advice), String> {
+        let mut context = base.clone();
+        let mut advice = Advice::default();
 
         for key in self.0.iter().map(|(key, _)| key).collect::<BTreeSet<_>>() {
             if limits.iter().any(|limit| is_for(limit, key)) {
@@ -83,7 +115,8 @@ impl Mappings {
             }
             // The key then stays unset, so only a grant that restricts it denies the call.
             if let Err(problem) = self.set_mapped(&mut context, input, key) {
-                advice = Some(format!("It was checked without {key}: {problem}."));
+                let sentence = format!("It was checked without {key}: {problem}.");
+                advice.keys.insert(key.clone(), sentence);
             }
         }
 
@@ -101,7 +134,7 @@ impl Mappings {
             let is_stated = !values.is_empty() || states(base, limit);
             if let Some(omission) = self.omission(input, limit, is_stated)? {
                 set(key, OMITTED)?;
-                advice = Some(omission);
+                advice.limit = Some(omission);
             } else if let Some(value) = largest(values) {
                 set(key, &value)?;
             }
@@ -119,15 +152,17 @@ impl Mappings {
         key: &str,
     ) -> Result<(), String> {
         let reading = self.read_mapped(input, |mapped| mapped == key)?;
-        let Some(value) = reading.values.first() else {
-            return Ok(());
-        };
         if reading.values.len() > 1 {
             return Err("the call has several values for it".to_owned());
         }
         if let Some(omitted) = reading.omitted {
             return Err(format!("state the argument {omitted}"));
         }
+        let Some(value) = reading.values.first() else {
+            let mapped = self.0.iter().filter(|(mapped, _)| mapped == key);
+            let paths = Vec::from_iter(mapped.map(|(_, path)| path.as_str()));
+            return Err(format!("the call has no argument {}", paths.join(" or ")));
+        };
 
         // A server ignores an argument that it does not know, so an agent could add one only to satisfy a grant.
         if !reading.is_used {
@@ -159,6 +194,15 @@ impl Mappings {
         let is_named = |path: &&ArgumentPath| path.last().is_some_and(|key| is_for(limit, key));
         let named = declared.paths.keys().filter(is_named);
         named.map(|path| Place::of(path)).collect()
+    }
+
+    /// The declared arguments that have a key's name, but that no `--map` leads to.
+    pub fn unmapped(&self, tool: &Declared, key: &str) -> Vec<String> {
+        let mapped = self.places(Some(tool), |_| true);
+        let mut named = Vec::from_iter(tool.paths.keys());
+        named.retain(|path| path.last().is_some_and(|name| folded(name) == key));
+        named.retain(|path| mapped.iter().all(|place| !place.declared_as.contains(path)));
+        named.iter().map(|path| path.join(".")).collect()
     }
 
     /// The paths in `--map` that none of these tools declares.
@@ -229,7 +273,7 @@ impl Mappings {
             return Ok(Some(format!("State {field} in the answer.")));
         }
 
-        let Some(declared) = &input.declared else {
+        let Some(declared) = input.plausible_listing()? else {
             let name = limited(limit);
             let advice = format!(
                 "The server does not list this tool with a schema that can be read, so a call must state {name}."

@@ -112,6 +112,7 @@ impl Guard {
             let decision = decision.map_err(|error| failed("check", &error.message))?;
             if !decision.allowed {
                 self.authority.count_denial(&decision, &context);
+                let advice = advice.sentences(&decision.outside);
                 let sentences: Vec<_> = [decision.sentence].into_iter().chain(advice).collect();
                 return Err(sentences.join(" "));
             }
@@ -120,7 +121,7 @@ impl Guard {
                 input.declared = declared();
             }
 
-            // `warn_of_unreached_limits` checks each tool without arguments, so it misses the limits of a grant that
+            // `warn_of_unchecked_arguments` checks each tool without arguments, so it misses the limits of a grant that
             // needs a value from `--map`. Warn about those limits here, where the call's arguments are known.
             if input.arguments.is_some() && input.declared.is_some() {
                 for limit in decision.obligations.keys() {
@@ -133,11 +134,12 @@ impl Guard {
         }
     }
 
-    /// Warns about each limit that matches no argument of the tools it applies to, and each `--map` path that no tool
-    /// declares.
-    pub fn warn_of_unreached_limits(&self) {
+    /// Warns about each limit that matches no argument of the tools it applies to, each `--map` path that no tool
+    /// declares, and each unmapped argument that has the name of a restricted key.
+    pub fn warn_of_unchecked_arguments(&self) {
         let tools = lock(&self.tools).clone();
         let mut limited_tools = BTreeMap::<String, Vec<&Declared>>::new();
+        let mut unmapped = BTreeSet::new();
         for (tool, declared) in &tools {
             let Ok(context) = self.context_for(tool) else {
                 continue;
@@ -145,6 +147,16 @@ impl Guard {
             let Ok(decision) = self.decide(&context) else {
                 return;
             };
+            // If the tool or the fixed context is outside the grant, no argument can help.
+            if context
+                .keys()
+                .all(|key| !decision.outside.contains(key.as_str()))
+            {
+                for key in &decision.outside {
+                    let paths = self.mappings.unmapped(declared, key);
+                    unmapped.extend(paths.iter().map(|path| format!("--map {key}={path}")));
+                }
+            }
             for limit in decision.obligations.into_keys() {
                 limited_tools.entry(limit).or_default().push(declared);
             }
@@ -155,6 +167,13 @@ impl Guard {
         for path in self.mappings.undeclared(tools.values()) {
             let cause = format!("no tool declares the argument {path}");
             warn("a --map may have no effect", &cause);
+        }
+        if !unmapped.is_empty() {
+            let cause = format!("to check it, add {}", Vec::from_iter(unmapped).join(" "));
+            warn(
+                "an argument with the name of a restricted key is not checked",
+                &cause,
+            );
         }
     }
 

@@ -185,7 +185,7 @@ impl Responses {
         lock(&self.guard.tools).extend(catalog::tools(&listing));
         let cursor = listing.get("nextCursor").filter(|cursor| !cursor.is_null());
         if cursor.is_none() && !std::mem::replace(&mut self.has_listed, true) {
-            self.guard.warn_of_unreached_limits();
+            self.guard.warn_of_unchecked_arguments();
         }
         cursor.cloned()
     }

@@ -229,6 +229,10 @@ fn a_limit_applies_wherever_the_amount_is() {
         ("", "usual", r#"{"order":{"amount":5}}"#, true),
         ("", "usual", "{}", false),
         ("", "unlisted", "{}", false),
+        ("", "wipe", "{}", true),
+        ("", "wipe", r#"{"to":"ann"}"#, false),
+        ("", "wipe", r#"{"to":"ann","amount":5}"#, true),
+        ("", "anything", r#"{"to":"ann"}"#, true),
         (
             "",
             "search",
@@ -364,6 +368,22 @@ fn an_argument_that_the_tool_does_not_declare_satisfies_no_grant() {
         let is_done = response["result"]["content"] == "done";
         assert_eq!(is_done, is_forwarded, "{message}: {response}");
     }
+}
+
+#[test]
+fn the_agent_is_told_what_to_state_and_the_operator_what_to_map() {
+    let group = Group::granting("authorize-agent booker --scope amount=5");
+    let mut mcp = connect(&group, "--map amount=order.amount --map city=text");
+    let denial = mcp.send(&call(r#"{"name":"order","arguments":{}}"#)).line();
+    assert!(
+        denial.contains("state the argument order.amount"),
+        "{denial}"
+    );
+    assert!(!denial.contains("city"), "{denial}");
+
+    let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
+    assert!(warning.contains("--map amount=lines.amount"), "{warning}");
+    assert!(!warning.contains("=order.amount"), "{warning}");
 }
 
 #[test]
