@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -17,6 +18,7 @@ use althing::rules::preview::{fingerprint, percent};
 use althing::rules::statement::Statement;
 use althing::rules::statements::{Founder, Founding, Genesis};
 use althing::rules::{Constitution, State};
+use althing::values::canonical::canonicalize;
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::Signature;
 use althing::values::slug::Slug;
@@ -74,10 +76,18 @@ impl FoundingFile {
 
     /// Reads a file.
     pub fn read(path: &Path) -> Result<Self, CliError> {
-        serde_json::from_str(&read_text(path)?).map_err(|error| {
+        Self::parse(&read_text(path)?).map_err(|error| {
             let message = format!("{}: expected a founding: {error}", path.display());
-            CliError::usage("founding.malformed", message)
+            CliError::usage("founding.malformed", message).hint(
+                "use the file that `althing init --out` wrote; to change its terms, run that again",
+            )
         })
+    }
+
+    /// An editor may have indented the file. The signatures are over the canonical form, so they still hold.
+    fn parse(text: &str) -> Result<Self, String> {
+        let value: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        serde_json::from_str(canonicalize(&value)?.get()).map_err(|error| error.to_string())
     }
 
     /// Merges files that founders signed separately, in any order.

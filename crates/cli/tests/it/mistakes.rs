@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::harness::{Place, Says as _};
 
@@ -365,6 +365,8 @@ fn a_founding_that_was_edited_counts_only_the_signatures_made_since() {
     place.ok("key new bea");
     place.ok("init --name Clinics --founder ada --founder bea --out signed.json");
     let signed = fs::read_to_string(place.path("signed.json")).unwrap();
+    let parsed: Value = serde_json::from_str(&signed).unwrap();
+    place.file("signed.json", format!("{parsed:#}").replace('\n', "\r\n"));
     for copy in ["ada.json", "bea.json"] {
         place.file(copy, signed.replace("Clinics", "Hospitals"));
     }
