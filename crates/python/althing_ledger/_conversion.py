@@ -19,8 +19,8 @@ from uuid import UUID
 from ._content import describe_content, is_instance
 from ._fast_json import PLAIN_TYPES, dumps, shortcut
 
-ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+>")
-"""The end of a default `repr`."""
+ADDRESS = re.compile(r" 0x[0-9a-fA-F]{6,}>")
+"""The end of a default `repr`, and of those that imitate it."""
 
 COMPLETE_REPRS = (
     "builtins.complex",

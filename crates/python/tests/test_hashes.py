@@ -318,9 +318,12 @@ def test_a_result_that_leaves_only_its_address_gets_one_warning(output_of, caplo
         def __repr__(self):
             return "Label(cat)"
 
-    assert output_of([Label(), "<text at 0x10>"]) == ["Label(cat)", "<text at 0x10>"]
+    assert output_of([Label(), "<text at 0x100000>"]) == ["Label(cat)", "<text at 0x100000>"]
     assert not caplog.text
     for value in Opaque(), {"answer": Opaque()}:
         output_of(value)
     (warning,) = caplog.messages
     assert "Opaque" in warning and "record_as" in warning
+
+    output_of(gzip.GzipFile(fileobj=io.BytesIO(), mode="rb"))
+    assert "GzipFile" in caplog.messages[-1]
