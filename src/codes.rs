@@ -32,6 +32,7 @@ pub const LEDGER_NOT_FOUND: &str = "ledger.not-found";
 pub const LEDGER_NOT_INITIALIZED: &str = "ledger.not-initialized";
 pub const LEDGER_PERMISSION: &str = "ledger.permission";
 pub const LEDGER_READ_ONLY: &str = "ledger.read-only";
+pub const LEDGER_UNFINISHED: &str = "ledger.unfinished";
 pub const MEMBER_LAST: &str = "member.last";
 pub const MEMBER_LIMIT: &str = "member.limit";
 pub const MEMBER_NAME: &str = "member.name";

@@ -516,7 +516,7 @@ impl Authorizer {
     /// Checks that this installation is current enough to rely on a grant. Returns true if only the operator's override
     /// makes it so.
     fn check_available(&self, verdict: &Verdict, at: Timestamp) -> Result<bool, Unavailable> {
-        self.check_rollback()?;
+        self.check_complete()?;
         let is_overridden = match self.check_following(at) {
             Ok(()) => false,
             Err(_) if self.override_until(at).is_some() => true,
@@ -527,7 +527,8 @@ impl Authorizer {
         Ok(is_overridden)
     }
 
-    pub(super) fn check_rollback(&self) -> Result<(), Unavailable> {
+    /// Fails if the ledger lacks entries that are still being copied here, or that this machine has seen.
+    pub(super) fn check_complete(&self) -> Result<(), Unavailable> {
         if self.local.is_unfinished {
             return Err(Unavailable::unfinished());
         }

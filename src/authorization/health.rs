@@ -123,7 +123,7 @@ impl Authorizer {
         let override_until = self.override_until(now);
         let is_overridden = override_until.is_some();
         let is_available = self.unreadable.is_none()
-            && self.check_rollback().is_ok()
+            && self.check_complete().is_ok()
             && (is_overridden || self.check_following(now).is_ok());
 
         let (state, problem) = self.worst_problem().unzip();
@@ -165,7 +165,7 @@ impl Authorizer {
         if let Some(cause) = &self.unreadable {
             return Some(("unreadable", Unavailable::clone(cause)));
         }
-        if let Err(problem) = self.check_rollback() {
+        if let Err(problem) = self.check_complete() {
             let state = match self.local.has(Fault::Restored) {
                 true => Fault::Restored.name(),
                 false if self.local.is_unfinished => Fault::CannotStore.name(),

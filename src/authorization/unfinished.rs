@@ -4,6 +4,7 @@ use std::io;
 
 use super::markers::{Marker, Note};
 use super::{Installation, Unavailable};
+use crate::codes;
 use crate::storage::backend::{Disk, create_dirs};
 use crate::storage::{LedgerFiles, LockTimeout, OpenError, Upstream};
 
@@ -14,7 +15,7 @@ impl Unavailable {
     pub fn unfinished() -> Self {
         let message = "only a part of the ledger has been copied here, so it may lack a revocation";
         Self::new(
-            "ledger.unfinished",
+            codes::LEDGER_UNFINISHED,
             message.to_owned(),
             Self::UNFINISHED_HINT,
         )

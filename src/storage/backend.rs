@@ -104,6 +104,14 @@ pub trait StorageFile: Read + Seek + Debug {
     /// If that fails.
     fn truncate(&mut self, bytes: u64) -> io::Result<()>;
 
+    /// Takes over the owner and permissions of the file that this one will replace.
+    #[doc(hidden)]
+    fn inherit_access(&self, _original: &Self)
+    where
+        Self: Sized,
+    {
+    }
+
     /// The length of the file.
     ///
     /// # Errors
@@ -176,6 +184,11 @@ impl Storage for Disk {
 }
 
 impl StorageFile for File {
+    fn inherit_access(&self, original: &Self) {
+        // A file system that refuses this gives every file the same permissions.
+        let _ = super::hard_links::copy_access(original, self);
+    }
+
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let _timed = TimedWrite::if_receiving();
         super::stamps::append(self, bytes)

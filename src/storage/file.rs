@@ -9,6 +9,7 @@ use super::bookmark::Bookmark;
 use super::contents::OpenSegments;
 use super::diagnosis::{KnownBytes, LedgerDamage, SegmentDiagnosis, SegmentStart};
 use super::entries::LedgerFiles;
+use super::filling::MissingBatches;
 use super::layout::{Layout, temporary};
 use super::lock::{HeldLock, LockTimeout};
 use super::open::{
@@ -16,7 +17,9 @@ use super::open::{
 };
 use super::prefix::{last_line_differs, place_of_last_line};
 use super::reader::SegmentReader;
-use super::settling::{replace_by_copy, settle_and_examine, settle_between};
+use super::settling::{
+    replace_by_copy, replace_by_longer_copy, settle_and_examine, settle_between,
+};
 use super::upstream::{Upstream, UpstreamError, catch_panic, unlock};
 use super::writing::write;
 use super::{AppendError, AppendedBytes, EntryStore, check_continues, full_or, tip_after};
@@ -441,6 +444,31 @@ impl<S: Storage> FileStore<S> {
             return Ok(());
         }
         self.contents.roll(&self.storage, &self.layout)
+    }
+
+    /// Appends all batches or none, by replacing the active segment with a longer copy (FILE-2). They must continue the
+    /// head, and be about `bytes` long. `before_commit` runs once they are on disk, and before any reader sees one.
+    #[doc(hidden)]
+    pub fn append_at_once(
+        mut self,
+        mut batches: MissingBatches<'_>,
+        bytes: u64,
+        before_commit: impl FnOnce() -> io::Result<()>,
+    ) -> io::Result<()> {
+        // After a failure, this makes the next writer settle the files.
+        self.poisoned = true;
+        self.make_room(bytes)?;
+        let active = &self.contents.active;
+        replace_by_longer_copy(&self.storage, &active.path, active.bytes, |file| {
+            while let Some(batch) = batches.next_batch()? {
+                file.append(batch.bytes())?;
+            }
+            file.sync()?;
+            before_commit()
+        })?;
+        self.storage.sync_dir(&self.layout.ledger)?;
+        self.poisoned = false;
+        Ok(())
     }
 
     /// Appends a batch to the files and syncs it.

@@ -66,15 +66,20 @@ pub(super) fn replace_with_copy(file: &File, path: &Path) -> io::Result<()> {
 }
 
 fn copy(mut original: &File, path: &Path) -> io::Result<()> {
-    let metadata = original.metadata()?;
     let mut copy = files::create_new(path, 0o600)?;
     io::copy(&mut original, &mut copy)?;
-    let mode = match fchown(&copy, Some(metadata.uid()), Some(metadata.gid())) {
+    copy_access(original, &copy)?;
+    copy.sync_all()
+}
+
+/// Gives a copy the owner and permissions of its original, as far as this user may.
+pub(super) fn copy_access(original: &File, copy: &File) -> io::Result<()> {
+    let metadata = original.metadata()?;
+    let mode = match fchown(copy, Some(metadata.uid()), Some(metadata.gid())) {
         Ok(()) => metadata.mode() & 0o666,
         // The copy may have another group, which must not gain access.
         Err(_) if metadata.mode() & 0o004 == 0 => 0o600,
         Err(_) => 0o644,
     };
-    copy.set_permissions(Permissions::from_mode(mode))?;
-    copy.sync_all()
+    copy.set_permissions(Permissions::from_mode(mode))
 }

@@ -80,8 +80,19 @@ pub(super) fn replace_by_copy<S: Storage>(
     path: &Path,
     bytes: u64,
 ) -> io::Result<S::File> {
+    replace_by_longer_copy(storage, path, bytes, |_| Ok(()))
+}
+
+/// As [`replace_by_copy`]. `extend` can append to the copy before it takes the file's place, and must sync what it adds.
+pub(super) fn replace_by_longer_copy<S: Storage>(
+    storage: &S,
+    path: &Path,
+    bytes: u64,
+    extend: impl FnOnce(&mut S::File) -> io::Result<()>,
+) -> io::Result<S::File> {
     let temporary = temporary(path);
-    let copied = copy_prefix(storage, path, bytes, &temporary);
+    let copied = copy_prefix(storage, path, bytes, &temporary)
+        .and_then(|mut file| extend(&mut file).map(|()| file));
     if copied.is_err() && storage.exists(&temporary)? {
         // A partial copy would keep a full disk full.
         storage.remove(&temporary)?;
@@ -102,6 +113,7 @@ fn copy_prefix<S: Storage>(
     }
     let mut old = storage.open(path)?;
     let mut new = storage.create_new(temporary)?;
+    new.inherit_access(&old);
     copy(&mut old, &mut new, bytes, |_| {})?;
     new.sync()?;
     Ok(new)

@@ -343,8 +343,28 @@ impl UpstreamError {
     }
 
     /// Returns whether the upstream answers, but turns this client away.
-    pub(crate) fn is_refusal(&self) -> bool {
-        matches!(self, Self::Failed { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_refusal(&self) -> bool {
+        self.has_kind(io::ErrorKind::PermissionDenied)
+    }
+
+    /// Returns whether the upstream answers, but is not set up for a ledger.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_missing_ledger(&self) -> bool {
+        self.has_kind(io::ErrorKind::NotFound)
+    }
+
+    /// Returns whether the upstream does not have this operation.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unsupported(&self) -> bool {
+        self.has_kind(io::ErrorKind::Unsupported)
+    }
+
+    fn has_kind(&self, kind: io::ErrorKind) -> bool {
+        matches!(self, Self::Failed { source, .. } if source.kind() == kind)
     }
 }
 

@@ -281,7 +281,7 @@ fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
              entries. If it was restored from a backup, run `althing verify --forget`, which keeps the lost stops",
         ),
         _ if is_closed(error) => Some(CLOSED_HINT),
-        _ if crate::upstream::has_no_ledger(error) => Some(
+        _ if error.is_missing_ledger() => Some(
             "check the URL; if an `althing restore --moved` or `althing import` into it was interrupted, repeat that",
         ),
         _ => crate::upstream::hint(error),

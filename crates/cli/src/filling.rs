@@ -1,5 +1,5 @@
 //! Fills a directory or a database from another ledger. A part of a history allows what its rest revokes, so a
-//! database gets all entries at once, and a directory allows nothing until it has the last.
+//! database or an existing ledger gets all entries at once, and a new directory allows nothing until it has the last.
 
 use std::io;
 use std::path::Path;
@@ -10,7 +10,7 @@ use crate::session::open_copy;
 use althing::Head;
 use althing::authorization::{Installation, Unavailable};
 use althing::storage::filling::{FillError, MissingBatches};
-use althing::storage::{EntryStore as _, LedgerReader, LockTimeout, Upstream};
+use althing::storage::{EntryStore as _, LedgerReader, LockTimeout, OpenError, Upstream};
 
 /// Fails if the ledger in `dir` is itself an unfinished copy, because a copy of that would pass for whole.
 pub fn check_finished(dir: &Path, source: &LedgerReader) -> Result<(), CliError> {
@@ -23,12 +23,12 @@ pub fn check_finished(dir: &Path, source: &LedgerReader) -> Result<(), CliError>
 }
 
 /// Appends the entries of `source` that `dir` lacks, and returns its earlier head. `prepare` is called with that head
-/// before the first entry is written, unless `dir` has another history.
+/// before those entries can allow anything, unless `dir` has another history.
 pub fn fill_directory(
     dir: &Path,
     source: &LedgerReader,
     wait: LockTimeout,
-    prepare: impl FnOnce(&Head) -> Result<(), CliError>,
+    prepare: impl FnOnce(&Head) -> io::Result<()>,
 ) -> Result<Head, CliError> {
     let mut ledger = open_copy(dir, wait.into())?;
     let begun = *ledger.head();
@@ -36,14 +36,25 @@ pub fn fill_directory(
 
     let local = Installation::at(dir);
     let entries = entries_of(source);
+    let failed = |source| OpenError::Io {
+        path: dir.to_owned(),
+        source,
+    };
+    if (1..entries).contains(&begun.seq) && !local.is_unfinished(begun.seq) {
+        let bytes = source.bytes().saturating_sub(ledger.bytes());
+        ledger
+            .append_at_once(missing, bytes, || prepare(&begun))
+            .map_err(failed)?;
+        return Ok(begun);
+    }
+
     // A shorter source does not finish an earlier copy.
     let stays_unfinished = begun != Head::GENESIS && local.is_unfinished(entries);
     if begun.seq < entries {
-        let marked = local.mark_unfinished(Some(entries));
-        marked.map_err(|error| CliError::file(dir, &error))?;
+        local.mark_unfinished(Some(entries)).map_err(failed)?;
     }
 
-    prepare(&begun)?;
+    prepare(&begun).map_err(failed)?;
     while let Some(batch) = missing.next_batch().map_err(FillError::Io)? {
         ledger.append(batch.previous(), &batch)?;
     }

@@ -3,7 +3,6 @@
 pub mod local_data;
 
 use std::fs::DirBuilder;
-use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -91,11 +90,6 @@ pub use althing_postgres::hint;
 #[cfg(not(feature = "postgres"))]
 pub const fn hint(_: &UpstreamError) -> Option<&'static str> {
     None
-}
-
-/// Returns whether a database has answered that it lacks the tables.
-pub fn has_no_ledger(error: &UpstreamError) -> bool {
-    matches!(error, UpstreamError::Failed { source, .. } if source.kind() == ErrorKind::NotFound)
 }
 
 /// The first line of a database's ledger; `None` if it is empty.

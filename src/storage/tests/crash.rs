@@ -10,6 +10,7 @@ use std::io::ErrorKind;
 
 use super::*;
 use crate::storage::copying::{SegmentPiece, make_copy};
+use crate::storage::filling::MissingBatches;
 use crate::storage::images::{CrashImage, UnsyncedBytes};
 use crate::storage::simulated::{Image, Operation, Simulated, SimulatedFailure};
 
@@ -392,6 +393,37 @@ fn deaths(trial: &mut Trial, options: OpenOptions, stride: usize) {
 
 /// A repair that is interrupted leaves the damaged ledger as it was, and nothing or all of the new
 /// one.
+#[test]
+fn batches_that_are_appended_at_once_survive_together_or_not_at_all() {
+    let dir = tempfile::tempdir().unwrap();
+    fill(&mut FileStore::create(dir.path()).unwrap(), &[1, 1, 1]);
+    let source = LedgerReader::open(dir.path()).unwrap();
+    let expected = BTreeSet::from([batches(&[1]).concat(), batches(&[1, 1, 1]).concat()]);
+
+    for options in [AT_ONCE, small(1)] {
+        let disk = Simulated::default();
+        let mut ledger = FileStore::create_on(disk.clone(), Path::new(DIR), options).unwrap();
+        fill(&mut ledger, &[1]);
+        let before = disk.log().len();
+        let missing = MissingBatches::after(ledger.head(), &source).unwrap();
+        ledger.append_at_once(missing, 1, || Ok(())).unwrap();
+
+        let mut state = CrashImage::holding(&Image::new());
+        let mut found = BTreeSet::new();
+        for (number, operation) in disk.log().iter().enumerate() {
+            state.take(operation);
+            if number >= before {
+                state.images(|image, _| {
+                    let left =
+                        FileStore::open_on(Simulated::holding(&image), Path::new(DIR), options);
+                    found.insert(contents(&left.unwrap()));
+                });
+            }
+        }
+        assert_eq!(found, expected);
+    }
+}
+
 #[test]
 fn a_repaired_copy_appears_atomically() {
     let out = Path::new("/repaired");

@@ -1,6 +1,6 @@
 //! The database's part in a move: closing it for a final backup, and filling it from one.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::install::Staging;
@@ -8,7 +8,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::filling::{check_finished, fill_database};
 use crate::session::CliSession;
-use crate::upstream::{first_line, has_no_ledger, local_data};
+use crate::upstream::{first_line, local_data};
 use althing::authorization::{Fault, Installation, Role};
 use althing::storage::closing::is_closed;
 use althing::storage::filling::FillError;
@@ -63,7 +63,7 @@ pub fn close(database: &dyn Upstream, session: &CliSession) -> Result<(), CliErr
         UpstreamError::InUse { .. } => {
             "nothing was changed; repeat the command when nothing else is writing to the table or has it locked"
         }
-        UpstreamError::Failed { source, .. } if source.kind() == ErrorKind::PermissionDenied => {
+        _ if error.is_refusal() => {
             "nothing was changed; repeat the command with the role that owns the table in the URL"
         }
         _ => return Err(unfinished(error.into())),
@@ -103,13 +103,13 @@ pub fn move_in(
     database: &dyn Upstream,
     ledger: LedgerId,
     staging: &Staging,
-    is_final: bool,
+    is_move: bool,
     session: &CliSession,
 ) -> Result<(), CliError> {
     let dir = place_for(ledger, session)?;
     let unpacked = staging.ledger();
     let install = || install_local_data(&unpacked, &dir, session);
-    if is_final {
+    if is_move {
         let source = LedgerReader::open(&unpacked)?;
         check_finished(&unpacked, &source)?;
         fill_database(database, &source, session.wait(), install).map_err(|error| match error {
@@ -146,33 +146,26 @@ fn install_local_data(unpacked: &Path, dir: &Path, session: &CliSession) -> io::
     files::sync_dir(files::parent_of(&dir))
 }
 
-/// Checks that the backup that is unpacked in `dir` can fill the database, or else is its local data.
-pub fn check_fits(
-    database: &dyn Upstream,
-    dir: &Path,
-    is_local_data: bool,
-    is_move: bool,
-) -> Result<(), CliError> {
-    if is_move {
-        if Installation::at(dir).role() != Role::Host {
-            return Err(not_a_move("this one is a replica's"));
-        }
-        return match database.check() {
-            Err(error) if is_closed(&error) => Err(CliError::from(error).hint(ELSEWHERE)),
-            Err(error) if has_no_ledger(&error) => Ok(()),
-            Err(error) => Err(error.into()),
-            Ok(()) => match first_line(database)? {
-                Some(found) if Some(&found) != local_data::first_line_in(dir).as_ref() => {
-                    Err(other_database(database).hint(ELSEWHERE))
-                }
-                _ => Ok(()),
-            },
-        };
+/// Checks that the final backup that is unpacked in `dir` can fill the database.
+pub fn check_can_fill(database: &dyn Upstream, dir: &Path) -> Result<(), CliError> {
+    if Installation::at(dir).role() != Role::Host {
+        return Err(not_a_move("this one is a replica's"));
     }
+    match database.check() {
+        Err(error) if is_closed(&error) => Err(CliError::from(error).hint(ELSEWHERE)),
+        Err(error) if error.is_missing_ledger() => Ok(()),
+        Err(error) => Err(error.into()),
+        Ok(()) => match first_line(database)? {
+            Some(found) if Some(&found) != local_data::first_line_in(dir).as_ref() => {
+                Err(other_database(database).hint(ELSEWHERE))
+            }
+            _ => Ok(()),
+        },
+    }
+}
 
-    if !is_local_data {
-        return Err(not_a_move("only with --moved"));
-    }
+/// Checks that the local data that is unpacked in `dir` belongs to the database's ledger.
+pub fn check_same_ledger(database: &dyn Upstream, dir: &Path) -> Result<(), CliError> {
     if local_data::id_at(database)? != local_data::id_in(dir) {
         return Err(other_database(database).hint("restore the database first"));
     }
@@ -181,7 +174,7 @@ pub fn check_fits(
 
 /// Adds advice to the error of a database that has no ledger.
 pub fn explain_empty(error: UpstreamError) -> CliError {
-    if !has_no_ledger(&error) {
+    if !error.is_missing_ledger() {
         return error.into();
     }
     CliError::from(error).hint(

@@ -11,13 +11,13 @@ use crate::exit::{ExitReason, help};
 use crate::filling::{check_finished, fill_database, fill_directory};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, check_intact};
-use crate::upstream::{has_no_ledger, local_data};
+use crate::upstream::local_data;
 use althing::authorization::{Block, Fault, Installation, Role};
 use althing::chain::line::Head;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::storage::filling::MissingBatches;
-use althing::storage::{LedgerReader, files};
+use althing::storage::{LedgerReader, OpenError, files};
 use althing::values::digest::Digest;
 use althing_views::layout::{bare_name, escaped, fields};
 
@@ -75,7 +75,11 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let source = LedgerReader::open(&import.from)?;
+    let source = LedgerReader::open(&import.from).map_err(|error| match error {
+        OpenError::NotFound { .. } | OpenError::NotInitialized { .. } => CliError::from(error)
+            .hint("name the directory to import from, such as one that `althing export --format segments` wrote"),
+        error => error.into(),
+    })?;
     check_intact(&source)?;
     check_finished(&import.from, &source)?;
     let view = LedgerView::open(&import.from, &MlDsaVerifier)?;
@@ -121,12 +125,12 @@ fn fill(
             if begun.seq == 0 {
                 session.mark_copy(dir, Some(&view.state))?;
             }
-            copy_blocks().map_err(|error| CliError::file(dir, &error))
+            copy_blocks()
         });
     };
 
     if let Err(error) = database.check()
-        && !has_no_ledger(&error)
+        && !error.is_missing_ledger()
     {
         return Err(error.into());
     }

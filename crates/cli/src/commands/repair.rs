@@ -112,7 +112,9 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     let repaired = repair::repair(session.dir()?, &command.out, &MlDsaVerifier)?;
     let view = LedgerView::open(&command.out, &UncheckedSignatures)?;
-    session.mark_copy(&command.out, Some(&view.state))?;
+    session
+        .mark_copy(&command.out, Some(&view.state))
+        .map_err(|error| CliError::file(&command.out, &error))?;
 
     output.report(&RepairReport {
         out: command.out.display().to_string(),

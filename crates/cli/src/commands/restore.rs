@@ -71,6 +71,13 @@ pub struct RestoreArgs {
     retire_original: bool,
 }
 
+impl RestoreArgs {
+    /// Returns whether the operator asks for a move, and the files in `dir` are a final backup's.
+    fn is_move_of(&self, dir: &Path) -> bool {
+        self.moved && Installation::at(dir).has(Fault::Moved)
+    }
+}
+
 #[derive(Serialize)]
 struct RestoreReport {
     ledger: LedgerId,
@@ -284,17 +291,19 @@ fn restore_archive(
     let dir = staging.ledger();
     let view = LedgerView::open(&dir, &MlDsaVerifier)?;
     verify_records(&dir, &view.state, session)?;
-    let local = Installation::at(&dir);
-    let is_move = args.moved && local.has(Fault::Moved);
-    if let Some(database) = session.upstream() {
-        database::check_fits(database, &dir, header.is_database, is_move)?;
+    let is_move = args.is_move_of(&dir);
+    match session.upstream() {
+        Some(database) if is_move => database::check_can_fill(database, &dir)?,
+        Some(database) if header.is_database => database::check_same_ledger(database, &dir)?,
+        Some(_) => return Err(database::not_a_move("only with --moved")),
+        None => {}
     }
     let pinned = missing_head(&dir, &view, session)?;
     // The backup may have caught a batch half written, which opening recovers from.
     drop(FileStore::open(&dir, session.wait())?);
     let leaves_database = header.is_database && session.upstream().is_none();
     if leaves_database && !is_move {
-        local
+        Installation::at(&dir)
             .mark_copy()
             .map_err(|error| CliError::file(&dir, &error))?;
     }
@@ -346,7 +355,8 @@ fn note_restore(
     session: &CliSession,
 ) -> Result<RestoreReport, CliError> {
     let is_final = Installation::at(dir).has(Fault::Moved);
-    let restoration = if session.upstream().is_none() || is_final && args.moved {
+    let is_move = args.is_move_of(dir);
+    let restoration = if session.upstream().is_none() || is_move {
         let keys = session.keys();
         mark_restored(dir, view, keys, pinned.as_ref(), args.moved, session.now())?
     } else {
@@ -358,7 +368,7 @@ fn note_restore(
             seen: pinned.map(|pinned| pinned.seq),
         }
     };
-    if session.upstream().is_some() && is_final && args.moved && !restoration.is_move {
+    if session.upstream().is_some() && is_move && !restoration.is_move {
         return Err(database::not_a_move(
             "the ledger may have gone on since this one",
         ));

@@ -19,7 +19,7 @@ use althing::values::id::NodeId;
 use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_app::status::{Inquiry, Status};
-use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication};
+use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication, codes};
 use althing_server::tokens::TokenFile;
 use althing_views::layout::{self, escaped};
 use althing_views::wording::vocabulary::Vocabulary;
@@ -200,6 +200,14 @@ fn voters_here(state: &State, session: &CliSession) -> Result<Vec<NodeId>, CliEr
 
 /// Says why the suggested commands that sign can't be run on this machine.
 fn machine_note(status: &Status<'_>, session: &CliSession) -> Option<&'static str> {
+    // An interrupted join looks like an export, and the health already says what to do.
+    if status
+        .health
+        .problem()
+        .is_some_and(|problem| problem.code() == codes::LEDGER_UNFINISHED)
+    {
+        return None;
+    }
     if status.situation.is_export() {
         return Some(EXPORT);
     }

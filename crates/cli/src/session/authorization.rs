@@ -1,5 +1,6 @@
 //! Tells the host's ledger from a replica, and reports checks that can't be answered.
 
+use std::io;
 use std::path::Path;
 
 use super::CliSession;
@@ -27,14 +28,12 @@ impl CliSession {
 
     /// Marks the ledger in `dir` as a replica unless this user has the host's key, and returns whether it did. `state`
     /// is `None` if this version can't replay the ledger.
-    pub fn mark_copy(&self, dir: &Path, state: Option<&State>) -> Result<bool, CliError> {
+    pub fn mark_copy(&self, dir: &Path, state: Option<&State>) -> io::Result<bool> {
         if state.is_some_and(|state| self.claim_host(dir, state).unwrap_or(false)) {
             return Ok(false);
         }
 
-        Installation::at(dir)
-            .mark_copy()
-            .map_err(|error| CliError::file(dir, &error))?;
+        Installation::at(dir).mark_copy()?;
         Ok(true)
     }
 }

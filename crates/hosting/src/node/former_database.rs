@@ -66,15 +66,11 @@ fn close_if_abandoned(
     state: &State,
     is_wanted: &Receiver<()>,
 ) -> Option<Result<(), UpstreamError>> {
-    let is_final = |error: &UpstreamError| {
-        let kinds = [io::ErrorKind::PermissionDenied, io::ErrorKind::Unsupported];
-        matches!(error, UpstreamError::Failed { source, .. } if kinds.contains(&source.kind()))
-    };
     loop {
         match examine(database, files, state) {
             Ok(Standing::Current | Standing::Closed) => return None,
             Ok(Standing::Abandoned) => match database.close_ledger(None) {
-                Err(error) if !is_final(&error) => {}
+                Err(error) if !error.is_refusal() && !error.is_unsupported() => {}
                 outcome => return Some(outcome),
             },
             Err(_) => {}

@@ -50,9 +50,7 @@ pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Res
         if session.mark_copy(dir, state.as_deref())? {
             return Ok(());
         }
-        Installation::at(dir)
-            .mark_export(entries)
-            .map_err(|error| CliError::file(dir, &error))
+        Installation::at(dir).mark_export(entries)
     })?;
     Ok(entries)
 }

@@ -1,6 +1,7 @@
 //! An import or an export that fails allows nothing new, and stops nothing.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::harness::{Place, copy_dir};
@@ -66,6 +67,43 @@ fn an_interrupted_copy_allows_nothing_until_it_is_repeated() {
         place.ok(line);
         elsewhere("check gone --ledger new").exits(3);
         elsewhere("check kept --ledger new").exits(0);
+    }
+}
+
+#[test]
+#[cfg_attr(
+    not(target_os = "linux"),
+    ignore = "other shells count the limit in other units"
+)]
+fn an_interrupted_refresh_leaves_a_copy_as_it_was() {
+    for line in [
+        "import althing-ledger --ledger new",
+        "export --format segments new",
+    ] {
+        let place = Place::founded();
+        place.pass("authorize-model kept");
+        place.ok(line);
+        let segment = place.path("new/ledger/00000000000000000001.jsonl");
+        fs::set_permissions(&segment, fs::Permissions::from_mode(0o660)).unwrap();
+        place.pass("authorize-model added");
+        place.pass("authorize-model gone");
+        let room = fs::metadata(place.segment()).unwrap().len();
+        place.pass("revoke-model gone");
+
+        let allowed = || {
+            ["kept", "added", "gone"].map(|model| {
+                let check = format!("check {model} --ledger new --state other --json");
+                place.run(&check).json()["allowed"].clone()
+            })
+        };
+        run_out_of_room(&place, line, room);
+        assert_eq!(allowed(), [true, false, false]);
+        place.ok(line);
+        assert_eq!(allowed(), [true, true, false]);
+        assert_eq!(
+            segment.metadata().unwrap().permissions().mode() & 0o777,
+            0o660
+        );
     }
 }
 
