@@ -12,6 +12,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::restore::Awaited;
 use crate::protocol::role::Reason;
+use crate::replica::Replica;
 use crate::store::installation::restored;
 use crate::store::place::change_role;
 use crate::transport::connection::HostError;
@@ -20,7 +21,7 @@ use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;
-use althing::{Command, State};
+use althing::{Command, State, Timestamp};
 
 /// An election and its result so far.
 #[derive(Debug)]
@@ -77,9 +78,7 @@ impl Elections<'_> {
 
         let is_won = Candidacy::is_won(&election, &view.state, now);
         if is_won {
-            self.node.with(&mut self.node.replica(), |replica| {
-                replica.take_over(&election, now)
-            })?;
+            self.take_over(&mut self.node.replica(), &election, &view.state, now)?;
         }
         Ok(Election {
             election,
@@ -87,6 +86,26 @@ impl Elections<'_> {
             is_won,
             synced: None,
         })
+    }
+
+    /// Records an election that this member has won. The files of a cache must not get ahead of their database.
+    fn take_over(
+        &self,
+        replica: &mut Replica,
+        election: &HostElection,
+        electorate: &State,
+        now: Timestamp,
+    ) -> Result<(), NodeError> {
+        if !self.node.is_cache {
+            self.node
+                .with(replica, |replica| replica.take_over(election, now))?;
+            return Ok(());
+        }
+        let change = [Command::ChangeHost(Box::new(election.clone()))];
+        for outcome in self.node.write(&change, &Queue::default(), None)? {
+            outcome?;
+        }
+        Ok(replica.become_host(election, electorate, now)?)
     }
 
     /// This member's own open candidacy.
@@ -203,16 +222,7 @@ impl Elections<'_> {
         let election = Candidacy::add(self.node.dir(), given, &state)?.ok_or_else(other)?;
 
         if Candidacy::is_won(&election, &state, now) {
-            if self.node.is_cache {
-                let change = [Command::ChangeHost(Box::new(election.clone()))];
-                for outcome in self.node.write(&change, &Queue::default(), None)? {
-                    outcome?;
-                }
-                replica.become_host(&election, &state, now)?;
-            } else {
-                self.node
-                    .with(&mut replica, |replica| replica.take_over(&election, now))?;
-            }
+            self.take_over(&mut replica, &election, &state, now)?;
             // No replica can be ahead in a new term, so skip the wait at the start. The wait after a restore still
             // applies.
             self.node.start_hosting(&*self.node.ledger.view()?, false);

@@ -118,3 +118,20 @@ fn a_cache_allows_nothing_until_it_has_once_been_complete() {
         ["allowed", "blocked"]
     );
 }
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn an_election_that_is_won_at_once_reaches_the_database() {
+    let cluster = server::start();
+    let url = cluster.url();
+    let home = cluster.new_dir();
+    found(&home, &url);
+    ok(&home, &url, "host stand --url http://127.0.0.1:1");
+
+    ok(
+        &home,
+        &url,
+        "propose authorize-model allowed --title T --approve",
+    );
+    assert_eq!(allowed(&cluster.new_dir(), &url, ""), ["allowed"]);
+}
