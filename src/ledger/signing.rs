@@ -46,7 +46,7 @@ pub enum SignError {
     #[error("{}", if *was_known {
         "no member votes with this key any more: it was replaced by another"
     } else {
-        "this key can't sign that for any member: a vote needs a member's voting key, and an anchor its machine key"
+        "this key can't sign that for any member: a vote needs a member's voting key, and a checkpoint or an anchor its machine key"
     })]
     NoMember {
         /// Whether it belonged to a member in the past.

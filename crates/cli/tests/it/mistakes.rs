@@ -224,7 +224,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "checkpoint create --as stranger",
         4,
         "key.no-member",
-        "no member votes",
+        "for any member",
     ),
     (
         "submit stranger.pub.json",
