@@ -391,8 +391,6 @@ fn deaths(trial: &mut Trial, options: OpenOptions, stride: usize) {
     }
 }
 
-/// A repair that is interrupted leaves the damaged ledger as it was, and nothing or all of the new
-/// one.
 #[test]
 fn batches_that_are_appended_at_once_survive_together_or_not_at_all() {
     let dir = tempfile::tempdir().unwrap();
@@ -424,6 +422,8 @@ fn batches_that_are_appended_at_once_survive_together_or_not_at_all() {
     }
 }
 
+/// A repair that is interrupted leaves the damaged ledger as it was, and nothing or all of the new
+/// one.
 #[test]
 fn a_repaired_copy_appears_atomically() {
     let out = Path::new("/repaired");
