@@ -187,9 +187,11 @@ impl RecordLog {
             let mut latest = expected.iter();
             latest.any(|it| it.node == anchor.node && it.log == anchor.log)
         });
-        // Another name does not free a log from the anchor that it remembers.
+        // Another name does not free a log from an anchor that was made here, only from one that its clone has made.
         let memory = AnchorMemory::load(&self.ledger);
-        let remembered = memory.latest(state, &audit.verified.anchors);
+        let remembered = memory
+            .latest(state, &audit.verified.anchors)
+            .filter(|anchor| memory.last_hash_of(anchor).is_some());
         for anchor in expected.iter().chain(predecessors).chain(remembered) {
             if !matching.continues(anchor) && !restores.explain(anchor) {
                 return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));

@@ -384,13 +384,34 @@ fn other_records_than_those_that_were_signed_are_told() {
         .run_with("record prediction --subject did:example:x", log.as_bytes())
         .exits(0);
     place.run("records verify").exits(12);
-    place.ok("records verify --log another");
+    place.run("records verify --log another").exits(12);
     place.run("records export").exits(12);
     place.run("records prune --before 2030-01-01").exits(12);
     // Nobody signs them as if they were the same.
     place.run("records anchor --as ada").exits(12);
     place.run("records verify").exits(12);
+    place.run("records anchor --as ada --log another").exits(12);
+}
+
+#[test]
+fn a_log_whose_clone_has_anchored_under_its_name_can_take_another() {
+    let (place, _) = three_months();
+    let record = |subject: &str| {
+        let line = format!("record prediction --subject {subject}");
+        place.run_with(&line, b"{}").exits(0);
+    };
+    let records = place.path("althing-ledger/records");
+    let original = place.path("original");
+    copy_dir(&records, &original);
+    record("did:example:clone");
+    place.ok("records anchor --as ada");
+
+    fs::remove_dir_all(&records).unwrap();
+    fs::rename(&original, &records).unwrap();
+    record("did:example:original");
+    place.run("records verify").exits(12);
     place.ok("records anchor --as ada --log another");
+    place.ok("records verify --log another");
 }
 
 #[test]
