@@ -192,7 +192,7 @@ impl PendingMarker {
             return true;
         };
         let ended = state.grants.get(revoked).and_then(|grant| grant.ended);
-        ended.is_none_or(|(by, _)| state.grants.get(by).is_none())
+        ended.is_none() || state.grants.revoked_by(revoked).is_some()
     }
 
     fn is_lifted(self, frozen: &FreezeTarget, state: &State) -> bool {

@@ -144,17 +144,6 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         })?)
     }
 
-    /// As [`refresh_with`](Self::refresh_with), for a cache that was last known to be complete at `as_of`.
-    #[doc(hidden)]
-    pub fn refresh_since(
-        &self,
-        as_of: Timestamp,
-        refresh: impl FnMut() -> bool + Send + 'static,
-    ) -> Result<(), LedgerError> {
-        self.date_cache(as_of);
-        self.refresh_with(refresh)
-    }
-
     /// Makes the files a cache of `database`, which takes the writes. Call it before the first submission.
     #[doc(hidden)]
     pub fn write_through(&self, database: Arc<dyn Upstream>) {

@@ -45,11 +45,12 @@ impl EndedGrant {
     }
 
     fn by(grants: &Grants, grant: GrantId, decision: Option<ProposalId>, at: Timestamp) -> Self {
+        let revoked_by = decision.and(grants.revoked_by(grant));
         Self {
             grant,
             at,
-            revoked_by: decision.filter(|by| grants.get(*by).is_none()),
-            replaced_by: decision.filter(|by| grants.get(*by).is_some()),
+            revoked_by,
+            replaced_by: decision.xor(revoked_by),
         }
     }
 

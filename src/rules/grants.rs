@@ -299,6 +299,14 @@ impl Grants {
         self.get(grant).is_some_and(|grant| grant.ended.is_none())
     }
 
+    /// The decision that revoked a grant itself. `None` if the grant stands, or was replaced.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revoked_by(&self, grant: GrantId) -> Option<ProposalId> {
+        let (decision, _) = self.get(grant)?.ended?;
+        self.get(decision).is_none().then_some(decision)
+    }
+
     /// Iterates over a subject's grants that were neither revoked nor replaced.
     pub fn standing(&self, kind: GrantKind, subject: &Subject) -> impl Iterator<Item = GrantId> {
         let positions = self

@@ -232,10 +232,7 @@ impl<'a> Status<'a> {
         let (Some((kind, terms)), None) = (vote.content.action.revokes(), &vote.ended) else {
             return false;
         };
-        let is_revoked = |id| {
-            let end = state.grants.get(id).and_then(|grant| grant.ended);
-            end.is_some_and(|(by, _)| state.grants.get(by).is_none())
-        };
+        let is_revoked = |id| state.grants.revoked_by(id).is_some();
         if let Some(id) = terms.grant_id {
             return is_revoked(id);
         }

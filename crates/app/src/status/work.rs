@@ -209,9 +209,7 @@ impl LocalWork {
         let ended = EndedGrant::of(&state.grants, id)?;
         // After a rollback, the wrapper begins to wait long after the grant has ended.
         let since = since.max(ended.at);
-        let is_revoked = grant
-            .ended
-            .is_some_and(|(by, _)| state.grants.get(by).is_none());
+        let is_revoked = state.grants.revoked_by(id).is_some();
         let limits = grant.terms.scope.without_version();
         let has_taken_over = |other: &GrantId| {
             let scope = state

@@ -26,8 +26,7 @@ impl RenewalStep {
     pub fn of(state: &State, id: GrantId, now: Timestamp) -> Option<Self> {
         let id = last_renewal(state, id);
         let grant = state.grants.get(id)?;
-        let is_revoked = |(by, _)| state.grants.get(by).is_none();
-        if grant.ended.is_some_and(is_revoked) {
+        if state.grants.revoked_by(id).is_some() {
             return None;
         }
 

@@ -324,21 +324,20 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
     let mut earlier: Vec<_> = if proposed.is_empty() {
         let kinds = althing::GrantKind::ALL.iter();
         let own = kinds.flat_map(|kind| grants.of(*kind, &terms.subject));
-        own.filter_map(|id| grants.get(*id)).collect()
+        own.filter_map(|id| Some((*id, grants.get(*id)?))).collect()
     } else {
-        grants.iter().map(|(_, grant)| grant).collect()
+        grants.iter().collect()
     };
-    earlier.sort_by_key(|grant| grant.granted_at);
+    earlier.sort_by_key(|(_, grant)| grant.granted_at);
 
     let mut told = BTreeSet::new();
     let mut found = Vec::new();
-    for grant in earlier.into_iter().rev() {
+    for (id, grant) in earlier.into_iter().rev() {
         let Some((by, at)) = grant.ended else {
             continue;
         };
-        let was_replaced = state.grants.get(by).is_some();
         let revoked = grant.terms.scope.artifact_digests();
-        if was_replaced || revoked.is_empty() {
+        if grants.revoked_by(id).is_none() || revoked.is_empty() {
             continue;
         }
 

@@ -190,11 +190,8 @@ fn outage(stored: &Stored, authorizer: &Authorizer) -> Option<OutageCause> {
     let grant = lease.grant?;
 
     // Nobody expects work to come back once the group has revoked it.
-    let latest = state.grants.get(successors(state, grant).last()?)?;
-    if latest
-        .ended
-        .is_some_and(|(by, _)| state.grants.get(by).is_none())
-    {
+    let latest = successors(state, grant).last()?;
+    if state.grants.revoked_by(latest).is_some() {
         return None;
     }
 
