@@ -19,9 +19,11 @@ The stories in tests/screens are compared more strictly, as its README says.
 import argparse
 import os
 import re
+import socket
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -53,6 +55,25 @@ stop_jobs() {
 }
 trap stop_jobs EXIT
 """
+
+# Some versions of Python can't sleep under libfaketime, so only the programs that it starts get the story's clock.
+STORY_COMMANDS = f"""served() {{
+    env -u LD_PRELOAD STORY_PRELOAD="$LD_PRELOAD" '{sys.executable}' -B '{ROOT}/tests/manual/served.py' "$@"
+}}
+page() {{ served page "$@"; }}
+emails() {{ served emails "$@"; }}
+await() {{
+    for _ in {{1..{TIMEOUT_SECONDS * 5}}}; do
+        eval "$1" >/dev/null 2>&1 && return
+        sleep 0.2
+    done
+    eval "$1"
+}}"""
+
+MACHINE = re.compile(rf"(?<=\bon)\s+{re.escape(socket.gethostname())}\b")
+# The first sentence of an alert in the terminal.
+ALERT = re.compile(r"^(?P<indent> *)! (?:.*[^.\n]\n(?P=indent)  )*.*\.\n", re.M)
+STORY_WIDTH = 100
 
 
 class Mismatch(AssertionError):
@@ -184,6 +205,19 @@ class Reader:
         return BLOCK.sub(block, text)
 
 
+def on_any_machine(printed):
+    """Calls this machine gpu-1. An alert that names it is wrapped again, because the name's length moves its breaks."""
+
+    def rewrapped(alert):
+        if not MACHINE.search(alert[0]):
+            return alert[0]
+        text = MACHINE.sub(" gpu-1", " ".join(alert[0].split()))
+        indents = {"initial_indent": alert["indent"], "subsequent_indent": alert["indent"] + "  "}
+        return textwrap.fill(text, STORY_WIDTH, break_on_hyphens=False, **indents) + "\n"
+
+    return MACHINE.sub(" gpu-1", ALERT.sub(rewrapped, printed))
+
+
 class StoryReader(Reader):
     """Follows a story: a page that shows whole screens, on a clock that moves by one second for each command."""
 
@@ -198,6 +232,7 @@ class StoryReader(Reader):
             f"export LD_PRELOAD={libfaketime()} FAKETIME_TIMESTAMP_FILE={self.clock} FAKETIME_NO_CACHE=1"
             " FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 USER=mira; unset COLUMNS SUDO_USER"
         )
+        self.run(STORY_COMMANDS)
 
     def console(self, block, update):
         for moment in re.findall(r"clock=(\S+)", block["info"]):
@@ -205,13 +240,16 @@ class StoryReader(Reader):
         return super().console(block, update)
 
     def screen(self, command):
-        self.clock.write_text(f"{self.now}\n")
+        # A wrapper in the background must never read a half-written clock.
+        new_clock = self.clock.with_suffix(".new")
+        new_clock.write_text(f"{self.now}\n")
+        new_clock.replace(self.clock)
         self.now += timedelta(seconds=1)
         status, printed = self.execute(command)
-        return status, printed + (f"[exit {status}]\n" if status else "")
+        return status, on_any_machine(printed) + (f"[exit {status}]\n" if status else "")
 
     def observes(self, command):
-        # Nothing runs in the background, and a second `status` would show no news.
+        # A second `status` would show no news, so stories wait with `await`.
         return False
 
 
