@@ -358,6 +358,39 @@ fn html_is_written_only_among_the_pages_of_the_views() {
     }
 }
 
+/// What decides whether a vote is alive, what it is warned of, and who is shown what.
+const DECISIONS: &[&str] = &[
+    "is_dormant(",
+    "is_lost(",
+    "is_abandoned(",
+    "is_moot_stop(",
+    "is_left_by_lift(",
+    "is_outgrown(",
+    "is_defeated(",
+    "Prospect::of(",
+    "past_of(",
+    "wider_votes(",
+    "shared_model::overlap",
+    "is_spare",
+    "Timeline::for_notices(",
+];
+
+#[test]
+fn channels_only_lay_out_the_agenda_the_warnings_and_the_state_of_a_vote() {
+    for dir in [
+        "crates/cli/src/commands/proposal",
+        "crates/cli/src/commands/status",
+        "crates/server/src",
+        "crates/views/src/pages",
+        "crates/views/src/terminal",
+    ] {
+        for (place, line) in code_below(dir) {
+            let found = DECISIONS.iter().find(|word| line.contains(**word));
+            assert_eq!(found, None, "{place}: use Agenda, Warnings or VoteState");
+        }
+    }
+}
+
 #[test]
 fn a_node_has_no_hidden_methods() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/hosting/src");

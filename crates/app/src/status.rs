@@ -1,8 +1,9 @@
 //! The status that the terminal, `/v1/status`, *Today*, mail and the metrics all share.
 //!
-//! [`Status::of`] gathers what one reader may know, and [`Status::alerts`] lists what of that needs attention. The
-//! interfaces only filter that list and lay it out.
+//! [`Status::of`] gathers what one reader may know, and [`Status::agenda`] decides what each channel shows of it.
+//! The channels only lay that out.
 
+mod agenda;
 mod alerts;
 mod document;
 mod forecast;
@@ -14,7 +15,6 @@ mod subject;
 mod token;
 mod work;
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -24,7 +24,7 @@ use crate::mail::{MailFailure, MailLog};
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
-use althing::authorization::{Block, DroppedDecision, Fault, Health, Permission, Role, Standings};
+use althing::authorization::{Block, DroppedDecision, Fault, Health, Permission, Role};
 use althing::records::{
     Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
@@ -44,15 +44,16 @@ use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::completeness::{ANCHOR_DUE, RecordGap};
 use althing_views::wording::vocabulary::Vocabulary;
 
+pub use agenda::{Agenda, AgendaItem};
 pub use alerts::Alert;
 pub use document::{RefusalView, StatusDocument};
 pub use interruption::{Cause, Interruption, new_token};
-pub use overdue::{OverdueStop, has_lasted};
+pub use overdue::{OverdueStop, has_ended};
 pub use pending::PendingStop;
 pub use sentences::{advice_on, cause_of_wait};
 pub use subject::SubjectStatus;
 pub use token::{Credentials, ExpiringToken, certificate_warning};
-pub use work::LocalWork;
+use work::LocalWork;
 
 /// Who is asking for the status, and the context that the caller supplies.
 pub struct Inquiry<'a> {
@@ -72,7 +73,7 @@ pub struct Status<'a> {
     pub member: Option<NodeId>,
     pub is_out_of_touch: bool,
     pub timeline: Timeline<'a>,
-    pub notices: Vec<Notice>,
+    notices: Vec<Notice>,
     pub conflicts: Vec<EvidenceSummary>,
     pub node: NodeReport,
     pub blocks: Vec<Block>,
@@ -108,10 +109,8 @@ pub struct OwnFacts<'a> {
     predecessors: Vec<OtherMachine>,
     work: LocalWork,
     /// The work in use that will stop unless somebody acts.
-    pub endings: Vec<Interruption>,
-    pub outages: Vec<Interruption>,
-    /// The subjects that may depend on the server, if its certificate needs attention.
-    clients: BTreeSet<Subject>,
+    endings: Vec<Interruption>,
+    outages: Vec<Interruption>,
     unserved_address: Option<String>,
     has_second_server: bool,
     abandoned_database: Option<AbandonedDatabase>,
@@ -203,7 +202,7 @@ impl<'a> Status<'a> {
     }
 
     /// The wrappers that are waiting although their subject may run. Each is an outage that the group did not decide.
-    pub fn held_down(&self) -> impl Iterator<Item = &WaitingWrapper> {
+    fn held_down(&self) -> impl Iterator<Item = &WaitingWrapper> {
         self.own.work.waiting.iter().filter(|wrapper| {
             let standing = self
                 .situation
@@ -224,35 +223,6 @@ impl<'a> Status<'a> {
             .waiting
             .iter()
             .filter(move |it| waits_after(it, revocation))
-    }
-
-    /// Whether an open vote would only revoke what is revoked already.
-    pub fn revokes_nothing(&self, vote: &ProposalState) -> bool {
-        let state = &self.situation.state;
-        let (Some((kind, terms)), None) = (vote.content.action.revokes(), &vote.ended) else {
-            return false;
-        };
-        let is_revoked = |id| state.grants.revoked_by(id).is_some();
-        if let Some(id) = terms.grant_id {
-            return is_revoked(id);
-        }
-
-        // It would also end a grant that passes before it does.
-        let mut proposed = state
-            .proposals
-            .open()
-            .filter_map(|it| it.content.action.grants());
-        let standings = Standings::of(state);
-        !proposed.any(|(_, other)| other.subject == terms.subject)
-            && standings
-                .live_grants(kind, &terms.subject, state.at)
-                .count()
-                == 0
-            && state
-                .grants
-                .of(kind, &terms.subject)
-                .last()
-                .is_some_and(|id| is_revoked(*id))
     }
 
     /// Whether a pending stop is ahead of the ledger's record of `vote`, so that the ledger's tally would mislead.
@@ -303,10 +273,6 @@ impl<'a> OwnFacts<'a> {
             unretired_database: points.unretired_database().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
             outages: work.outages(situation),
-            clients: match credentials.certificate_end {
-                Some(_) => work.clients(&situation.state),
-                None => BTreeSet::new(),
-            },
             work,
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),

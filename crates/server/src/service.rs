@@ -36,8 +36,6 @@ use althing_app::situation::{RecordCache, Situation};
 use althing_app::status::Inquiry;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
-use althing_views::SettledState;
-use althing_views::status::StatusView;
 use althing_views::wording::vocabulary::Vocabulary;
 
 /// The maximum number of concurrent requests that read part of the files or do CPU-bound work.
@@ -421,21 +419,6 @@ impl Asker {
     ) -> Result<T, HttpError> {
         let place = self.turn(&self.service.long_reads, 1).await?;
         blocking(holding(place, work)).await?
-    }
-
-    /// The status: what awaits `node` (or any member), and what has ended since entry `after`. Clients that may see the
-    /// member's records also get its recent use. This blocks on disk I/O.
-    pub(crate) fn status(
-        &self,
-        state: &SettledState<'_>,
-        node: Option<NodeId>,
-        after: Option<u64>,
-    ) -> StatusView {
-        let status = StatusView::of(state, node, after);
-        match self.uses() {
-            Some(uses) => status.with_uses(state, uses.as_deref()),
-            None => status,
-        }
     }
 
     /// The member's recent use; `None` if the client may not see the member's records. This blocks on disk I/O.

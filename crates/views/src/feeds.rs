@@ -3,6 +3,7 @@
 use maud::{PreEscaped, html};
 
 use crate::SettledState;
+use crate::model::notices::Notice;
 use crate::model::timeline::{EventKind, Timeline};
 use crate::pages::LinkStyle;
 use crate::pages::story::caption;
@@ -14,18 +15,24 @@ use althing::{LedgerId, State, Timestamp};
 /// A feed with an entry for each item.
 #[must_use]
 pub fn atom(status: &StatusView, state: &State) -> String {
-    atom_of(
-        status,
-        &SettledState::at_hand(state, state, status.at),
-        &Names::of(state),
-    )
+    let state = SettledState::at_hand(state, state, status.at);
+    let names = Names::of(&state);
+    let reader = status.node.as_ref().map(|node| node.id);
+    let mut notices = Timeline::for_notices(&state).notices(&names);
+    notices.retain(|notice| notice.is_listed() && notice.is_shown_to(reader));
+    atom_of(status, &state, &names, &notices)
 }
 
-/// As [`atom`], with the names that an installation knows.
+/// As [`atom`], with the names and the notices of an installation.
 #[doc(hidden)]
 #[must_use]
-pub fn atom_of(status: &StatusView, state: &SettledState<'_>, names: &Names<'_>) -> String {
-    let sections = status.sections_in(state, names);
+pub fn atom_of(
+    status: &StatusView,
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    notices: &[Notice],
+) -> String {
+    let sections = status.sections_with(state, names, notices);
     let feed = html! {
         (PreEscaped("<?xml version=\"1.0\" encoding=\"utf-8\"?>"))
         feed xmlns="http://www.w3.org/2005/Atom" {

@@ -23,11 +23,11 @@ use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, live_grants};
 use crate::model::system_uses::Use;
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::model::vote_state::VoteState;
 use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::{GrantStanding, Standings};
 use althing::plan::Prospect;
-use althing::plan::dormant::is_dormant;
 use althing::plan::offers::OpenStops;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
@@ -37,12 +37,7 @@ use althing::{GrantId, ProposalId, Subject, Timestamp};
 impl Timeline<'_> {
     /// Everything that people should know now, the most urgent first.
     pub fn notices(&self, names: &Names<'_>) -> Vec<Notice> {
-        self.notices_from(names, self.events())
-    }
-
-    /// The notices that follow from some of the events, such as one system's.
-    pub fn notices_from(&self, names: &Names<'_>, events: &[Event<'_>]) -> Vec<Notice> {
-        self.notices_about(names, events, None)
+        self.notices_about(names, self.events(), None)
     }
 
     /// Builds the notices for `events`. If they belong to one use, pass it as `only` to get its wording and remedies.
@@ -111,7 +106,7 @@ fn successors(state: &SettledState<'_>) -> BTreeMap<GrantId, ProposalId> {
     for vote in state.proposals.open() {
         if let Some((_, terms)) = vote.content.action.grants()
             && !terms.replaces.is_empty()
-            && !is_dormant(state, vote, state.at)
+            && VoteState::of(state, vote).is_waiting()
         {
             for replaced in &terms.replaces {
                 successors.entry(*replaced).or_insert(vote.id);

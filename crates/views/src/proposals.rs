@@ -10,7 +10,7 @@ use super::nodes::NodeName;
 use super::text::failure;
 use crate::model::outcome::Outcome;
 use crate::model::voters::{Count, awaited, counts};
-use crate::wording::progress::{rules_of, total_note};
+use crate::wording::thresholds::{rules_of, total_note};
 use althing::rules::event::Consensus;
 use althing::rules::policy::Rule;
 use althing::rules::preview::Preview;

@@ -8,9 +8,9 @@ use std::sync::OnceLock;
 
 use self::former_names::FormerNames;
 use althing::authorization::{Authorizer, Standings};
-use althing::plan::{Future, Prospect};
+use althing::plan::{Future, Prospect, reversals};
 use althing::rules::state::ProposalState;
-use althing::{State, Timestamp};
+use althing::{ProposalId, ProposalStatus, State, Timestamp};
 
 /// A group's state at one time, with the deadlines up to that time applied.
 #[derive(Debug, Clone)]
@@ -23,6 +23,7 @@ pub struct SettledState<'a> {
     /// The authorizer, if this installation denies grants that the group's history allows.
     pub(crate) denials: Option<Authorizer>,
     future: OnceLock<Future>,
+    reversals: OnceLock<Vec<(ProposalId, ProposalId)>>,
     former_names: OnceLock<FormerNames>,
 }
 
@@ -42,6 +43,7 @@ impl<'a> SettledState<'a> {
             settled: recorded.settled(at.min(until)),
             denials: None,
             future: OnceLock::new(),
+            reversals: OnceLock::new(),
             former_names: OnceLock::new(),
         }
     }
@@ -72,6 +74,7 @@ impl<'a> SettledState<'a> {
             settled: Cow::Borrowed(settled),
             denials: None,
             future: OnceLock::new(),
+            reversals: OnceLock::new(),
             former_names: OnceLock::new(),
         }
     }
@@ -87,6 +90,25 @@ impl<'a> SettledState<'a> {
             return Prospect::of(self, vote);
         }
         Prospect::foreseen(self, vote, self.future())
+    }
+
+    /// Whether a vote has passed, or will if nobody signs anything more.
+    pub(crate) fn will_pass(&self, vote: &ProposalState) -> bool {
+        let later = self.future().state().proposals.get(vote.id);
+        later.is_some_and(|later| later.status == ProposalStatus::Passed)
+    }
+
+    /// Each vote that undoes a decision, with that decision. They are found once, on first use.
+    pub(crate) fn reversals(&self) -> impl Iterator<Item = (&ProposalState, &ProposalState)> {
+        let ids = self.reversals.get_or_init(|| {
+            let found = reversals(self).into_iter();
+            found
+                .map(|(vote, decision)| (vote.id, decision.id))
+                .collect()
+        });
+        ids.iter().filter_map(|(vote, decision)| {
+            self.proposals.get(*vote).zip(self.proposals.get(*decision))
+        })
     }
 
     pub(crate) fn former_names(&self) -> &FormerNames {

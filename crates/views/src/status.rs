@@ -16,17 +16,17 @@ use super::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
 use super::text::{distance, time};
 use super::uses::UnauthorizedUse;
 use crate::links::LinkStyle;
-use crate::model::notices::{Notice, Topic};
+use crate::model::notices::{Notice, RECENT, Topic};
 use crate::model::outcome::Outcome;
+use crate::model::sections::{OTHER_VOTES, Section, lists};
 use crate::model::timeline::Timeline;
 use crate::wording::names::Names;
 use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::authorization::VoteBrief;
 use althing::records::UseCounts;
-use althing::rules::state::VoteEnd;
-use althing::values::time::Seconds;
-use althing::{Digest, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
+use althing::rules::state::ProposalState;
+use althing::{Digest, GrantId, GrantKind, NodeId, ProposalId, Timestamp};
 
 /// What needs the attention of one member, or of the whole group.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -149,19 +149,11 @@ pub struct StatusSection {
 }
 
 impl StatusSection {
-    #[doc(hidden)]
-    pub const DECIDED: &'static str = Topic::Decided.heading();
-
-    #[doc(hidden)]
-    pub const OTHERS: &'static str = "Other open votes";
-
-    const CONFLICTS: &'static str = "Double signing";
-
     /// The heading of votes that wait for the member itself.
-    pub const YOURS: &'static str = "Waiting for your vote";
+    pub const YOURS: &'static str = Section::YourVotes.heading();
 
     /// The heading of models and agents that this member used without authorization.
-    pub const UNAUTHORIZED: &'static str = "Used without being allowed";
+    pub const UNAUTHORIZED: &'static str = Section::Unauthorized.heading();
 }
 
 /// One pending item or recent decision.
@@ -259,18 +251,18 @@ impl StatusView {
         let others_title = if mine.is_empty() {
             "Open votes"
         } else {
-            StatusSection::OTHERS
+            OTHER_VOTES
         };
 
         let sections = [
             ("Frozen", true, items(&self.freezes)),
-            (StatusSection::CONFLICTS, true, items(&self.evidence)),
+            (Section::Conflicts.heading(), true, items(&self.evidence)),
             (StatusSection::YOURS, false, items(mine)),
             (others_title, false, items(others)),
             ("Expiring soon", false, items(&self.ending)),
             (StatusSection::UNAUTHORIZED, true, items(&self.unauthorized)),
             (
-                StatusSection::DECIDED,
+                Section::Decided.heading(),
                 false,
                 items(self.ended.iter().rev()),
             ),
@@ -285,99 +277,54 @@ impl StatusView {
         sections.collect()
     }
 
-    /// The sections that are not about a system's timeline: conflicting signatures and unauthorized use.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn findings(&self) -> Vec<StatusSection> {
-        let titles = [StatusSection::CONFLICTS, StatusSection::UNAUTHORIZED];
-        let mut sections = self.sections();
-        sections.retain(|section| titles.contains(&section.title));
-        sections
-    }
-
-    /// The timeline's notices, with the view's findings and decisions.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sections_in(&self, state: &SettledState<'_>, names: &Names<'_>) -> Vec<StatusSection> {
-        let notices = Timeline::for_notices(state).notices(names);
-        let notices = notices
-            .iter()
-            .map(|notice| notice.with_warnings(state, names));
-        self.sections_with(state, names, notices.collect())
-    }
-
-    /// Like [`sections_in`](Self::sections_in), for a caller that already has the notices.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sections_with(
+    /// The sections of a feed: these notices, each with its warnings, and then the view's findings and decisions.
+    pub(crate) fn sections_with(
         &self,
-        state: &State,
+        state: &SettledState<'_>,
         names: &Names<'_>,
-        mut notices: Vec<Notice>,
+        notices: &[Notice],
     ) -> Vec<StatusSection> {
-        let member = self.node.as_ref().map(|node| node.id);
-
-        // Drop reminders and objections. The status always lists the open votes, and shows each objection with its
-        // vote.
-        notices.retain(|notice| {
-            !matches!(notice.topic, Topic::Reminder | Topic::Objection)
-                && notice.is_shown_to(member)
-        });
-
-        let is_mine = |notice: &Notice| {
-            notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
-        };
-        notices.sort_by_cached_key(|notice| (notice.is_spare, notice.topic, !is_mine(notice)));
-        let has_own_votes = notices.iter().any(is_mine);
-
-        let mut sections = Vec::<StatusSection>::new();
-        for notice in &notices {
-            let mut item = notice.item();
-            let mut title = notice.heading();
+        let reader = self.node.as_ref().map(|node| node.id);
+        let mut all = Vec::new();
+        for notice in notices {
+            let mut item = notice.with_warnings(state, names).item();
             if notice.topic == Topic::Vote {
                 let vote = state.proposals.get(notice.proposal_id).map(VoteBrief::of);
                 for objection in vote.iter().flat_map(VoteBrief::objections) {
                     item.remark += &format!(" {}", reasons::comment(names, objection));
                 }
-                if is_mine(notice) {
-                    title = StatusSection::YOURS;
-                } else if has_own_votes {
-                    title = StatusSection::OTHERS;
-                }
             }
+            all.push((notice.section(reader), item));
+        }
+        all.extend(
+            self.evidence
+                .iter()
+                .map(|it| (Section::Conflicts, it.into())),
+        );
+        all.extend(
+            self.unauthorized
+                .iter()
+                .map(|it| (Section::Unauthorized, it.into())),
+        );
 
-            match sections.last_mut() {
-                Some(section) if section.title == title => section.items.push(item),
-                _ => sections.push(StatusSection {
-                    title,
-                    is_urgent: notice.topic.is_alarm(),
-                    items: vec![item],
-                }),
+        for vote in self.ended.iter().rev() {
+            let mut item = StatusItem::from(vote);
+            if let Some(proposal) = state.proposals.get(vote.proposal.proposal_id) {
+                let effect = words::headline(state, names, proposal);
+                item.sentence = match proposal.status {
+                    althing::ProposalStatus::Passed => effect,
+                    _ => format!("Not adopted: {effect}"),
+                };
             }
+            all.push((Section::Decided, item));
         }
 
-        sections.extend(self.findings());
-        sections.sort_by_key(|section| !section.is_urgent);
-
-        if !self.ended.is_empty() {
-            let decisions = self.ended.iter().rev().map(|vote| {
-                let mut item = StatusItem::from(vote);
-                if let Some(proposal) = state.proposals.get(vote.proposal.proposal_id) {
-                    let effect = words::headline(state, names, proposal);
-                    item.sentence = match proposal.status {
-                        althing::ProposalStatus::Passed => effect,
-                        _ => format!("Not adopted: {effect}"),
-                    };
-                }
-                item
-            });
-            sections.push(StatusSection {
-                title: StatusSection::DECIDED,
-                is_urgent: false,
-                items: decisions.collect(),
-            });
-        }
-        sections
+        let sections = lists(all).into_iter().map(|list| StatusSection {
+            title: list.heading,
+            is_urgent: list.section <= Section::Unauthorized,
+            items: list.items,
+        });
+        sections.collect()
     }
 }
 
@@ -484,15 +431,23 @@ fn open_votes(state: &SettledState<'_>, node: Option<NodeId>) -> Vec<OpenVote> {
     votes
 }
 
-/// The votes that ended after the entry `since`, or in the last 30 days if no entry is given.
-fn ended_votes(state: &SettledState<'_>, since: Option<u64>) -> Vec<EndedVote> {
-    let is_new = |end: &VoteEnd| match since {
-        Some(entry) => end.entry > entry,
-        None => end.at.saturating_add(Seconds::days(30)) > state.at,
-    };
+/// The votes that ended after the entry `since`, or in the last 30 days if no entry is given, the latest first.
+#[doc(hidden)]
+pub fn ended_since<'a>(
+    state: &'a SettledState<'_>,
+    since: Option<u64>,
+) -> impl Iterator<Item = &'a ProposalState> {
     let ended = state.proposals.last_ended();
-    let ended: Vec<_> = ended.take_while(|(_, end)| is_new(end)).collect();
-    let votes = ended.into_iter().rev().filter_map(|(proposal, _)| {
+    let recent = ended.take_while(move |(_, end)| match since {
+        Some(entry) => end.entry > entry,
+        None => end.at.saturating_add(RECENT) > state.at,
+    });
+    recent.map(|(proposal, _)| proposal)
+}
+
+fn ended_votes(state: &SettledState<'_>, since: Option<u64>) -> Vec<EndedVote> {
+    let ended = Vec::from_iter(ended_since(state, since));
+    let votes = ended.into_iter().rev().filter_map(|proposal| {
         let view = ProposalView::of(state, proposal);
         Some(EndedVote {
             ended: view.ended?,

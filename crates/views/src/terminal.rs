@@ -16,4 +16,4 @@ pub use changes::changes;
 pub use files::all_files;
 pub use plan::{Needs, afterwards, plan};
 pub use tally::{ballots, requirements};
-pub use votes::{open_vote, passes_now};
+pub use votes::{open_vote, warnings};

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::SettledState;
 use super::status::{StatusItem, StatusSection, StatusSubject};
 use super::text::{csv_line, plural};
+use crate::model::sections::Section;
 pub use crate::model::standing::DayStanding;
 use crate::model::standing::charted;
 use crate::wording::vocabulary::Vocabulary;
@@ -195,19 +196,24 @@ impl UnjudgedCalls {
     /// The status section that lists these calls, or `None` if there are none.
     #[must_use]
     pub fn section(all: &[Self]) -> Option<StatusSection> {
-        let items = all.iter().map(|it| StatusItem {
-            sentence: unjudged_sentence(&it.name, it.kind, it.calls),
-            subject: StatusSubject::Uses(it.kind, it.name.clone()),
-            since: it.last_recorded,
-            time: Some(("last recorded", it.last_recorded)),
+        (!all.is_empty()).then(|| StatusSection {
+            title: Section::Unjudged.heading(),
+            is_urgent: false,
+            items: all.iter().map(Self::item).collect(),
+        })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn item(&self) -> StatusItem {
+        StatusItem {
+            sentence: unjudged_sentence(&self.name, self.kind, self.calls),
+            subject: StatusSubject::Uses(self.kind, self.name.clone()),
+            since: self.last_recorded,
+            time: Some(("last recorded", self.last_recorded)),
             remark: "A preview of the log, with `--dry-run`, says why. For spans sent to the server, see its log.".to_owned(),
             remedy: None,
-        });
-        (!all.is_empty()).then(|| StatusSection {
-            title: "Unjudged calls",
-            is_urgent: false,
-            items: items.collect(),
-        })
+        }
     }
 }
 

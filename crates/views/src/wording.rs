@@ -33,6 +33,7 @@ pub(crate) mod shared_model;
 pub mod shortfall;
 pub mod standing;
 pub(crate) mod terms;
+pub mod thresholds;
 pub mod vocabulary;
 pub mod warnings;
 pub mod words;

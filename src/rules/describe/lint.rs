@@ -37,7 +37,7 @@ pub enum Remark {
         name: String,
     },
     /// One member can veto every grant, and its own removal.
-    #[error("{name} alone can veto every grant and its own removal.")]
+    #[error("{name} alone can veto every model and agent, and its own removal.")]
     Veto {
         /// The member.
         name: String,
@@ -56,7 +56,7 @@ pub enum Remark {
     },
     /// Too few members have a role.
     #[error(
-        "No grant can meet the requirement {requirement}: {expected} with the role {role} must approve, and {found} have it."
+        "No proposal can meet the requirement {requirement}: {expected} with the role {role} must approve, and {found} have it."
     )]
     Role {
         /// The requirement.
@@ -113,7 +113,7 @@ impl State {
             }
             let names = Vec::from_iter(members.iter().map(|it| self.members.name_of(*it)));
             vetoes.push(format!(
-                "The requirement {} can't be met without {}, which is a veto on every grant that it covers.",
+                "The requirement {} can't be met without {}, which is a veto on every proposal that it covers.",
                 requirement.name,
                 names.join(" or ")
             ));
@@ -175,7 +175,7 @@ impl State {
                 let who = if names.len() == 1 { "has" } else { "have" };
                 let (names, name) = (names.join(" and "), &requirement.name);
                 vetoes.push(format!(
-                    "Only {names} {who} the role {role}, which is a veto on every grant that the requirement {name} covers."
+                    "Only {names} {who} the role {role}, which is a veto on every proposal that the requirement {name} covers."
                 ));
             }
         }
@@ -190,7 +190,36 @@ impl State {
 
     /// Returns the warnings for an action's preview: its consequences for the group, and likely mistakes in its terms.
     pub(in crate::rules) fn warnings(&self, action: &Action) -> Vec<String> {
+        [self.likely_mistakes(action), self.standing_notes(action)].concat()
+    }
+
+    /// Returns the warnings that are particular to an action.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn likely_mistakes(&self, action: &Action) -> Vec<String> {
         [self.consequences(action), self.spelling_warnings(action)].concat()
+    }
+
+    /// Returns the warnings that every similar grant gets: of roles that one member combines, limits that
+    /// Althing does not count, and an expiry at midnight.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standing_notes(&self, action: &Action) -> Vec<String> {
+        let Some((_, terms)) = action.grants() else {
+            return Vec::new();
+        };
+        let rules = self.constitution.rules(&self.policy, action);
+        let roles = rules.iter().flat_map(|rule| rule.roles.keys()).collect();
+
+        let mut notes = Vec::from_iter(self.holders_of_several(&roles));
+        for (key, _) in terms.scope.obligations() {
+            notes.push(format!(
+                "Althing does not count or add up {key}. It can only check one stated number at a time, so the \
+                 system's owner has to enforce totals and rates."
+            ));
+        }
+        notes.extend(terms.expires_at.and_then(midnight_expiry));
+        notes
     }
 
     fn consequences(&self, action: &Action) -> Vec<String> {
@@ -208,8 +237,7 @@ impl State {
         new.map(|it| format!("If this passes: {it}")).collect()
     }
 
-    /// Warns of roles that too few members have or that one member combines, unknown scope values, limits that Althing
-    /// does not count, and an expiry at midnight.
+    /// Warns of roles that too few members have, and of unknown scope values.
     fn grant_warnings(&self, action: &Action, terms: &GrantTerms) -> Vec<String> {
         let rules = self.constitution.rules(&self.policy, action);
         let asked: BTreeSet<_> = rules
@@ -221,16 +249,9 @@ impl State {
             _ => false,
         });
 
-        let stopped = stopped.map(|it| it.to_string());
-        let roles = rules.iter().flat_map(|rule| rule.roles.keys()).collect();
-        let uncounted = terms.scope.obligations().map(|(key, _)| {
-            format!("Althing does not count or add up {key}. It only checks a number that the caller states in one request; the application must enforce totals and rates.")
-        });
         stopped
-            .chain(self.holders_of_several(&roles))
+            .map(|it| it.to_string())
             .chain(self.unknown_values(terms))
-            .chain(uncounted)
-            .chain(terms.expires_at.and_then(midnight_expiry))
             .collect()
     }
 
@@ -368,19 +389,19 @@ fn idle_conditions(requirement: &Requirement) -> Option<String> {
 
     let mut lighter = Vec::new();
     if is_lighter_weight {
-        lighter.push("weight");
+        lighter.push("the share of the votes");
     }
     if (1..built_in.approvers).contains(&rule.approvers) {
-        lighter.push("approvers");
+        lighter.push("the number of approvers");
     }
     if rule.voting > Seconds::ZERO && rule.voting < built_in.voting {
-        lighter.push("voting_seconds");
+        lighter.push("the voting period");
     }
     if lighter.is_empty() {
         return None;
     }
     Some(format!(
-        "A policy can't relax the built-in rule, so these fields of the requirement {name} have no effect: {}.",
+        "A policy can't relax the built-in rule, so these parts of the requirement {name} have no effect: {}.",
         lighter.join(", ")
     ))
 }

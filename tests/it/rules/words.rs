@@ -292,7 +292,8 @@ fn remarks_name_the_members_and_roles_that_can_block_a_group() {
     let final_key = |name: &str| {
         format!("If {name} loses its key, the others do not have enough votes to replace it.")
     };
-    let veto = |name: &str| format!("{name} alone can veto every grant and its own removal.");
+    let veto =
+        |name: &str| format!("{name} alone can veto every model and agent, and its own removal.");
     let brake = |name: &str| format!("{name} alone can freeze everything for three days.");
     let indispensable = "Without member-0, who has 66.6 % of all votes, only freezes can pass. \
         If its key is lost, nobody can replace it.";
@@ -317,7 +318,7 @@ fn remarks_name_the_members_and_roles_that_can_block_a_group() {
         (
             "pharmacy",
             vec![
-                "No grant can meet the requirement own: 1 with the role pharmacy must approve, and 0 have it.",
+                "No proposal can meet the requirement own: 1 with the role pharmacy must approve, and 0 have it.",
             ],
         ),
     ] {
@@ -397,7 +398,7 @@ fn a_preview_warns_of_consequences_for_the_group() {
         approvers: 3,
         ..doctors
     };
-    let nobody = "No grant can meet the requirement own: 1 with the role doctor must approve, and 0 have it.";
+    let nobody = "No proposal can meet the requirement own: 1 with the role doctor must approve, and 0 have it.";
     let removal = group.remove(1);
     for (action, changes, warnings) in [
         (granted(&[("environment", "prod")]), 0, vec![nobody]),
@@ -426,7 +427,7 @@ fn a_preview_warns_of_consequences_for_the_group() {
             2,
             vec![
                 "If this passes: Without member-0, who has 75.0 % of all votes, only freezes can pass. If its key is lost, nobody can replace it.",
-                "If this passes: member-0 alone can veto every grant and its own removal.",
+                "If this passes: member-0 alone can veto every model and agent, and its own removal.",
                 "If this passes: member-0 alone can freeze everything for three days.",
             ],
         ),

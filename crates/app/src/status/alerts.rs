@@ -1,18 +1,17 @@
-//! The one list of what needs attention, and the ways to filter it.
+//! Everything that is wrong, stopped or waiting. The agenda decides who is shown what.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::Serialize;
 use uuid::Uuid;
 
+use super::agenda::has_token;
 use super::overdue::has_lasted;
-use super::{Cause, ExpiringToken, Interruption, OverdueStop, PendingStop, Status};
+use super::{Agenda, ExpiringToken, Interruption, OverdueStop, PendingStop, Status};
 use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
-use althing::plan::dormant::is_dormant;
 use althing::records::RefusedBatches;
 use althing::{NodeId, Subject, Timestamp};
 use althing_hosting::SentStatement;
@@ -56,8 +55,8 @@ pub enum Alert<'a> {
     WaitingWrapper(&'a WaitingWrapper),
     WebhookFailing(&'a StuckWebhook),
     ExpiringToken(&'a ExpiringToken),
-    /// When it expires, and the subjects that may depend on it.
-    ExpiringCertificate(Timestamp, &'a BTreeSet<Subject>),
+    /// When it expires.
+    ExpiringCertificate(Timestamp),
     /// The latest of the failures, and how many there are. A relay that is down fails for every address.
     MailNotSent(&'a MailFailure, usize),
     KeptEvidence(&'a str),
@@ -89,8 +88,8 @@ pub(super) struct AlertView {
 }
 
 impl Status<'_> {
-    /// Everything that needs this reader's attention. Past decisions, running work and refusals are only information.
-    pub fn alerts(&self) -> Vec<Alert<'_>> {
+    /// The alerts, the most pressing first. Past decisions, running work and refusals are no alerts.
+    pub(super) fn alerts(&self) -> Vec<Alert<'_>> {
         let Self { node, own, .. } = self;
         let mut alerts = Vec::new();
 
@@ -142,8 +141,7 @@ impl Status<'_> {
         // Whether others can reach the server, and hear from it.
         let credentials = &own.credentials;
         alerts.extend(credentials.expiring.iter().map(Alert::ExpiringToken));
-        let certificate_end = credentials.certificate_end;
-        alerts.extend(certificate_end.map(|end| Alert::ExpiringCertificate(end, &own.clients)));
+        alerts.extend(credentials.certificate_end.map(Alert::ExpiringCertificate));
         if let Some(latest) = own.mail_failures.iter().max_by_key(|it| it.since) {
             alerts.push(Alert::MailNotSent(latest, own.mail_failures.len()));
         }
@@ -170,80 +168,33 @@ impl Status<'_> {
             }
         }
 
-        // The records.
-        alerts.extend(own.record_gaps.iter().copied().map(Alert::RecordGap));
-        alerts.extend(own.refused_batches.iter().map(Alert::RefusedBatches));
-        alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
-        alerts.extend(own.unauthorized.iter().map(Alert::Unauthorized));
-        alerts.extend(own.unjudged.iter().map(Alert::Unjudged));
-
         // Alerts about the group itself, rather than this installation.
         alerts.extend(self.conflicts.iter().map(Alert::Conflict));
-        let notices = self.notices.iter().filter(|it| !self.is_moot(it));
-        alerts.extend(notices.map(Alert::Notice));
+        alerts.extend(self.notices.iter().map(Alert::Notice));
+
+        // The records.
+        alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
+        alerts.extend(own.record_gaps.iter().copied().map(Alert::RecordGap));
+        alerts.extend(own.refused_batches.iter().map(Alert::RefusedBatches));
+        alerts.extend(own.unauthorized.iter().map(Alert::Unauthorized));
+        alerts.extend(own.unjudged.iter().map(Alert::Unjudged));
         alerts
     }
 
     /// The expired tokens that clients still send, unless an outage already names them.
-    pub fn refused_tokens(&self) -> impl Iterator<Item = &ExpiringToken> {
+    fn refused_tokens(&self) -> impl Iterator<Item = &ExpiringToken> {
         let refused = self.own.credentials.refused.iter();
         refused.filter(|token| !has_token(&self.own.outages, token))
     }
 
-    /// Whether an alert about some work says the same as `alert`, and more. Screens and mail then leave `alert` out,
-    /// while programs still get it.
-    pub fn repeats(&self, alert: Alert<'_>) -> bool {
-        let endings = &self.own.endings;
-        let outages = &self.own.outages;
-        let has_grant = |all: &[Interruption], grant| {
-            all.iter().any(|it| match &it.cause {
-                Cause::Grant(ended) => it.grant == grant || ended.grant == grant,
-                _ => false,
-            })
-        };
-        match alert {
-            Alert::ExpiringToken(token) => has_token(endings, token),
-            Alert::WaitingWrapper(wrapper) => wrapper
-                .ended_grant
-                .is_some_and(|it| has_grant(outages, it.grant)),
-            Alert::Notice(notice) => match notice.topic {
-                Topic::Expiring => has_grant(endings, notice.proposal_id),
-                Topic::Expired | Topic::Orphaned => has_grant(outages, notice.proposal_id),
-                _ => false,
-            },
-            _ => false,
-        }
-    }
-
-    pub fn needs_attention(&self) -> bool {
-        !self.alerts().is_empty()
-    }
-
-    /// Whether a notice is about a vote that nobody has to vote on or propose again, or an expiry that is far off
-    /// or of a spare grant.
-    fn is_moot(&self, notice: &Notice) -> bool {
+    pub(super) fn attention_views(&self, agenda: &Agenda<'_>) -> Vec<AlertView> {
         let Situation { state, names, .. } = self.situation;
-        match (notice.topic, state.proposals.get(notice.proposal_id)) {
-            (_, Some(vote)) if self.revokes_nothing(vote) => true,
-            (Topic::Objection, Some(vote)) => is_dormant(state, vote, state.at),
-            (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
-            _ => notice.is_early || notice.is_spare,
-        }
-    }
-
-    pub(super) fn views_of(&self, alerts: &[Alert<'_>]) -> Vec<AlertView> {
-        let Situation { state, names, .. } = self.situation;
-        let views = alerts.iter().map(|alert| AlertView {
-            kind: alert.kind(),
-            sentence: alert.sentence(state, names, self.member),
+        let views = agenda.attention().map(|item| AlertView {
+            kind: item.alert.kind(),
+            sentence: item.alert.sentence(state, names, self.member),
         });
         views.collect()
     }
-}
-
-fn has_token(all: &[Interruption], token: &ExpiringToken) -> bool {
-    all.iter()
-        .any(|it| matches!(&it.cause, Cause::Token(own) if own.id == token.id))
 }
 
 impl Alert<'_> {
@@ -267,7 +218,7 @@ impl Alert<'_> {
             Self::Reinstalled(_) => "reinstalled",
             Self::Outage(_) | Self::RefusedToken(_) => "outage",
             Self::WorkEnding(_) => "work_ending",
-            Self::ExpiringCertificate(..) => "expiring_certificate",
+            Self::ExpiringCertificate(_) => "expiring_certificate",
             Self::WaitingWrapper(_) => "waiting_wrapper",
             Self::WebhookFailing(_) => "webhook_failing",
             Self::ExpiringToken(_) => "expiring_token",
@@ -287,18 +238,6 @@ impl Alert<'_> {
             Self::Unjudged(_) => "unjudged_calls",
             Self::Notice(_) => "notice",
         }
-    }
-
-    /// Whether the group's status shows it in a list under a heading, rather than as a warning at the top.
-    pub const fn has_section(self) -> bool {
-        matches!(
-            self,
-            Self::StillRunning(_)
-                | Self::Conflict(_)
-                | Self::Unauthorized(_)
-                | Self::Unjudged(_)
-                | Self::Notice(_)
-        )
     }
 
     /// Whether the alert is relevant to `subject`. `holders` are the subject and the agents whose denial it inherits.
@@ -339,7 +278,7 @@ impl Alert<'_> {
             | Self::WebhookFailing(_)
             | Self::ExpiringToken(_)
             | Self::RefusedToken(_)
-            | Self::ExpiringCertificate(..)
+            | Self::ExpiringCertificate(_)
             | Self::MailNotSent(..)
             | Self::KeptEvidence(_)
             | Self::UnrecordedFork(..)

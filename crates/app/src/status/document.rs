@@ -19,7 +19,7 @@ use althing_views::View;
 use althing_views::model::notices::Notice;
 use althing_views::model::refusals::Refusal;
 use althing_views::model::switch_off::StoppedUse;
-use althing_views::status::{StatusSection, StatusView};
+use althing_views::status::StatusView;
 use althing_views::stops::StopReport;
 use althing_views::uses::UnjudgedCalls;
 use althing_views::wording::refusals;
@@ -28,8 +28,6 @@ use althing_views::wording::refusals;
 #[derive(Serialize, schemars::JsonSchema)]
 #[schemars(rename = "Status")]
 pub struct StatusDocument<'a> {
-    #[serde(skip)]
-    situation: &'a Situation<'a>,
     #[serde(flatten)]
     view: StatusView,
     /// Whether `attention` has any item.
@@ -37,7 +35,7 @@ pub struct StatusDocument<'a> {
     /// What someone has to act on.
     attention: Vec<AlertView>,
     /// The requests that this installation has denied recently.
-    pub refused: Vec<RefusalView>,
+    refused: Vec<RefusalView>,
     /// Statements that were sent in time and are not recorded.
     missing: Vec<String>,
     /// Statements that are signed, and will be sent as soon as the host answers.
@@ -51,11 +49,11 @@ pub struct StatusDocument<'a> {
     /// The stops that this installation still enforces although its ledger has lost them.
     dropped: &'a [DroppedDecision],
     /// What the current stops have done on this installation, according to its records.
-    pub stops: Vec<StopReport>,
+    stops: Vec<StopReport>,
     /// The recent stops, with what each member has confirmed.
     confirmations: &'a [ConfirmedStop],
     /// The running work that the reader may see.
-    pub leases: Vec<OpenLease>,
+    leases: Vec<OpenLease>,
     /// The wrappers that wait for a grant before they start. Left out if there are none.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     #[schemars(default)]
@@ -102,7 +100,17 @@ impl Status<'_> {
         }
     }
 
-    pub(super) fn refusal_views(&self, only: Option<&Subject>) -> Vec<RefusalView> {
+    /// What the current stops have done on this installation, according to its records.
+    pub fn stops(&self) -> Vec<StopReport> {
+        let Some(records) = self.own.records else {
+            return Vec::new();
+        };
+        let mut stops = StopReport::all(&self.situation.state, records);
+        stops.retain(|stop| stop.is_current(self.situation.authorizer));
+        stops
+    }
+
+    pub fn refusal_views(&self, only: Option<&Subject>) -> Vec<RefusalView> {
         let views = self.refusals(only).into_iter().map(|refusal| RefusalView {
             command: refusals::command(&self.situation.state, &refusal),
             refusal,
@@ -113,7 +121,7 @@ impl Status<'_> {
     /// Adds the votes that ended after the entry `since`, and the running work that the reader may see.
     pub fn document(&self, since: Option<u64>, leases: Vec<OpenLease>) -> StatusDocument<'_> {
         let Situation { state, names, .. } = self.situation;
-        let alerts = self.alerts();
+        let agenda = self.agenda();
 
         let mut kept = Vec::new();
         let mut missing = Vec::new();
@@ -126,17 +134,10 @@ impl Status<'_> {
             }
         }
 
-        let mut stops = match self.own.records {
-            Some(records) => StopReport::all(state, records),
-            None => Vec::new(),
-        };
-        stops.retain(|stop| stop.is_current(self.situation.authorizer));
-
         StatusDocument {
-            situation: self.situation,
             view: self.view(since),
-            needs_attention: !alerts.is_empty(),
-            attention: self.views_of(&alerts),
+            needs_attention: agenda.needs_attention(),
+            attention: self.attention_views(&agenda),
             refused: self.refusal_views(None),
             missing,
             kept,
@@ -144,16 +145,15 @@ impl Status<'_> {
             health: &self.health,
             blocks: &self.blocks,
             dropped: &self.dropped,
-            stops,
+            stops: self.stops(),
             confirmations: &self.confirmations,
             leases,
             waiting_wrappers: &self.own.work.waiting,
             expiring_tokens: &self.own.credentials.expiring,
             mail_failures: &self.own.mail_failures,
             webhook_failure: self.own.stuck_webhook.as_ref(),
-            notices: self
-                .notices
-                .iter()
+            notices: agenda
+                .for_programs()
                 .map(|notice| notice.with_warnings(state, names))
                 .collect(),
             unjudged: &self.own.unjudged,
@@ -161,15 +161,5 @@ impl Status<'_> {
             completeness: self.own.completeness.as_ref(),
             refused_batches: self.own.refused_batches.as_ref(),
         }
-    }
-}
-
-impl StatusDocument<'_> {
-    /// The notices, findings and decisions under their headings, the most urgent first.
-    pub fn sections(&self) -> Vec<StatusSection> {
-        let Situation { state, names, .. } = self.situation;
-        let mut sections = self.view.sections_with(state, names, self.notices.clone());
-        sections.extend(UnjudgedCalls::section(self.unjudged));
-        sections
     }
 }

@@ -5,7 +5,6 @@ use std::iter::once;
 
 use super::interruption::Cause;
 use althing::authorization::{Question, kinds_of};
-use althing::plan::dormant::is_dormant;
 use althing::plan::renewal::ends_at;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::state::ProposalState;
@@ -13,6 +12,7 @@ use althing::{GrantId, State, Subject, Timestamp};
 use althing_hosting::internal::Work;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::timeline::Timeline;
+use althing_views::model::vote_state::VoteState;
 
 /// The grants whose scope admits a question, whether or not they have ended.
 pub(super) fn admitting<'a>(
@@ -44,7 +44,7 @@ impl<'a> Forecast<'a> {
         let mut last_calls = BTreeSet::new();
         for notice in notices
             .iter()
-            .filter(|it| it.topic == Topic::Expiring && !it.is_early)
+            .filter(|it| it.topic == Topic::Expiring && it.is_listed())
         {
             expiring.insert(notice.proposal_id);
             last_calls.extend(notice.is_last_call.then_some(notice.proposal_id));
@@ -55,7 +55,7 @@ impl<'a> Forecast<'a> {
         for vote in state.proposals.open() {
             if let Some((_, terms)) = vote.content.action.grants()
                 && !terms.replaces.is_empty()
-                && !is_dormant(state, vote, timeline.now)
+                && VoteState::of(state, vote).is_waiting()
             {
                 ending.extend(&terms.replaces);
                 replacements.push(vote);

@@ -2,7 +2,7 @@
 
 use crate::situation::Situation;
 use althing::rules::grants::CheckReason;
-use althing::{NodeId, Timestamp};
+use althing::{NodeId, State, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, Replication};
 use althing_views::model::switch_off::sole_server;
 
@@ -10,8 +10,16 @@ use althing_views::model::switch_off::sole_server;
 const TIME_TO_CONFIRM_MICROS: u64 = 5 * 60 * 1_000_000;
 
 /// Whether something that began at `since` has outlasted an ordinary restart.
-pub fn has_lasted(since: Timestamp, now: Timestamp) -> bool {
+pub(super) fn has_lasted(since: Timestamp, now: Timestamp) -> bool {
     now.as_micros().saturating_sub(since.as_micros()) >= TIME_TO_CONFIRM_MICROS
+}
+
+/// Whether a stop is a freeze that has run out, or has been lifted or extended by another.
+pub fn has_ended(stop: &ConfirmedStop, state: &State, now: Timestamp) -> bool {
+    let mut freezes = state.grants.freezes(now);
+    stop.recorded
+        && stop.cause == CheckReason::Frozen
+        && !freezes.any(|(_, freeze)| freeze.by == stop.proposal)
 }
 
 pub struct OverdueStop {
@@ -28,11 +36,7 @@ impl OverdueStop {
 
         let mut overdue = Vec::new();
         for stop in stops {
-            let mut freezes = state.grants.freezes(now);
-            let is_over = stop.recorded
-                && stop.cause == CheckReason::Frozen
-                && !freezes.any(|(_, freeze)| freeze.by == stop.proposal);
-            if is_over || !has_lasted(stop.decided_at, now) {
+            if has_ended(stop, state, now) || !has_lasted(stop.decided_at, now) {
                 continue;
             }
             // On a board that uses only passkeys, the member under whose name the server runs can't act on this alert.

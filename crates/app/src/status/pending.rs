@@ -5,7 +5,7 @@ use serde::Serialize;
 use althing::authorization::VoteBrief;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
-use althing::{Command, Subject};
+use althing::{Command, ProposalKind, Subject};
 use althing_hosting::{Node, NodeReport, StopProgress, StopState};
 use althing_views::wording::names::Names;
 use althing_views::wording::reasons;
@@ -74,14 +74,29 @@ impl PendingStop {
         progress.to_string()
     }
 
+    pub(super) fn heading(&self, names: &Names<'_>) -> String {
+        let noun = match self.progress.kind {
+            ProposalKind::EmergencyFreeze => "freeze",
+            _ => "revocation",
+        };
+        let subject = names.identifier(&self.progress.subject);
+        format!(
+            "A {noun} of {subject} is under way ({}).",
+            self.progress.proposal.short()
+        )
+    }
+
+    /// Who asked for the stop, and why.
+    pub(super) fn reason(&self, names: &Names<'_>) -> Option<String> {
+        let vote = self.vote.as_ref()?;
+        Some(reasons::proposed_by(names, &self.progress.subject, vote))
+    }
+
     /// The [outlook](Self::outlook), and who asked for the stop and why.
     pub fn sentence(&self, names: &Names<'_>) -> String {
         let outlook = self.outlook(names);
-        match &self.vote {
-            Some(vote) => format!(
-                "{outlook} {}",
-                reasons::proposed_by(names, &self.progress.subject, vote)
-            ),
+        match self.reason(names) {
+            Some(reason) => format!("{outlook} {reason}"),
             None => outlook,
         }
     }

@@ -6,54 +6,15 @@ use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, Health, Role};
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
+use althing_hosting::SentStatement;
 use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
-use althing_hosting::{SentStatement, StopProgress, StopState};
-use althing_views::layout::{name, shell_word, time};
+use althing_views::layout::{argument, shell_word, time};
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::names::Names;
 use althing_views::wording::{answers, members, owners, words};
 
 impl Alert<'_> {
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Unhealthy(..) | Self::ExpiringToken(_) | Self::ExpiringCertificate(..) => {
-                "WARNING:"
-            }
-            Self::Outage(_) | Self::RefusedToken(_) => "DOWN:",
-            Self::WorkEnding(_) => "WILL STOP:",
-            Self::Blocked(_) => "BLOCKED:",
-            Self::DroppedDecision(_) | Self::DroppedStatement(_) => "DROPPED:",
-            Self::PendingStop(stop) if stop.progress.state == StopState::Collecting => {
-                "STOP PROPOSED:"
-            }
-            Self::PendingStop(_) => "STOPPED:",
-            Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
-            Self::AwaitsReplicas | Self::AwaitsTime => "WAITING:",
-            Self::UnrecordedFork(..) => "FORK:",
-            Self::LostLease(_) | Self::SilentMachine => "NO CONTACT:",
-            Self::StillRunning(_) => "NOT STOPPED:",
-            Self::Unconfirmed(_) => "NOT CONFIRMED:",
-            Self::ServerDown(_) => "SERVER DOWN:",
-            Self::SecondServer => "TWO SERVERS:",
-            Self::AbandonedDatabase(_) | Self::DatabaseNotRetired(_) => "OLD DATABASE:",
-            Self::Retired => "RETIRED:",
-            Self::OriginalNotRetired(_) => "RESTORED:",
-            Self::Reinstalled(_) => "REINSTALLED:",
-            Self::WaitingWrapper(_) => "NOT RUNNING:",
-            Self::WebhookFailing(_) => "WEBHOOK:",
-            Self::Notice(_) => "NOTICE:",
-            Self::Conflict(_) => "CONFLICT:",
-            Self::Unauthorized(_) => "NOT ALLOWED:",
-            Self::Unjudged(_) => "NOT JUDGED:",
-            Self::MailNotSent(..) => "MAIL:",
-            Self::Missing(_) => "MISSING:",
-            Self::RecordGap(_) => "RECORDS:",
-            Self::RefusedBatches(_) => "REFUSED:",
-            Self::NotSwitchedOff(_) => "NOT ENFORCED:",
-        }
-    }
-
     /// A few words for the subject line of a mail, if the alert has them.
     pub fn headline(self, state: &State) -> Option<String> {
         match self {
@@ -76,12 +37,27 @@ impl Alert<'_> {
                 .chain(work.dismissal())
                 .collect(),
             Self::WorkEnding(work) => Vec::from_iter(work.remedy(state)),
+            Self::Blocked(Block {
+                subject: Some(subject),
+                ..
+            }) => {
+                let command = format!("althing unblock {}", argument(state, subject));
+                vec![Advice::new("To lift the block", command)]
+            }
             _ => Vec::new(),
         }
     }
 
+    /// The [statement](Self::statement), followed by the reason that somebody gave and the advice.
     pub fn sentence(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
         let mut sentences = vec![self.statement(state, names, reader)];
+        match self {
+            Self::Blocked(block) if !block.reason.is_empty() => {
+                sentences.push(block.reason.clone())
+            }
+            Self::PendingStop(stop) => sentences.extend(stop.reason(names)),
+            _ => {}
+        }
         sentences.extend(self.advice(state).iter().map(Advice::sentence));
         sentences.join(" ")
     }
@@ -91,16 +67,13 @@ impl Alert<'_> {
             Self::Outage(work) => work.outage(state),
             Self::WorkEnding(work) => work.ending(state),
             Self::RefusedToken(token) => token.refusal(),
-            Self::ExpiringCertificate(end, clients) => {
-                let clients = clients.iter().map(|subject| name(state, subject));
-                certificate_warning(end, words::listed(clients))
-            }
+            Self::ExpiringCertificate(end) => certificate_warning(end),
             Self::Unhealthy(health, absence) => unhealthy(health, absence),
             Self::Blocked(block) => blocked(block, names),
-            Self::LostLease(_) => "a process has gone silent, and may still be running. \
+            Self::LostLease(_) => "A process has gone silent, and may still be running. \
                 `althing leases` names it."
                 .to_owned(),
-            Self::SilentMachine => "another machine of this member has not reported on a stop, \
+            Self::SilentMachine => "Another machine of this member has not reported on a stop, \
                 and may still run its subject. `althing leases` names it."
                 .to_owned(),
             Self::StillRunning(stop) => format!(
@@ -112,16 +85,16 @@ impl Alert<'_> {
             ),
             Self::Unconfirmed(overdue) => unconfirmed(overdue, names),
             Self::ServerDown(url) if is_hosts_address(url, state) => format!(
-                "the replicas expect this host at {url}, but no server runs here, so they get no new decisions. \
+                "The replicas expect this host at {url}, but no server runs here, so they get no new decisions. \
                  Start its service, or run `althing serve` with its usual options."
             ),
             Self::ServerDown(url) => format!(
-                "the group expects this installation at {url}, but no server runs here, so a stop may not arrive. \
+                "The group expects this installation at {url}, but no server runs here, so a stop may not arrive. \
                  Start its service, or run `althing serve --url {}` with its other options. If it is no longer \
                  needed, run `althing host withdraw-address`.",
                 shell_word(url)
             ),
-            Self::SecondServer => "a second server answers at this host's address. The two share the \
+            Self::SecondServer => "A second server answers at this host's address. The two share the \
                 database, but no logins, tokens or blocks. Keep one server active, and stop the other."
                 .to_owned(),
             Self::AbandonedDatabase(database) => {
@@ -136,17 +109,17 @@ impl Alert<'_> {
                     state.members.name_of(state.host.node)
                 )
             }
-            Self::Retired => "this machine was retired, so it starts no model, and the group confirms stops \
+            Self::Retired => "This machine was retired, so it starts no model, and the group confirms stops \
                 without counting what still runs here. Copy the member's current machine key into `machines` in the \
                 key directory, and check ALTHING_KEYS."
                 .to_owned(),
             Self::OriginalNotRetired(id) => format!(
-                "the installation that the backup came from has not been retired, so this member can't confirm a \
+                "The installation that the backup came from has not been retired, so this member can't confirm a \
                  stop without it. Once it is gone, with everything that it ran: althing leases --clear {id:.8}",
                 id = id.to_string()
             ),
             Self::DatabaseNotRetired(id) => format!(
-                "this member can't confirm a stop until the machines on its former database are retired. Once the \
+                "This member can't confirm a stop until the machines on its former database are retired. Once the \
                  database is closed, and their models have ended or follow the host: althing leases --clear {id:.8}",
                 id = id.to_string()
             ),
@@ -169,28 +142,15 @@ impl Alert<'_> {
                 dropped.reason,
                 dropped.proposal.short()
             ),
-            Self::PendingStop(stop) => {
-                let StopProgress {
-                    kind,
-                    subject,
-                    proposal,
-                    ..
-                } = &stop.progress;
-                format!(
-                    "{kind} of {} ({}). {}",
-                    names.identifier(subject),
-                    proposal.short(),
-                    stop.sentence(names)
-                )
-            }
+            Self::PendingStop(stop) => format!("{} {}", stop.heading(names), stop.outlook(names)),
             Self::MailNotSent(latest, count) => mail_not_sent(latest, count),
             Self::KeptEvidence(kept) => {
-                format!("{kept}. It enters the ledger as soon as the rules allow.")
+                format!("This evidence is not in the ledger yet: {kept}. It enters as soon as the rules allow.")
             }
-            Self::AwaitsReplicas => "a vote has ended, and replicas may hold ballots for it. \
+            Self::AwaitsReplicas => "A vote has ended, and replicas may hold ballots for it. \
                 `althing serve` collects them; `althing host confirm-time` ends the wait."
                 .to_owned(),
-            Self::AwaitsTime => "no stop can enter the ledger until the time is confirmed, because the host's clock \
+            Self::AwaitsTime => "No stop can enter the ledger until the time is confirmed, because the host's clock \
                 may have jumped since the last entry. If the clock is right, run `althing host confirm-time`."
                 .to_owned(),
             Self::UnrecordedFork(host, proof) => format!(
@@ -200,14 +160,14 @@ impl Alert<'_> {
                 shell_word(&proof.to_string_lossy())
             ),
             Self::Missing(sent) => format!(
-                "{}. The host's ledger does not show it.",
+                "The host's ledger does not show {}.",
                 statement(sent, state, names, reader)
             ),
-            Self::DroppedStatement(dropped) => format!("{dropped}."),
+            Self::DroppedStatement(dropped) => format!("A statement was dropped: {dropped}."),
             Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
             Self::RecordGap(gap) => gap.sentence(),
             Self::RefusedBatches(refused) => format!(
-                "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
+                "The server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
                  The last error was {}, on {}.",
                 refused.count,
                 if refused.count == 1 {
@@ -224,7 +184,7 @@ impl Alert<'_> {
                     _ => "the host is reachable",
                 };
                 format!(
-                    "{}. It will be sent when {condition}.",
+                    "This installation keeps {}, and sends it when {condition}.",
                     statement(sent, state, names, reader)
                 )
             }
@@ -266,14 +226,14 @@ fn reinstalled(predecessors: &[OtherMachine]) -> String {
         ),
     };
     format!(
-        "an earlier installation announced this server's address, and the next stop can't be confirmed without it. \
+        "An earlier installation announced this server's address, and the next stop can't be confirmed without it. \
          {advice}."
     )
 }
 
 fn waiting_wrapper(wrapper: &WaitingWrapper, names: &Names<'_>) -> String {
     format!(
-        "the wrapper of {} on {} has been waiting since {}, because {}.",
+        "The wrapper of {} on {} has been waiting since {}, because {}.",
         names.identifier(wrapper.subject.as_str()),
         wrapper.machine,
         time(wrapper.since),
@@ -325,7 +285,7 @@ fn webhook_failing(webhook: &StuckWebhook) -> String {
         "the server tries again only after a restart"
     };
     format!(
-        "posts have failed since {}: {}. {waiting}, and {outlook}. To post to another address, restart it with \
+        "Posts to the webhook have failed since {}: {}. {waiting}, and {outlook}. To post to another address, restart it with \
          `althing serve --webhook URL`.",
         time(failure.since),
         failure.error.trim_end_matches('.')
@@ -338,7 +298,7 @@ fn mail_not_sent(latest: &MailFailure, count: usize) -> String {
         _ => format!(" Mail is waiting for {count} addresses in all."),
     };
     format!(
-        "mail to {} has failed since {}: {}.{in_all} The server keeps trying while it runs.",
+        "Mail to {} has failed since {}: {}.{in_all} The server keeps trying while it runs.",
         latest.address,
         time(latest.since),
         latest.error.trim_end_matches('.')
@@ -369,15 +329,13 @@ pub fn advice_on(absence: &HostAbsence) -> String {
 fn blocked(block: &Block, names: &Names<'_>) -> String {
     let mut text = match &block.subject {
         Some(subject) => names.identifier(subject.as_str()),
-        None => format!("the subject with the SHA-256 {}", block.digest),
+        None => format!("The subject with the SHA-256 {}", block.digest),
     };
+    text += " is blocked here";
     if let Some(since) = block.since {
         text += &format!(", by {} since {}", block.by, time(since));
     }
-    if block.reason.is_empty() {
-        return text + ".";
-    }
-    format!("{text}. {}", block.reason)
+    text + "."
 }
 
 /// Describes a sent statement. It names the voter, because several members can vote through one server.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::alerts::AlertView;
-use super::{Alert, PendingStop, RefusalView, Status};
+use super::{Agenda, Alert, PendingStop, RefusalView, Status};
 use crate::situation::Situation;
 use althing::authorization::{Block, GrantStanding, Health, Standing};
 use althing::{GrantId, GrantKind, GrantTerms, Subject, Timestamp};
@@ -24,7 +24,7 @@ pub struct SubjectStatus<'a> {
     /// The signed terms of each of its grants.
     terms: BTreeMap<GrantId, &'a GrantTerms>,
     #[serde(skip)]
-    pub alerts: Vec<Alert<'a>>,
+    pub agenda: Agenda<'a>,
     needs_attention: bool,
     attention: Vec<AlertView>,
     #[serde(flatten)]
@@ -36,7 +36,7 @@ pub struct SubjectStatus<'a> {
     waiting_wrappers: Vec<&'a WaitingWrapper>,
     health: &'a Health,
     awaits_replicas: bool,
-    pub notices: Vec<&'a Notice>,
+    notices: Vec<&'a Notice>,
     pub warnings: Vec<String>,
 }
 
@@ -71,12 +71,12 @@ impl Status<'_> {
 
         let denials = grants.flat_map(GrantStanding::denials);
         let holders = Vec::from_iter(denials.map(|cause| &cause.subject).chain([subject]));
-        let mut alerts = self.alerts();
-        alerts.retain(|alert| alert.concerns(subject, &holders));
+        let mut agenda = self.agenda();
+        agenda.retain(|alert| alert.concerns(subject, &holders));
 
         let mut details = AlertDetails::default();
-        for alert in &alerts {
-            match *alert {
+        for item in agenda.attention() {
+            match item.alert {
                 Alert::PendingStop(stop) => details.pending_stops.push(stop),
                 Alert::Blocked(block) => details.blocks.push(block),
                 Alert::NotSwitchedOff(stop) => details.not_switched_off.push(stop),
@@ -88,16 +88,16 @@ impl Status<'_> {
         let mut confirmations = self.confirmations.clone();
         confirmations.retain(|stop| holders.iter().any(|it| stop.subject.covers(it)));
 
-        let mut notices = Vec::from_iter(&self.notices);
+        let mut notices = Vec::from_iter(agenda.for_programs());
         notices.retain(|notice| notice.subject.as_ref() == Some(subject));
 
         SubjectStatus {
             at: state.at,
             kind,
             terms: terms.collect(),
-            needs_attention: !alerts.is_empty(),
-            attention: self.views_of(&alerts),
-            alerts,
+            needs_attention: agenda.needs_attention(),
+            attention: self.attention_views(&agenda),
+            agenda,
             details,
             confirmations,
             refused: self.refusal_views(Some(subject)),

@@ -40,7 +40,7 @@ impl ExpiringToken {
 
     pub(super) fn refusal(&self) -> String {
         format!(
-            "the token of {} expired on {}, and its clients have been refused since. {}",
+            "The token of {} expired on {}, and its clients have been refused since. {}",
             self.name,
             time(self.expires_at),
             self.remedy()
@@ -55,12 +55,10 @@ impl ExpiringToken {
     }
 }
 
-/// `clients` names the models and agents that may depend on the server.
-pub fn certificate_warning(end: Timestamp, clients: Option<String>) -> String {
-    let clients = clients.map_or_else(String::new, |names| format!(" That may stop {names}."));
+pub fn certificate_warning(end: Timestamp) -> String {
     format!(
         "The server's TLS certificate is valid until {}. After that, its replicas hear of no stop, and its wrappers, \
-         gates and other clients get no answer.{clients} Replace its files; the server reloads them.",
+         gates and other clients get no answer. Replace its files; the server reloads them.",
         time(end)
     )
 }

@@ -14,10 +14,8 @@ use althing::plan::renewal::ends_at;
 use althing::records::DeniedAttempts;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
-use althing::{GrantId, State, Subject, Timestamp};
-use althing_hosting::internal::{
-    EnforcementPoints, IN_USE, OutageCause, Point, WaitingWrapper, Work,
-};
+use althing::{GrantId, State, Timestamp};
+use althing_hosting::internal::{EnforcementPoints, IN_USE, OutageCause, WaitingWrapper, Work};
 use althing_views::SettledState;
 use althing_views::model::notices::Notice;
 use althing_views::model::standing::has_block;
@@ -25,7 +23,7 @@ use althing_views::model::timeline::Timeline;
 
 /// The leases, waiting wrappers and records of an installation. The default is for readers who may not see them.
 #[derive(Default)]
-pub struct LocalWork {
+pub(super) struct LocalWork {
     pub(super) leases: Vec<Work>,
     pub(super) waiting: Vec<WaitingWrapper>,
     /// The ended grants that those wrappers wait for.
@@ -37,7 +35,7 @@ pub struct LocalWork {
 
 impl LocalWork {
     /// Read errors are not returned, because `althing leases`, the records' alert and the server's log report them.
-    pub fn read(situation: &Situation<'_>) -> Self {
+    pub(super) fn read(situation: &Situation<'_>) -> Self {
         let points = EnforcementPoints::of(situation.node);
         let leases = points.work(situation.authorizer);
         let records = situation.records();
@@ -76,7 +74,7 @@ impl LocalWork {
     }
 
     /// Demotes the notices of versions that nothing here uses, if a later one or one that is in use stays allowed.
-    pub fn mark_spare(&self, notices: &mut [Notice], now: Timestamp) {
+    pub(super) fn mark_spare(&self, notices: &mut [Notice], now: Timestamp) {
         let is_needed =
             |grant: &GrantId| self.is_in_use(*grant, now) || self.awaited.contains(grant);
         for notice in notices {
@@ -85,24 +83,6 @@ impl LocalWork {
                 notice.make_spare();
             }
         }
-    }
-
-    /// The subjects in use that may depend on this installation's server: all but those of its own wrappers.
-    pub(super) fn clients(&self, state: &SettledState<'_>) -> BTreeSet<Subject> {
-        let mut is_local = BTreeMap::new();
-        for Work { lease, token, .. } in &self.leases {
-            *is_local.entry(&lease.subject).or_insert(true) &=
-                token.is_none() && lease.point != Point::Gate;
-        }
-        let grants = self
-            .last_uses
-            .keys()
-            .filter(|id| self.is_in_use(**id, state.at));
-        let subjects = grants.filter_map(|id| Some(&state.grants.get(*id)?.terms.subject));
-        subjects
-            .filter(|it| is_local.get(it) != Some(&true))
-            .cloned()
-            .collect()
     }
 
     /// The work in use that will stop unless somebody acts.
@@ -139,7 +119,7 @@ impl LocalWork {
     }
 
     /// The work that is down although nobody has stopped or blocked it.
-    pub fn outages(&self, situation: &Situation<'_>) -> Vec<Interruption> {
+    pub(super) fn outages(&self, situation: &Situation<'_>) -> Vec<Interruption> {
         let Situation {
             state, authorizer, ..
         } = situation;

@@ -1,8 +1,6 @@
 //! Describes a vote's outcome to the member who has just signed a statement about it.
 
 use althing::authorization::{Permission, Standings};
-use althing::plan::Prospect;
-use althing::plan::dormant::is_lost;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, GrantTerms, ProposalStatus, State};
@@ -10,8 +8,9 @@ use althing_views::SettledState;
 use althing_views::layout::{self, Text, escaped, green};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::standing::end_of;
+use althing_views::model::vote_state::VoteState;
+use althing_views::model::voters::would_pass;
 use althing_views::proposals::ProposalView;
-use althing_views::terminal;
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
 use althing_views::wording::words::capitalized;
@@ -75,14 +74,15 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
     let names = Names::of(state).for_terminal();
     let needs = escaped(&progress::needs(state, &names, vote));
     let deadline = layout::time(vote.deadline);
-    let sooner = terminal::passes_now(state, &names, vote).map(|it| escaped(&it));
+    let is_waiting = VoteState::of(state, vote).is_waiting();
+    let sooner = progress::passes_now(state, &names, vote).map(|it| escaped(&it));
 
     if is_new {
         let mut text = Text::of(format!("Proposed. {needs}"));
         if let Some(sooner) = sooner {
             text.line(sooner);
         }
-        if is_lost(state, vote, state.at) {
+        if !is_waiting {
             return text;
         }
         let id = layout::id(state, vote.id);
@@ -95,7 +95,7 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
     }
 
     // On its own, "Passes on…" could be misread as permission to run already.
-    let will_pass = matches!(Prospect::of(state, vote), Prospect::PassesAtDeadline { .. });
+    let will_pass = is_waiting && would_pass(state, vote);
     let is_denied = |kind, terms: &GrantTerms| {
         Standings::of(state).permission(kind, &terms.subject, state.now) == Permission::Denied
     };

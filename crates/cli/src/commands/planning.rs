@@ -148,7 +148,8 @@ pub fn agree(
     let shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
     let signs_something = plan.all_steps().any(|step| step.draft.is_some());
     if !session.has_shown() || !signs_something {
-        for warning in shown.plan.warnings.iter().chain(shown.plan.shown_hints()) {
+        let warnings = shown.plan.warnings.iter().map(|warning| &warning.text);
+        for warning in warnings.chain(shown.plan.shown_hints()) {
             session.warn(&escaped(warning));
         }
         return Ok(shown.plan);

@@ -13,6 +13,7 @@ use crate::session::{CliSession, PastArgs};
 use althing::ProposalId;
 use althing::State;
 use althing::model_files::ProposedFiles;
+use althing::plan::Consequences;
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalStatus;
 use althing_views::SettledState;
@@ -22,7 +23,6 @@ use althing_views::model::outcome::Outcome;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalList, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
-use althing_views::wording::consequences;
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
 
@@ -172,18 +172,21 @@ pub fn run(
             let proposal = resolve::proposal(&state, &show.proposal)?;
 
             let local = found.authorizer().map(|(authorizer, _)| authorizer);
+            let is_open = proposal.ended.is_none();
+            let forecast =
+                is_open.then(|| Consequences::of_vote(&state, proposal, local, state.at));
             let names = Names::of(&state);
             let view = ProposalView::of(&state, proposal);
             let content = &proposal.content;
             let files = ProposedFiles::of(&state, &content.action, &content.parameters);
 
             output.show(&ShownProposal {
-                text: details::text(&state, proposal, &view, &files, local),
+                text: details::text(&state, proposal, &view, &files, forecast.as_ref()),
                 next_step: progress::next_step(&state, &names, proposal),
                 view,
                 files,
                 outcome: ProposalOutcome::of(&state, proposal, state.at),
-                consequences: consequences::all(&state, &names, local, proposal, state.at),
+                consequences: details::consequences(&state, proposal, forecast.as_ref()),
             })?;
         }
     }

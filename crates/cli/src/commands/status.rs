@@ -2,6 +2,8 @@
 
 mod group;
 mod items;
+mod lists;
+mod seen_head;
 mod subject;
 
 use clap::Args;
@@ -18,12 +20,13 @@ use althing::rules::State;
 use althing::values::id::NodeId;
 use althing_app::Access;
 use althing_app::situation::Situation;
-use althing_app::status::{Inquiry, Status};
+use althing_app::status::{Alert, Inquiry, Status};
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication, codes};
 use althing_server::tokens::TokenFile;
 use althing_views::layout::{self, escaped};
 use althing_views::wording::vocabulary::Vocabulary;
-use group::{SeenHead, StatusReport};
+use group::StatusReport;
+use seen_head::SeenHead;
 
 const NO_VOTING_KEY: &str = "You can't vote here, because no member's voting key is on this machine. Sign where your key \
     is. If it is lost, make a new one, and run `althing key claim NAME --for MEMBER`.";
@@ -115,7 +118,8 @@ pub fn run(
 
     let leases = EnforcementPoints::of(node)
         .leases()
-        .inspect_err(|error| session.warn(&escaped(&error.to_string())));
+        .inspect_err(|error| session.warn(&escaped(&error.to_string())))
+        .unwrap_or_default();
     let cluster = (ClusterRole::of(node).cluster_status().transpose())
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     let pending = status.node.pending_stops.iter();
@@ -134,7 +138,7 @@ pub fn run(
             && EnforcementPoints::of(node).is_unserved_replica()
             && !EnforcementPoints::of(node).has_run_models(),
         unenforced: situation.unenforced_decisions(&status.confirmations),
-        has_looked: since.is_some(),
+        last_look: since,
         machine_note: machine_note(&status, session),
         unsigned_stops: Vec::from_iter(
             member
@@ -142,7 +146,10 @@ pub fn run(
                 .flat_map(|member| Plans::of(node).unsigned_stops(member)),
         ),
         not_reached,
-        document: status.document(since, leases.unwrap_or_default()),
+        document: output
+            .is_json()
+            .then(|| status.document(since, leases.clone())),
+        leases,
         seen: checkpoint.and_then(|signed| SeenHead::of(&view.state, signed)),
         trouble,
         cluster: cluster.unwrap_or_default(),
@@ -231,7 +238,9 @@ fn lacks_voting_key(status: &Status<'_>, session: &CliSession) -> Result<bool, C
     let keys = session.keys();
     let mut voting_keys = state.members.iter().filter_map(|(_, it)| it.voting_key());
     let has_signed_here = voting_keys.any(|key| keys.journal_path(key).exists());
+    let agenda = status.agenda();
+    let mut attention = agenda.attention();
     let needs_vote = state.proposals.open().next().is_some()
-        || status.notices.iter().any(|it| !it.is_early && !it.is_spare);
+        || attention.any(|item| matches!(item.alert, Alert::Notice(_)));
     Ok(has_signed_here || !keys.list()?.is_empty() || needs_vote)
 }

@@ -244,7 +244,7 @@ def a_monthly_meeting_renews(board):
     board.site.inspect(olga, "renewal")
     sign(olga)
     board.vote(["asa", "ben"], olga.url)
-    says(board.phones["ben"], "It stays open because", ".outlook")
+    says(board.phones["ben"], "unless enough members object", ".outlook")
     board.inspect_wide(board.phones["ben"], "enough-approvals")
     # A vote's first notice includes its reminder, so it has to go out before the reminder is due.
     board.mail.await_mail(["wang", "emil"], "Waiting for your vote", "Renew Bed planner")

@@ -931,7 +931,7 @@ fn an_import_lists_one_product_for_several_departments() {
     place.wait_days(200);
     for command in ["status", "status Copilot"] {
         let text = place.ok(command).stdout;
-        assert_eq!(text.times_said("NOT ENFORCED:"), 1, "{text}");
+        assert_eq!(text.times_said("may still be running"), 1, "{text}");
         assert!(
             text.says("Ask its owner, Finance, to switch it off"),
             "{text}"

@@ -1,5 +1,7 @@
 //! Open votes, expiries and decisions, for feed readers and calendars.
 
+use std::sync::Arc;
+
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
@@ -8,13 +10,15 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing_app::invitations::Invitations;
+use althing_app::situation::Situation;
+use althing_app::status::Status;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::pages::table;
-use althing_views::status::StatusView;
 use althing_views::wording::inventory_csv;
-use althing_views::{SettledState, authorizations, feeds, uses};
+use althing_views::wording::vocabulary::Vocabulary;
+use althing_views::{authorizations, feeds, uses};
 
 /// The media type of a feed.
 pub(crate) const ATOM: &str = "application/atom+xml; charset=utf-8";
@@ -24,37 +28,34 @@ pub(crate) const CALENDAR: &str = "text/calendar; charset=utf-8";
 
 /// Returns the status as an Atom feed.
 pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
-    written(asker, ATOM, |it, state| {
-        let names = Invitations::new(&it.service.dir, state, state.at).names();
-        feeds::atom_of(&status(it, state), state, &names)
-    })
-    .await
+    let authorizer = asker.service.authorizer().await?;
+    let service = Arc::clone(&asker.service);
+    let access = asker.access();
+    let text = asker.read(move || {
+        let situation = service.board_situation(&authorizer);
+        let Situation { state, names, .. } = &situation;
+        let inquiry = service.inquiry(
+            access,
+            service.signs_for(state.recorded),
+            Vocabulary::Ledger,
+        );
+        let status = Status::of(&situation, inquiry)?;
+        let notices = status.agenda().for_feed();
+        Ok(feeds::atom_of(&status.view(None), state, names, &notices))
+    });
+    Ok(([(header::CONTENT_TYPE, ATOM)], text.await?).into_response())
 }
 
 /// Returns the deadlines and expiry dates as a calendar.
 pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
-    written(asker, CALENDAR, |it, state| {
-        let names = Invitations::new(&it.service.dir, state, state.at).names();
-        feeds::calendar_of(&Timeline::of(state), &names)
-    })
-    .await
-}
-
-/// The status of the member that the service signs for, or of everybody.
-fn status(asker: &Asker, state: &SettledState<'_>) -> StatusView {
-    asker.status(state, asker.service.signs_for(state.recorded), None)
-}
-
-/// Renders the current state with `write`, and returns the text with the media type `kind`.
-async fn written(
-    asker: Asker,
-    kind: &'static str,
-    write: fn(&Asker, &SettledState<'_>) -> String,
-) -> Result<Response, HttpError> {
     let now = asker.service.now().await?;
-    let it = asker.clone();
-    let text = asker.read(move || Ok(write(&it, &now.settled())));
-    Ok(([(header::CONTENT_TYPE, kind)], text.await?).into_response())
+    let dir = asker.service.dir.clone();
+    let text = asker.read(move || {
+        let state = now.settled();
+        let names = Invitations::new(&dir, &state, state.at).names();
+        Ok(feeds::calendar_of(&Timeline::of(&state), &names))
+    });
+    Ok(([(header::CONTENT_TYPE, CALENDAR)], text.await?).into_response())
 }
 
 /// The media type of a CSV table.

@@ -10,7 +10,7 @@ use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
-use althing_app::status::{Cause, Status};
+use althing_app::status::{Alert, Cause, Status};
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
 use althing_views::model::notices::Topic;
 use althing_views::status::StatusView;
@@ -138,22 +138,24 @@ impl Metrics {
 }
 
 pub(crate) fn attention(status: &Status<'_>) -> String {
+    let agenda = status.agenda();
+    let alerts = Vec::from_iter(agenda.attention().map(|item| item.alert));
     let webhook = status.own.stuck_webhook.as_ref();
     [
         gauge(
             "attention_items",
             "Items on the status's list of what needs attention, open votes included.",
-            status.alerts().len(),
+            alerts.len(),
         ),
         gauge(
             "webhook_failing",
             "1 while the webhook does not accept a post, otherwise 0.",
             u8::from(webhook.is_some()),
         ),
-        waiting_wrappers(status),
-        grant_ends(status),
-        outages(status),
-        overdue_stops(status),
+        waiting_wrappers(&alerts),
+        grant_ends(&alerts),
+        outages(&alerts),
+        overdue_stops(&alerts),
     ]
     .concat()
 }
@@ -171,20 +173,22 @@ fn series(name: &str, help: &str, all: impl IntoIterator<Item = (String, u64)>) 
     header(&name, "gauge", help) + &String::from_iter(lines)
 }
 
-fn grant_ends(status: &Status<'_>) -> String {
+fn grant_ends(alerts: &[Alert<'_>]) -> String {
     let mut ends = Vec::new();
-    for work in &status.own.endings {
-        if matches!(work.cause, Cause::Grant(_) | Cause::Vote(_)) {
-            ends.push((&work.subject, work.grant, work.at));
-        }
-    }
-    for notice in status
-        .notices
-        .iter()
-        .filter(|it| it.topic == Topic::Expiring)
-    {
-        if let (Some(subject), false) = (&notice.subject, notice.is_early || notice.is_spare) {
-            ends.push((subject, notice.proposal_id, notice.at));
+    for alert in alerts {
+        match alert {
+            Alert::WorkEnding(work) if !matches!(work.cause, Cause::Token(_)) => {
+                ends.push((&work.subject, work.grant, work.at));
+            }
+            Alert::Notice(notice) if notice.topic == Topic::Expiring => {
+                ends.extend(
+                    notice
+                        .subject
+                        .iter()
+                        .map(|it| (it, notice.proposal_id, notice.at)),
+                );
+            }
+            _ => {}
         }
     }
 
@@ -196,12 +200,14 @@ fn grant_ends(status: &Status<'_>) -> String {
     series("grant_end_timestamp_seconds", help, ends)
 }
 
-fn outages(status: &Status<'_>) -> String {
-    let work = status.own.outages.iter();
-    let work = work.map(|it| (it.subject.as_str(), it.cause_name()));
-    let tokens = status.refused_tokens().map(|_| ("", "token-expired"));
+fn outages(alerts: &[Alert<'_>]) -> String {
     let mut counts = BTreeMap::<_, u64>::new();
-    for (subject, cause) in work.chain(tokens) {
+    for alert in alerts {
+        let (subject, cause) = match alert {
+            Alert::Outage(work) => (work.subject.as_str(), work.cause_name()),
+            Alert::RefusedToken(_) => ("", "token-expired"),
+            _ => continue,
+        };
         *counts
             .entry(format!("subject={subject:?},cause={cause:?}"))
             .or_default() += 1;
@@ -210,9 +216,11 @@ fn outages(status: &Status<'_>) -> String {
     series("outages", help, counts)
 }
 
-fn overdue_stops(status: &Status<'_>) -> String {
-    let stops = status.overdue_stops.iter();
-    let stops = stops.map(|it| (stop_labels(&it.stop), it.members.len() as u64));
+fn overdue_stops(alerts: &[Alert<'_>]) -> String {
+    let stops = alerts.iter().filter_map(|alert| match alert {
+        Alert::Unconfirmed(it) => Some((stop_labels(&it.stop), it.members.len() as u64)),
+        _ => None,
+    });
     let help = "Members with a server that have not confirmed a stop after five minutes.";
     series("stop_members_overdue", help, stops)
 }
@@ -226,11 +234,13 @@ fn stop_labels(stop: &ConfirmedStop) -> String {
     )
 }
 
-fn waiting_wrappers(status: &Status<'_>) -> String {
+fn waiting_wrappers(alerts: &[Alert<'_>]) -> String {
     let mut counts = BTreeMap::<_, usize>::new();
-    for wrapper in status.held_down() {
-        let labels = (wrapper.subject.as_str(), &wrapper.cause);
-        *counts.entry(labels).or_default() += 1;
+    for alert in alerts {
+        if let Alert::WaitingWrapper(wrapper) = alert {
+            let labels = (wrapper.subject.as_str(), &wrapper.cause);
+            *counts.entry(labels).or_default() += 1;
+        }
     }
 
     let help =

@@ -25,9 +25,9 @@ use althing_hosting::{AlsoSigned, OtherStop};
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
-use althing_views::wording::consequences;
 use althing_views::wording::names::Names;
 use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::warnings::Warnings;
 use althing_views::{SettledState, View};
 
 /// The outcome of statements.
@@ -184,10 +184,8 @@ pub(crate) async fn preview(
     let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
 
     let mut preview = state.preview(&action);
-    let local = now.authorizer().map(|(authorizer, _)| authorizer);
-    preview.warnings.extend(block_in_place(|| {
-        consequences::of_draft(&state, &Names::of(&state), local, &draft, state.at)
-    }));
+    preview.warnings =
+        block_in_place(|| Warnings::of_draft(&state, &Names::of(&state), &draft).texts());
     let node = &asker.service.node;
     (preview.warnings).extend(block_in_place(|| {
         ClusterRole::of(node).cluster_warning(&state, &action)

@@ -20,7 +20,7 @@ use althing::{
 };
 use althing_app::side_file::SideFile;
 use althing_hosting::{Candidacy, MachineKey};
-use althing_views::wording::progress;
+use althing_views::wording::thresholds;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
@@ -157,7 +157,7 @@ impl<'a> Handover<'a> {
                 Action::ReplaceKey { keys } => keys.node == member,
                 _ => false,
             };
-            is_about_them && progress::has_enough_approvals(state, proposal)
+            is_about_them && thresholds::has_enough_approvals(state, proposal)
         });
         match (member == state.host.node, is_in_question) {
             (true, _) => Err(refuse("you are the host already")),

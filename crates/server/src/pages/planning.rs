@@ -24,8 +24,8 @@ use althing_hosting::internal::Plans;
 use althing_views::model::system_uses::UseIndex;
 use althing_views::pages::Markup;
 use althing_views::pages::board::plan as markup;
-use althing_views::pages::card::Warning;
 use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::warnings::Warnings;
 
 /// One intent for each proposal on a full review page.
 const MAX_INTENTS: usize = super::voting::REVIEWED;
@@ -233,10 +233,7 @@ impl PageSource<'_> {
                 }
             }
             Some(Err(error @ NodeError::Declined(_))) => IfApproved {
-                warnings: vec![markup::refused(
-                    &error.to_string(),
-                    error.hint().unwrap_or_default(),
-                )],
+                warnings: markup::refused(&error.to_string(), error.hint().unwrap_or_default()),
                 changes: Markup::default(),
             },
             _ => IfApproved::default(),
@@ -247,7 +244,7 @@ impl PageSource<'_> {
 /// What the reader's approval of a vote would do.
 #[derive(Default)]
 pub(super) struct IfApproved {
-    pub(super) warnings: Vec<Warning>,
+    pub(super) warnings: Warnings,
     /// A collapsed row that lists the changes.
     pub(super) changes: Markup,
 }

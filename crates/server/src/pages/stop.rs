@@ -48,6 +48,7 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
         .iter()
         .filter(|stop| subject.is_none_or(|subject| stop.covers(subject)));
     let stops = stops.map(|stop| markup::PendingStop {
+        vote: stop.progress.proposal,
         subject: stop
             .progress
             .subject

@@ -3,8 +3,9 @@
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
 use althing_app::situation::Situation;
-use althing_app::status::{Alert, Status};
-use althing_views::pages::agenda::{self, Today};
+use althing_app::status::{Agenda, AgendaItem, Alert, Status};
+use althing_views::model::sections::Section;
+use althing_views::pages::agenda::{LocalAlert, Today, local_alerts};
 use althing_views::pages::{Markup, NavItem, board, links, parts};
 use althing_views::wording::vocabulary::Vocabulary;
 
@@ -16,16 +17,34 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let status = Status::of(source, inquiry)?;
     let refused = status.refusals(None);
 
+    let agenda = status.agenda();
+    let mut listed = Vec::new();
+    let mut local = Vec::new();
+    for list in agenda.lists() {
+        for item in list.items {
+            match item.alert {
+                Alert::Notice(notice) => listed.push(notice),
+                // The page has a layout of its own for each of these.
+                Alert::Unhealthy(..)
+                | Alert::PendingStop(_)
+                | Alert::Blocked(_)
+                | Alert::NotSwitchedOff(_) => {}
+                _ if list.section == Section::Attention => local.push(item),
+                _ => {}
+            }
+        }
+    }
+
     let notices = parts::join([
         board::account::old_passkey_notice(asker.client.person.member.is_some()),
         hosting::notice(source),
-        alerts(source, &status),
+        alerts(source, &status, &agenda, &local),
     ]);
     let drafts = drafts::waiting(source);
     let twin = links::query("/v1/status", member.map(|id| ("node", id.to_string())));
 
     let is_new = state.proposals.iter().next().is_none();
-    if is_new && drafts.is_empty() && refused.is_empty() && !status.needs_attention() {
+    if is_new && drafts.is_empty() && refused.is_empty() && !agenda.needs_attention() {
         let body = board::first_steps::page(state, names, &members::progress(source), &notices);
         return Ok(PageContent::of(NavItem::Today, twin, body).with_own_title());
     }
@@ -37,12 +56,12 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         names,
         reader: member,
         timeline: &status.timeline,
-        notices: &status.notices,
+        notices: &listed,
         conflicts: &status.conflicts,
         unauthorized: &status.own.unauthorized,
         unjudged: &status.own.unjudged,
         refused: &refused,
-        needs_attention: status.needs_attention(),
+        needs_attention: agenda.needs_attention(),
         local: notices,
         not_switched_off: &not_switched_off,
         may_record: asker.require_preparer().is_ok(),
@@ -53,26 +72,18 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     Ok(PageContent::of(NavItem::Today, twin, body).with_own_title())
 }
 
-fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
-    // Leave out alerts that are shown elsewhere: health in a banner on every page, and stops and blocks in their own
-    // lists.
-    let mut others = status.alerts();
-    others.retain(|alert| {
-        !alert.has_section()
-            && !status.repeats(*alert)
-            && !matches!(
-                alert,
-                Alert::Unhealthy(..)
-                    | Alert::PendingStop(_)
-                    | Alert::Blocked(_)
-                    | Alert::NotSwitchedOff(_)
-            )
-    });
-    let others = others.into_iter().map(|alert| {
-        (
-            alert.label(),
-            alert.sentence(&source.state, &source.names, source.member),
-        )
+fn alerts(
+    source: &PageSource<'_>,
+    status: &Status<'_>,
+    agenda: &Agenda<'_>,
+    local: &[AgendaItem<'_>],
+) -> Markup {
+    let local = local.iter().map(|item| LocalAlert {
+        sentence: item
+            .alert
+            .sentence(&source.state, &source.names, source.member),
+        urgency: item.urgency,
+        remedies: agenda.remedies(item.alert),
     });
 
     parts::join([
@@ -80,7 +91,7 @@ fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
         stop::offers(source, None).unwrap_or_default(),
         stop::pending_notices(source, None),
         system::still_running(source, &status.confirmations),
-        agenda::local_alerts(others),
+        local_alerts(local),
         board::stop::block_list(&source.names, &status.blocks),
     ])
 }

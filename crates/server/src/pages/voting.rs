@@ -18,23 +18,26 @@ use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::chain::line::Line;
 use althing::plan::stale::stop_target;
-use althing::plan::wider_votes;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
 use althing::{Ballot, Decision, Entry, Event, ProposalId};
+use althing_app::Access;
 use althing_app::invitations::Invitations;
+use althing_app::status::{Alert, Status};
 use althing_hosting::internal::ClusterRole;
 use althing_views::model::abstention::addressed_to_owner;
-use althing_views::model::notices::Topic;
-use althing_views::model::timeline::{Timeline, system_of};
+use althing_views::model::sections::Section;
+use althing_views::model::timeline::system_of;
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::voting as markup;
-use althing_views::pages::card::{self, Card, Warning};
+use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
+use althing_views::wording::vocabulary::Vocabulary;
+use althing_views::wording::warnings::Warnings;
 
 /// How many entries to search for replaced ballots. Any further ballots appear only in the timeline.
 const SEARCHED: u64 = 10_000;
@@ -52,7 +55,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let if_approved = source.if_approved(proposal);
     let card = Card::of(state, &source.names, proposal)
         .with_status(source.unrecorded(proposal.id))
-        .with_warnings(warnings(source, proposal))
+        .with_warnings(local_warnings(source, proposal))
         .with_warnings(if_approved.warnings)
         .read_by(source.member);
 
@@ -112,40 +115,28 @@ fn server_signatures(
     })))
 }
 
-/// The warnings that a member should see before voting on this proposal.
-fn warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
+/// The warnings that only this installation knows.
+fn local_warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings {
     let action = &proposal.content.action;
     let cluster = ClusterRole::of(&source.asker.service.node);
     let local = markup::LocalFacts {
-        unrecorded: source.unrecorded(proposal.id),
         cluster_warning: match proposal.ended {
             None => cluster.cluster_warning(&source.state, action),
             Some(_) => None,
         },
         is_blocked: system_of(action).is_some_and(|subject| stop::is_blocked(source, subject)),
     };
-    markup::warnings(&source.state, &source.names, proposal, local)
+    markup::local_warnings(&source.state, &source.names, proposal, local)
 }
 
-/// As [`warnings`], for one of the cards of the review page.
-fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
-    let mut warnings = warnings(source, proposal);
+/// The warnings that the review page adds to a card.
+fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings {
+    let mut warnings = local_warnings(source, proposal);
 
-    // Planning an approval for every card would be too slow. Plan only if the subject has a revocation proposal, or
-    // another open vote would allow more.
-    let may_cross = proposal
-        .content
-        .action
-        .subject()
-        .is_some_and(|subject| source.state.proposals.has_revocation_proposal(&subject));
-    let wider = wider_votes(
-        &source.state,
-        &proposal.content.action,
-        None,
-        source.state.at,
-    );
-    if may_cross || !wider.is_empty() {
-        warnings.extend(source.if_approved(proposal).warnings);
+    // Planning an approval for every card would be too slow. Only a revocation makes the plan depend on the reader.
+    let subject = proposal.content.action.subject().unwrap_or_default();
+    if source.state.proposals.has_revocation_proposal(&subject) {
+        warnings.append(source.if_approved(proposal).warnings);
     }
     warnings
 }
@@ -205,13 +196,20 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     );
     let member = source.require_member()?;
 
-    let mut notices_for_reader = Timeline::for_notices(state).notices(&source.names);
-    notices_for_reader.retain(|notice| notice.topic == Topic::Vote && notice.concerns(member));
-    let waiting = Vec::from_iter(
-        notices_for_reader
-            .iter()
-            .filter_map(|notice| state.proposals.get(notice.proposal_id)),
+    let inquiry = (source.asker.service).inquiry(
+        Access::Foreign,
+        Some(member),
+        Vocabulary::Board(&source.names),
     );
+    let status = Status::of(source, inquiry)?;
+    let mut waiting = Vec::new();
+    for list in status.agenda().lists() {
+        for item in list.items {
+            if let (Section::YourVotes, Alert::Notice(notice)) = (list.section, item.alert) {
+                waiting.extend(state.proposals.get(notice.proposal_id));
+            }
+        }
+    }
 
     let (mut cards, mut bytes, mut has_bulk) = (Vec::new(), 0, false);
     for proposal in waiting.iter().skip(from).take(REVIEWED) {

@@ -6,6 +6,7 @@
 mod letter;
 mod login;
 mod message;
+mod news;
 mod outbox;
 mod owners;
 mod sendmail;
@@ -21,8 +22,9 @@ use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, sleep_until};
 
-use self::letter::{Letter, News, Recipient};
+use self::letter::Letter;
 use self::message::Mail;
+use self::news::{News, Recipient};
 use crate::blocking::blocking;
 use crate::board::drafts::Drafts;
 use crate::error::HttpError;
@@ -155,18 +157,14 @@ impl MailSettings {
         let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
         let status = Status::of(&situation, inquiry)?;
 
-        let mut notices = status.notices.clone();
-        notices.extend(status.timeline.decision_notices(names));
-
         let drafts = Drafts::new(&service.dir, state, state.at);
         let mut news = News {
             state,
             names,
             url: &service.url,
-            notices,
-            findings: status.view(Some(u64::MAX)).findings(),
+            agenda: status.agenda(),
+            decisions: status.timeline.decision_notices(names).collect(),
             unenforced: status.not_switched_off.clone(),
-            status: &status,
             drafts: or_none(drafts.list()),
         };
         or_none(drafts.mark_untold(names, &mut news.unenforced));

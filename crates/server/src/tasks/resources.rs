@@ -115,7 +115,7 @@ fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, S
     } else {
         "the server's TLS certificate has expired"
     };
-    Some((subject, certificate_warning(validity.until, None)))
+    Some((subject, certificate_warning(validity.until)))
 }
 
 /// Logs and mails the warnings.

@@ -24,15 +24,16 @@ use althing::ledger::clock::system_time;
 use althing::side_files;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
+use althing_app::Access;
 use althing_app::situation::Situation;
-use althing_app::status::{LocalWork, has_lasted};
+use althing_app::status::Status;
 use althing_app::webhook::{WebhookCursor, WebhookFailure};
 use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
 use althing_views::model::notices::{self, Notice};
-use althing_views::model::timeline::Timeline;
 use althing_views::summary::EventSummary;
 use althing_views::text::escaped;
+use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::words::moment;
 
 /// The file with the signing secret, which is shared with the receiver.
@@ -212,15 +213,11 @@ impl Webhook {
             return Ok(());
         }
 
-        let situation = service.situation(&authorizer);
+        let situation = service.board_situation(&authorizer);
         let Situation { state, names, .. } = &situation;
         let now = state.at;
-        let mut notices = Timeline::for_notices(state).notices(names);
-        let work = LocalWork::read(&situation);
-        work.mark_spare(&mut notices, now);
-        let mut outages = work.outages(&situation);
-        outages.retain(|outage| has_lasted(outage.at, now));
-        notices.extend(outages.iter().map(|outage| outage.notice(state)));
+        let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
+        let notices = Status::of(&situation, inquiry)?.agenda().for_webhook();
 
         let notices = Vec::from_iter(&notices);
         let known = notices::known(state, &notices, taken.as_ref());
@@ -303,7 +300,7 @@ fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timest
     let headline = notice.headline.trim_end_matches('.');
     let text = format!(
         "{}: {headline} ({}: {}). {}",
-        notice.heading(),
+        notice.section(None).heading(),
         notice.label,
         moment(notice.at),
         notice.detail

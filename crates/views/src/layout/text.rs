@@ -94,6 +94,9 @@ impl Text {
 
     /// Adds a table.
     pub fn table(&mut self, table: Table) -> &mut Self {
+        if table.is_empty() {
+            return self;
+        }
         self.push(Block::Table(table))
     }
 

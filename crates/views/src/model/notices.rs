@@ -1,12 +1,13 @@
 //! Notices: the timeline's events that need people's attention now.
 //!
-//! *Today*, `status`, the feed, mail and webhooks all show these notices. They come from
-//! [`Timeline::notices`](super::timeline::Timeline::notices).
+//! They come from [`Timeline::notices`](super::timeline::Timeline::notices), and reach every channel through the agenda
+//! in `althing-app`.
 
 use std::collections::BTreeSet;
 
 use serde::{Serialize, Serializer};
 
+use super::sections::{Section, Urgency};
 use super::timeline::{Event, system_of};
 use althing::values::time::Seconds;
 use althing::{GrantId, NodeId, ProposalId, State, Subject, Timestamp};
@@ -15,8 +16,6 @@ use althing::{GrantId, NodeId, ProposalId, State, Subject, Timestamp};
 pub const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
 pub(crate) const RECENT: Seconds = Seconds::days(30);
-/// The heading of the grants that are [spare](Notice::is_spare).
-pub const SPARE: &str = "Other versions, not seen running here";
 /// The prefix of an objection's key. The proposal and the member follow it.
 pub(crate) const OBJECTION: &str = "objection:";
 
@@ -39,7 +38,7 @@ pub enum Topic {
     ProposeAgain,
     /// Members abstain on a vote because of a revocation that did not pass.
     RevocationLapsed,
-    /// Work is down although nobody has stopped it. Only the webhook gets this; the status has an alert instead.
+    /// Work is down although nobody has stopped it. The webhook and the feed get this; the status has an alert instead.
     Outage,
     /// A delegation has ended because its parent was replaced.
     Orphaned,
@@ -90,12 +89,19 @@ impl Topic {
         self <= Self::ReviewFailed
     }
 
-    /// Whether the terminal shows it as a warning at the top of the status, rather than under a heading of its own.
-    pub const fn is_warning(self) -> bool {
-        matches!(
-            self,
-            Self::FreezeInstead | Self::Returning | Self::RevocationUnopposed
-        )
+    const fn section(self) -> Section {
+        match self {
+            Self::FreezeInstead | Self::RevocationUnopposed | Self::Returning | Self::Outage => {
+                Section::Attention
+            }
+            Self::FreezeEnding | Self::Frozen | Self::FreezeEnded | Self::ReviewFailed => {
+                Section::Alarms(self)
+            }
+            Self::Vote => Section::OpenVotes,
+            Self::ProposeAgain => Section::ProposeAgain,
+            Self::Decided => Section::Decided,
+            _ => Section::Tasks(self),
+        }
     }
 
     /// Whether the notice is about a grant, rather than about a vote or a freeze.
@@ -153,9 +159,14 @@ pub struct Notice {
     /// Whether it is about a review whose day has passed.
     #[serde(skip)]
     pub(crate) is_overdue: bool,
-    /// Whether it is about the expiry of a grant that is too new to need attention.
     #[serde(skip)]
-    pub is_early: bool,
+    pub urgency: Urgency,
+    /// Its section for a reader who has no part in it.
+    #[serde(skip)]
+    pub(crate) section: Section,
+    /// The members who approve a vote that a colleague has rejected.
+    #[serde(skip)]
+    pub(crate) disputed_for: Vec<NodeId>,
     /// Whether it is about an expiry that leaves little time to propose a renewal.
     #[serde(skip)]
     pub is_last_call: bool,
@@ -224,7 +235,13 @@ impl Notice {
             remedies: Vec::new(),
             label,
             is_overdue: false,
-            is_early: false,
+            urgency: if topic.is_alarm() {
+                Urgency::Alarm
+            } else {
+                Urgency::Task
+            },
+            section: topic.section(),
+            disputed_for: Vec::new(),
             is_last_call: false,
             is_older_version: false,
             other_versions: Vec::new(),
@@ -236,17 +253,35 @@ impl Notice {
     /// Turns the warning of a grant's end into information. The key changes, so that it is sent again if that is undone.
     pub fn make_spare(&mut self) {
         self.is_spare = true;
+        self.section = Section::OtherVersions;
+        self.urgency = self.urgency.min(Urgency::Information);
         self.key += " spare";
         "This version was not seen running here. Renew it only if it still runs elsewhere."
             .clone_into(&mut self.detail);
     }
 
-    pub const fn heading(&self) -> &'static str {
-        if self.is_spare {
-            SPARE
-        } else {
-            self.topic.heading()
+    /// The same notice under another topic.
+    pub(crate) fn with_topic(mut self, topic: Topic) -> Self {
+        self.topic = topic;
+        self.section = topic.section();
+        self
+    }
+
+    pub fn section(&self, reader: Option<NodeId>) -> Section {
+        let Some(reader) = reader else {
+            return self.section;
+        };
+        match self.section {
+            Section::OpenVotes if self.disputed_for.contains(&reader) => Section::Disputed,
+            Section::OpenVotes if self.concerns(reader) => Section::YourVotes,
+            Section::Tasks(Topic::Objection) if self.concerns(reader) => Section::Disputed,
+            section => section,
         }
+    }
+
+    /// Whether screens and the feed list it. A reminder or an objection is only news, because a list shows its vote.
+    pub fn is_listed(&self) -> bool {
+        self.urgency > Urgency::Hidden && !matches!(self.topic, Topic::Reminder | Topic::Objection)
     }
 
     pub(crate) fn offer(&mut self, label: &'static str, link: String) {
@@ -263,7 +298,7 @@ impl Notice {
         let is_advice = matches!(
             self.topic,
             Topic::FreezeInstead | Topic::ProposeAgain | Topic::RevocationLapsed
-        );
+        ) || self.section == Section::LeftByLift;
         !is_advice || member.is_none_or(|member| self.concerns(member))
     }
 }

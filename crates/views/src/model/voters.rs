@@ -1,9 +1,9 @@
 //! Whose votes count, and whom a proposal still waits for.
 
+use super::vote_state::VoteState;
 use crate::SettledState;
-use althing::plan::dormant::is_dormant;
 use althing::rules::state::{CastVote, Elector, ProposalState};
-use althing::rules::tally::Tally;
+use althing::rules::tally::{OtherVotes, Tally};
 use althing::{Decision, NodeId, State};
 
 /// Whether a ballot counts as cast. It doesn't if the voter equivocated, or if the tally leaves out its approval.
@@ -63,9 +63,14 @@ impl Count {
     }
 }
 
+/// Whether an open vote would pass if it closed now.
+pub fn would_pass(state: &State, vote: &ProposalState) -> bool {
+    vote.ended.is_none() && state.shortfalls(vote, OtherVotes::AsCast).is_empty()
+}
+
 /// The members whose votes an open proposal waits for.
 pub fn awaited(state: &SettledState<'_>, proposal: &ProposalState) -> Vec<NodeId> {
-    if proposal.ended.is_some() || is_dormant(state, proposal, state.at) {
+    if !VoteState::of(state, proposal).is_waiting() {
         return Vec::new();
     }
 

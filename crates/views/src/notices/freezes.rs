@@ -53,7 +53,7 @@ impl Notifier<'_> {
             // Wait until the freeze is half over. Otherwise a short freeze would be "ending soon" from its start.
             let is_late = self.now.as_micros() >= began.as_micros().midpoint(event.at.as_micros());
             if runs_again && is_late && self.is_within(event, Seconds::DAY) {
-                notice.topic = Topic::FreezeEnding;
+                notice = notice.with_topic(Topic::FreezeEnding);
                 notice.key += " soon";
             }
             notice

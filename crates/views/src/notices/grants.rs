@@ -10,12 +10,13 @@ use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::register::keeps_terms;
 use crate::model::renewal::is_half_over;
+use crate::model::renewal_step::RenewalStep;
 use crate::model::review::{self, has_failed, is_review};
+use crate::model::sections::Urgency;
 use crate::model::standing::{ending, live_grants};
 use crate::model::timeline::Event;
-use crate::wording::advice::Advice;
+use crate::wording::advice::{Advice, last_day_to_renew};
 use crate::wording::consequences::covers;
-use crate::wording::progress::last_renewal;
 use crate::wording::words::capitalized;
 use althing::plan::has_later_release;
 use althing::rules::ended_grant::EndedGrant;
@@ -177,7 +178,9 @@ impl Notifier<'_> {
             }
             // Before half of its term, renewing a renewal would count as a repeat.
             let is_pressing = notice.is_last_call && grant.terms.replaces.is_empty();
-            notice.is_early = !is_pressing && !is_half_over(self.state, id, self.now);
+            if !is_pressing && !is_half_over(self.state, id, self.now) {
+                notice.urgency = Urgency::Hidden;
+            }
         }
 
         notice.is_older_version =
@@ -200,9 +203,11 @@ impl Notifier<'_> {
 
     fn offer_renewal(&self, notice: &mut Notice, grant: &Grant) {
         let id = notice.proposal_id;
-        match self.successors.get(&id) {
-            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(*vote)),
-            None => {
+        match RenewalStep::of(self.state, id, self.now) {
+            Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) => {
+                notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote));
+            }
+            _ => {
                 let renewal = ProposalForm::renewal(self.state, id, grant);
                 notice.offer("Propose renewal", renewal.link());
             }
@@ -260,22 +265,20 @@ impl Notifier<'_> {
     }
 
     fn renewal_advice(&self, expiry: &Event<'_>) -> String {
-        let successor = self.successors.get(&expiry.proposal.id);
-        if let Some(vote) = successor.and_then(|id| self.state.proposals.get(*id)) {
-            let noun = self.names.grant_noun();
-            return if vote.deadline > expiry.at {
-                format!(
-                    "The vote to replace that {noun} closes later, so it leaves a gap unless it is decided early."
-                )
-            } else {
-                format!(
-                    "The vote to replace that {noun} is open, and has not won enough support yet."
-                )
-            };
-        }
-        match last_renewal(self.state, expiry.proposal, expiry.at, self.now) {
-            Some(latest) => format!("To leave time for the vote, propose a renewal by {}.", self.names.moment(latest)),
-            None => "A full vote would end too late, so propose a renewal now, and have enough members approve it early.".to_owned(),
+        let step = RenewalStep::of(self.state, expiry.proposal.id, self.now);
+        let latest = last_day_to_renew(self.state, expiry.proposal, expiry.at, self.now);
+        match (step, latest) {
+            (Some(RenewalStep::Vote(_) | RenewalStep::OtherVote(_)), _) => format!(
+                "A vote to replace that {} is open, and has to pass before then.",
+                self.names.grant_noun()
+            ),
+            (_, Some(latest)) => format!(
+                "To leave time for the vote, propose a renewal by {}.",
+                self.names.moment(latest)
+            ),
+            (_, None) => "A full vote would end too late, so propose a renewal now, and have enough members approve it \
+                early."
+                .to_owned(),
         }
     }
 

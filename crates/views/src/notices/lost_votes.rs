@@ -1,14 +1,13 @@
 //! The notice that a vote can't take effect although nobody has rejected it, so that it does not vanish unexplained.
 
 use super::Notifier;
-use crate::layout;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
+use crate::model::vote_state::VoteState;
 use crate::wording::progress;
-use crate::wording::reversals::revoke_command;
-use althing::plan::dormant::{is_lost, is_moot_stop};
+use althing::plan::dormant::is_lost;
+use althing::plan::outgrown;
 use althing::plan::renewal::successors;
-use althing::plan::{crossing, outgrown};
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, ProposalStatus, Refusal, State};
 
@@ -22,30 +21,17 @@ impl Notifier<'_> {
             || tally.reject > 0
             || !is_lost(state, vote, self.now)
             || outgrown::is_outgrown(state, vote)
+            || self.names.is_cancelled(&vote.content.action)
             || self.has_lost_its_purpose(vote)
         {
             return None;
         }
 
-        // The plans of these decisions have told their signers already.
-        let causes = causes(state, vote);
-        let mut approvers = tally.approving;
-        approvers.retain(|member| !causes.iter().any(|it| state.has_approved(it, *member)));
-        if approvers.is_empty() {
-            return None;
-        }
-
-        let reason = progress::obstacle(state, vote)
-            .unwrap_or_else(|| progress::needs(state, self.names, vote));
-        let advice = match command(state, vote) {
-            Some(command) if self.names.is_for_terminal() => {
-                format!("To propose it again: {command}")
-            }
-            _ => "If it is still wanted, propose it again under another title.".to_owned(),
-        };
+        let reason = progress::needs(state, self.names, vote);
         let mut notice = Notice::new(Topic::ProposeAgain, "closes", event, self.proposed(vote));
-        notice.detail = format!("{reason} {advice}");
-        notice.audience = Some(approvers);
+        notice.detail =
+            format!("{reason} If it is still wanted, propose it again under another title.");
+        notice.audience = Some(tally.approving);
         Some(notice)
     }
 
@@ -67,7 +53,11 @@ impl Notifier<'_> {
             };
             is_later && asks_for_the_same(state, action, &other.content.action)
         });
-        is_done || is_version_gone || is_repeated || is_moot_stop(state, vote)
+        let is_answered = matches!(
+            VoteState::of(state, vote),
+            VoteState::LeftByLift | VoteState::DecidedSince | VoteState::NothingToRevoke
+        );
+        is_done || is_version_gone || is_repeated || is_answered
     }
 }
 
@@ -92,28 +82,4 @@ fn asks_for_the_same(state: &State, lost: &Action, other: &Action) -> bool {
     }
     revoked_grant(other)
         .is_none_or(|id| revoked_grant(lost).and_then(|it| heir(state, it)) == Some(id))
-}
-
-/// The decisions that have ended the grant which a vote names, and the revocations that the vote would undo.
-fn causes<'a>(state: &'a State, vote: &'a ProposalState) -> Vec<&'a ProposalState> {
-    let named = match &vote.content.action {
-        Action::Delegation { parent, .. } => Some(*parent),
-        other => revoked_grant(other),
-    };
-    let ending = named.and_then(|id| state.proposals.get(state.grants.get(id)?.ended?.0));
-    crossing::undone_by(state, vote).chain(ending).collect()
-}
-
-/// The command that proposes a vote again, if its terms need not be spelled out.
-fn command(state: &State, vote: &ProposalState) -> Option<String> {
-    let action = &vote.content.action;
-    if let Some(id) = revoked_grant(action) {
-        return revoke_command(state, heir(state, id)?);
-    }
-
-    let (_, terms) = action.grants()?;
-    let id = *terms.replaces.first()?;
-    let is_renewal = state.grants.stands(id) && state.grants.get(id)?.terms.scope == terms.scope;
-    let id = layout::id(state, id);
-    is_renewal.then(|| format!("althing propose renew {id} --title TEXT --approve"))
 }

@@ -6,11 +6,11 @@ use super::Notifier;
 use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
+use crate::model::vote_state::VoteState;
 use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
-use althing::plan::dormant::{is_dormant, is_lost};
+use althing::plan::outlasting_grants;
 use althing::plan::renewal::overtaking_grant;
-use althing::plan::{Prospect, outlasting_grants, reversals};
 use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalId, ProposalStatus, Subject, Timestamp};
 
@@ -24,8 +24,10 @@ pub(super) struct Reversal<'a> {
 /// undoing vote while that is open, and otherwise the id of the decision.
 pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<ProposalId, Reversal<'a>> {
     let mut found = BTreeMap::new();
-    for (vote, decision) in reversals(state) {
-        if can_pass(state, vote) && passes(state, decision) {
+    for (vote, decision) in state.reversals() {
+        if (state.will_pass(vote) || VoteState::of(state, vote).is_waiting())
+            && state.will_pass(decision)
+        {
             let open = if vote.ended.is_none() { vote } else { decision };
             found.entry(open.id).or_insert(Reversal { vote, decision });
         }
@@ -49,19 +51,6 @@ pub(super) fn outlasting(
         .collect()
 }
 
-fn can_pass(state: &SettledState<'_>, vote: &ProposalState) -> bool {
-    match state.prospect(vote) {
-        Prospect::PassesAtDeadline { .. } => true,
-        _ => !is_lost(state, vote, state.at) && !is_dormant(state, vote, state.at),
-    }
-}
-
-/// Whether a vote has passed, or will if nobody signs anything more.
-fn passes(state: &SettledState<'_>, vote: &ProposalState) -> bool {
-    let later = state.future().state().proposals.get(vote.id);
-    later.is_some_and(|later| later.status == ProposalStatus::Passed)
-}
-
 impl Notifier<'_> {
     pub(super) fn returning(&self, event: &Event<'_>) -> Option<Notice> {
         let vote = event.proposal;
@@ -79,11 +68,11 @@ impl Notifier<'_> {
         let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
         notice.detail = if self.names.is_for_terminal() {
             let id = layout::id(self.state, vote.id);
-            match passes(self.state, vote) {
+            match self.state.will_pass(vote) {
                 true => format!("Its approvers can prevent that: althing vote {id} reject"),
                 false => format!("To object: althing vote {id} reject"),
             }
-        } else if passes(self.state, vote) {
+        } else if self.state.will_pass(vote) {
             format!(
                 "The vote has enough approvals, and passes on {} unless members change their votes.",
                 self.names.moment(event.at)
@@ -125,7 +114,7 @@ impl Notifier<'_> {
     /// The verb and the time with which a headline says how certain a vote is.
     fn forecast(&self, vote: &ProposalState, event: &Event<'_>) -> (&'static str, String) {
         let at = self.names.moment(event.at);
-        if passes(self.state, vote) {
+        if self.state.will_pass(vote) {
             ("will", format!("on {at}"))
         } else {
             ("would", format!("if it passes by {at}"))
@@ -136,7 +125,7 @@ impl Notifier<'_> {
     fn overtaken_headline(&self, event: &Event<'_>) -> Option<String> {
         let vote = event.proposal;
         let newer = overtaking_grant(self.state, vote)?;
-        if !can_pass(self.state, vote) {
+        if !VoteState::of(self.state, vote).is_waiting() {
             return None;
         }
         let (verb, when) = self.forecast(vote, event);

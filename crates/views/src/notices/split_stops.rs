@@ -40,7 +40,8 @@ impl Notifier<'_> {
         }
 
         let voters = BTreeSet::from_iter(votes.iter().flat_map(|vote| state.tally(vote).approving));
-        let voters = Vec::from_iter(voters);
+        let mut voters = Vec::from_iter(voters);
+        voters.sort_by_cached_key(|member| self.names.person(*member));
         if !could_freeze(state, &voters, self.now) {
             return None;
         }

@@ -2,87 +2,121 @@
 
 use super::Notifier;
 use crate::model::notices::{Notice, OBJECTION, RECENT, Topic};
+use crate::model::sections::{Section, Urgency};
 use crate::model::switch_off::{correction_deadline, is_running};
 use crate::model::timeline::Event;
-use crate::wording::progress::{self, OUTGROWN, awaited};
+use crate::model::vote_state::{LossCause, VoteState};
+use crate::model::voters::awaited;
+use crate::wording::progress::{self, OUTGROWN};
 use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::NodeId;
 use althing::authorization::VoteBrief;
-use althing::plan::crossing;
-use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown;
+use althing::plan::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 
 impl Notifier<'_> {
     pub(super) fn open_vote(&self, event: &Event<'_>) -> Vec<Notice> {
-        let (state, proposal) = (self.state, event.proposal);
-        let content = &proposal.content;
-        let awaits_correction = || {
-            is_running(state, &content.action, &content.parameters)
-                && correction_deadline(state, proposal).is_none()
+        let state = self.state;
+        let vote = event.proposal;
+        let is_listed = match VoteState::of(state, vote) {
+            VoteState::Waiting => true,
+            VoteState::LeftByLift => return vec![self.left_by_lift(event)],
+            VoteState::Lost(LossCause::Outgrown)
+                if outgrown::can_be_proposed_again(state, vote) =>
+            {
+                return Vec::new();
+            }
+            VoteState::Abandoned | VoteState::Lost(_) => self.awaits_correction(vote),
+            VoteState::DecidedSince | VoteState::NothingToRevoke | VoteState::Ended => {
+                return Vec::new();
+            }
         };
-        let awaited = awaited(state, proposal);
-        // A dormant vote is still open, but is not going to pass. Only the members who still approve it are notified,
-        // and only of the objections to it. It stays in view, though, while a running use awaits its correction.
-        let is_dormant =
-            awaited.is_empty() && is_dormant(state, proposal, self.now) && !awaits_correction();
-        if outgrown::can_be_proposed_again(state, proposal)
-            || is_dormant && state.tally(proposal).approving.is_empty()
-        {
+
+        // The members who still approve a lost vote are told of the objections to it, and of nothing else.
+        let approvers = state.tally(vote).approving;
+        if !is_listed && approvers.is_empty() {
             return Vec::new();
         }
 
-        let mut vote = Notice::new(Topic::Vote, "until", event, self.proposed(proposal));
-        vote.at = proposal.deadline;
+        let mut notice = self.about_vote(event);
+        let mut notices = Vec::new();
+        for objection in VoteBrief::of(vote).objections() {
+            notices.push(Notice {
+                key: format!("{OBJECTION}{} {}", vote.id, objection.member),
+                detail: reasons::comment(self.names, objection),
+                audience: Some(approvers.clone()),
+                urgency: if is_listed {
+                    Urgency::Task
+                } else {
+                    Urgency::Information
+                },
+                ..notice.clone().with_topic(Topic::Objection)
+            });
+        }
+        if !is_listed {
+            return notices;
+        }
 
-        let name_of = |node: NodeId| self.names.person(node);
-        let waiting = match listed(awaited.iter().copied().map(name_of)) {
-            Some(names) => format!("Waiting for {names}."),
-            None => "Everybody has voted.".to_owned(),
-        };
-        vote.detail = progress::freeze_status(state, proposal, self.now, self.names)
-            .unwrap_or_else(|| progress::needs(state, self.names, proposal));
-        let brief = VoteBrief::of(proposal);
-        let action = &proposal.content.action;
+        if !notices.is_empty() {
+            notice.disputed_for = approvers;
+        }
+        if vote.content.action.is_stop() {
+            notice.urgency = Urgency::Alarm;
+        }
+        let awaited = awaited(state, vote);
+        notices.extend(self.reminder(vote, &notice, &awaited));
+        notice.audience = Some(awaited);
+        notices.push(notice);
+        notices
+    }
+
+    fn about_vote(&self, event: &Event<'_>) -> Notice {
+        let vote = event.proposal;
+        let mut notice = Notice::new(Topic::Vote, "until", event, self.proposed(vote));
+        notice.at = vote.deadline;
+        notice.detail = progress::needs(self.state, self.names, vote);
+
+        let action = &vote.content.action;
         if action.is_stop() {
             let subject = action.subject().unwrap_or_default();
-            vote.detail += &format!(" {}", reasons::proposed_by(self.names, &subject, &brief));
+            let reason = reasons::proposed_by(self.names, &subject, &VoteBrief::of(vote));
+            notice.detail += &format!(" {reason}");
         }
-        for revocation in crossing::undone_by(state, proposal) {
-            vote.detail += &format!(" It would undo the revocation {}.", revocation.id.short());
-        }
+        notice
+    }
 
-        let mut notices = Vec::new();
-
-        if let Some(stage) = self.reminder_stage(proposal)
-            && !awaited.is_empty()
-        {
-            notices.push(Notice {
-                topic: Topic::Reminder,
-                key: format!("{} {stage}", vote.key),
-                detail: waiting,
-                audience: Some(awaited.clone()),
-                ..vote.clone()
-            });
+    /// Only its proposer is shown such a stop, unless it is for a single grant: that may be a faulty version, which the
+    /// lift has allowed again.
+    fn left_by_lift(&self, event: &Event<'_>) -> Notice {
+        let content = &event.proposal.content;
+        let mut notice = self.about_vote(event);
+        notice.section = Section::LeftByLift;
+        notice.urgency = Urgency::Information;
+        if !is_for_one_grant(&content.action) {
+            notice.audience = Some(vec![content.proposer]);
         }
+        notice
+    }
 
-        for objection in brief.objections() {
-            notices.push(Notice {
-                topic: Topic::Objection,
-                key: format!("{OBJECTION}{} {}", proposal.id, objection.member),
-                detail: reasons::comment(self.names, objection),
-                audience: Some(state.tally(proposal).approving),
-                ..vote.clone()
-            });
-        }
+    /// Whether a lost vote is on a use that goes on running until the vote is corrected.
+    fn awaits_correction(&self, vote: &ProposalState) -> bool {
+        let content = &vote.content;
+        is_running(self.state, &content.action, &content.parameters)
+            && correction_deadline(self.state, vote).is_none()
+    }
 
-        if !is_dormant {
-            vote.audience = Some(awaited);
-            notices.push(vote);
-        }
-        notices
+    fn reminder(&self, vote: &ProposalState, first: &Notice, awaited: &[NodeId]) -> Option<Notice> {
+        let stage = self.reminder_stage(vote)?;
+        let people = listed(awaited.iter().map(|member| self.names.person(*member)))?;
+        Some(Notice {
+            key: format!("{} {stage}", first.key),
+            detail: format!("Waiting for {people}."),
+            audience: Some(awaited.to_vec()),
+            ..first.clone().with_topic(Topic::Reminder)
+        })
     }
 
     /// Reminders are due halfway through a vote, and again on its last day if that is later.
@@ -104,6 +138,7 @@ impl Notifier<'_> {
         let proposal = event.proposal;
         if self.now >= proposal.deadline.saturating_add(RECENT)
             || !outgrown::can_be_proposed_again(self.state, proposal)
+            || self.names.is_cancelled(&proposal.content.action)
         {
             return None;
         }

@@ -1,7 +1,6 @@
 //! *Today* on a server: what waits for the reader, and for everyone.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
@@ -11,12 +10,13 @@ use super::icons::Icon;
 use crate::SettledState;
 use crate::evidence::EvidenceSummary;
 use crate::model::inventory::MAY_BE_RUNNING;
-use crate::model::notices::{Notice, SPARE, Topic};
+use crate::model::notices::{Notice, Remedy, Topic};
 use crate::model::refusals::Refusal;
+use crate::model::sections::{List, Section, Urgency, lists};
 use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
 use crate::pages::{LinkStyle, effect, links, parts, uses};
-use crate::status::{NOTHING_WAITS, StatusItem, StatusSection};
+use crate::status::{NOTHING_WAITS, StatusItem};
 use crate::text::{calendar_distance, distance, escaped, time_between};
 use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
 use crate::wording::effect::Label;
@@ -38,7 +38,8 @@ pub struct Today<'a> {
     /// The member that the reader votes as.
     pub reader: Option<NodeId>,
     pub timeline: &'a Timeline<'a>,
-    pub notices: &'a [Notice],
+    /// The notices that the agenda lists for the reader.
+    pub notices: &'a [&'a Notice],
     pub conflicts: &'a [EvidenceSummary],
     pub unauthorized: &'a [UnauthorizedUse],
     pub unjudged: &'a [UnjudgedCalls],
@@ -56,25 +57,29 @@ pub struct Today<'a> {
     pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
 }
 
-/// The open votes, grouped by the list that shows them.
-#[derive(Default)]
-struct OpenVotes {
-    /// Approved by the reader, and rejected by a colleague.
-    disputed: Vec<ProposalId>,
-    awaiting_reader: Vec<ProposalId>,
-    others: Vec<ProposalId>,
-}
-
 impl Today<'_> {
     /// The page, with its own title.
     pub fn page(&self) -> Markup {
-        let votes = self.open_votes(self.notices);
-        let others = if votes.awaiting_reader.is_empty() {
-            "Open votes"
-        } else {
-            "Other open votes"
-        };
-        let review_all = html! { @if votes.awaiting_reader.len() > 1 { a.link href="/review" { "Review all" } } };
+        let notices = self.notices.iter().map(|it| (it.section(self.reader), *it));
+        let lists = lists(notices);
+        let mut alarms = Vec::new();
+        let mut tasks = Vec::new();
+        let mut own_votes = Vec::new();
+        let mut other_votes = Vec::new();
+        let mut information = Vec::new();
+        for list in &lists {
+            match list.section {
+                Section::Attention | Section::Alarms(_) => alarms.extend(&list.items),
+                Section::OpenVotes => other_votes.push(self.votes(list)),
+                Section::Disputed | Section::YourVotes | Section::ProposeAgain => {
+                    own_votes.push(self.votes(list))
+                }
+                Section::LeftByLift => information.push(self.votes(list)),
+                Section::OtherVersions => information.push(self.other_versions(list)),
+                _ => tasks.extend(&list.items),
+            }
+        }
+
         let beside_title = html! {
             span.soft { (parts::day(self.state.at)) }
             p.propose {
@@ -82,18 +87,13 @@ impl Today<'_> {
                 a.button href="/propose" { (Icon::Plus) "Propose something" }
             }
         };
-        let waiting = html! {
-            (self.votes("A colleague objects to what you approved", &votes.disputed, &html! {}))
-            (self.votes(StatusSection::YOURS, &votes.awaiting_reader, &review_all))
-            (self.to_propose_again())
-            (self.to_prepare())
-            (self.votes(others, &votes.others, &html! {}))
-        };
+        let waiting =
+            html! { (parts::join(own_votes)) (self.to_prepare(&tasks)) (parts::join(other_votes)) };
 
         html! {
             (parts::title("Today", &beside_title))
             (self.local)
-            (self.alerts())
+            (self.alerts(&alarms))
 
             div.columns.today {
                 div {
@@ -102,7 +102,7 @@ impl Today<'_> {
                         p.card { @if self.needs_attention { "Nothing is waiting for a vote." } @else { (NOTHING_WAITS) } }
                     }
                     (waiting)
-                    (self.spare())
+                    (parts::join(information))
                 }
                 aside aria-label="The last 30 days" {
                     (self.unauthorized())
@@ -119,42 +119,14 @@ impl Today<'_> {
         }
     }
 
-    fn open_votes(&self, notices: &[Notice]) -> OpenVotes {
-        let is_for_reader =
-            |notice: &Notice| self.reader.is_some_and(|member| notice.concerns(member));
-        let objections = notices
-            .iter()
-            .filter(|notice| notice.topic == Topic::Objection && is_for_reader(notice));
-        let disputed = BTreeSet::from_iter(objections.map(|notice| notice.proposal_id));
-
-        let mut votes = OpenVotes::default();
-        for notice in notices.iter().filter(|notice| notice.topic == Topic::Vote) {
-            let id = notice.proposal_id;
-            if disputed.contains(&id) {
-                votes.disputed.push(id);
-            } else if is_for_reader(notice) {
-                votes.awaiting_reader.push(id);
-            } else {
-                votes.others.push(id);
-            }
-        }
-
-        votes
-    }
-
     fn card(&self, id: ProposalId) -> Option<Card> {
         let proposal = self.state.proposals.get(id)?;
         let card = Card::of(self.state, self.names, proposal);
         Some(card.with_status((self.unrecorded)(id)).read_by(self.reader))
     }
 
-    fn alerts(&self) -> Markup {
-        let stops = Vec::from_iter(
-            self.not_switched_off
-                .iter()
-                .filter(|stop| stop.needs_attention()),
-        );
-        let alarms = Vec::from_iter(self.notices.iter().filter(|notice| notice.topic.is_alarm()));
+    fn alerts(&self, alarms: &[&Notice]) -> Markup {
+        let stops = self.not_switched_off;
         let running = links::query("/authorizations", [("status", MAY_BE_RUNNING)]);
 
         parts::alerts(&html! {
@@ -197,45 +169,36 @@ impl Today<'_> {
         parts::alert(&text, &button(&switch_off::link(stop), words))
     }
 
-    fn votes(&self, title: &str, ids: &[ProposalId], link: &Markup) -> Markup {
-        let cards = ids.iter().take(MOST).filter_map(|id| self.card(*id));
+    fn votes(&self, list: &List<&Notice>) -> Markup {
+        let count = list.items.len();
+        let has_review = list.section == Section::YourVotes && count > 1;
+        let review_all = html! { @if has_review { a.link href="/review" { "Review all" } } };
+        let rest = match list.section {
+            Section::ProposeAgain => "/proposals",
+            _ => "/proposals?status=open",
+        };
+
         html! {
-            @if !ids.is_empty() {
-                (heading(title, ids.len(), link))
-                div.cards { @for card in cards { (card.row(&html! {})) } }
-                (more(ids.len(), "/proposals?status=open"))
+            (heading(list.heading, count, &review_all))
+            div.cards {
+                @for notice in list.items.iter().take(MOST) {
+                    @if let Some(card) = self.card(notice.proposal_id) { (card.row(&remedies(&notice.remedies))) }
+                }
             }
+            (more(count, rest))
         }
     }
 
-    /// Votes that can no longer pass, although nobody has rejected them.
-    fn to_propose_again(&self) -> Markup {
-        let notices = Vec::from_iter(self.notices.iter().filter(|notice| {
-            let proposal = self.state.proposals.get(notice.proposal_id);
-            notice.topic == Topic::ProposeAgain
-                && proposal
-                    .is_some_and(|proposal| !self.names.is_cancelled(&proposal.content.action))
-        }));
+    fn other_versions(&self, list: &List<&Notice>) -> Markup {
         html! {
-            @if !notices.is_empty() {
-                (heading(Topic::ProposeAgain.heading(), notices.len(), &html! {}))
-                div.cards {
-                    @for notice in notices.iter().take(MOST) {
-                        @if let Some(card) = self.card(notice.proposal_id) { (card.row(&remedies(notice))) }
-                    }
-                }
-                (more(notices.len(), "/proposals"))
-            }
+            (heading(list.heading, list.items.len(), &html! {}))
+            ul.cards { @for notice in list.items.iter().take(MOST) { (self.task(notice)) } }
+            (more(list.items.len(), "/authorizations"))
         }
     }
 
     /// Drafts, approvals that end or start, and reviews.
-    fn to_prepare(&self) -> Markup {
-        let is_task = |notice: &&Notice| {
-            let is_task = notice.topic.is_about_grant() || notice.topic == Topic::RevocationLapsed;
-            is_task && !notice.is_spare && !notice.is_early
-        };
-        let tasks = Vec::from_iter(self.notices.iter().filter(is_task));
+    fn to_prepare(&self, tasks: &[&Notice]) -> Markup {
         let count = self.drafts.len() + tasks.len();
         html! {
             @if count > 0 {
@@ -245,17 +208,6 @@ impl Today<'_> {
                     @for notice in tasks.iter().take(MOST) { (self.task(notice)) }
                 }
                 (more(tasks.len(), "/authorizations?sort=review"))
-            }
-        }
-    }
-
-    fn spare(&self) -> Markup {
-        let spare = Vec::from_iter(self.notices.iter().filter(|it| it.is_spare && !it.is_early));
-        html! {
-            @if !spare.is_empty() {
-                (heading(SPARE, spare.len(), &html! {}))
-                ul.cards { @for notice in spare.iter().take(MOST) { (self.task(notice)) } }
-                (more(spare.len(), "/authorizations"))
             }
         }
     }
@@ -279,7 +231,7 @@ impl Today<'_> {
                         ". " (escaped(&notice.detail))
                     }
                 }
-                (remedies(notice))
+                (remedies(&notice.remedies))
             }
         }
     }
@@ -362,22 +314,31 @@ fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
             small { (escaped(&notice.detail)) @if let Some(reason) = reason { " " (parts::prose(&reason)) } }
         }
     };
-    parts::alert(&text, &remedies(notice))
+    parts::alert(&text, &remedies(&notice.remedies))
 }
 
-/// Alerts that only this server knows about, such as a ballot that the host left out. Each is a label and a sentence.
-pub fn local_alerts(alerts: impl ExactSizeIterator<Item = (&'static str, String)>) -> Markup {
+/// An alert that only this server knows about, such as a ballot that the host left out.
+pub struct LocalAlert {
+    pub sentence: String,
+    pub urgency: Urgency,
+    pub remedies: Vec<Remedy>,
+}
+
+pub fn local_alerts(alerts: impl ExactSizeIterator<Item = LocalAlert>) -> Markup {
     let more = alerts.len().saturating_sub(ALARMS);
     html! {
-        @for (label, sentence) in alerts.take(ALARMS) { p.notice.open.local { strong { (label) } " " (escaped(&sentence)) } }
+        @for alert in alerts.take(ALARMS) {
+            @let tone = if alert.urgency == Urgency::Alarm { "bad" } else { "open" };
+            div class={ "notice local " (tone) } { p { (escaped(&alert.sentence)) } (remedies(&alert.remedies)) }
+        }
         @if more > 0 { p { "And " (more) " more." } }
     }
 }
 
-fn remedies(notice: &Notice) -> Markup {
+fn remedies(all: &[Remedy]) -> Markup {
     html! {
-        @if !notice.remedies.is_empty() {
-            div.remedies { @for remedy in &notice.remedies { (button(&remedy.link, remedy.label)) } }
+        @if !all.is_empty() {
+            div.remedies { @for remedy in all { (button(&remedy.link, remedy.label)) } }
         }
     }
 }

@@ -52,17 +52,16 @@ impl<'a> BallotForm<'a> {
                 .any(|vote| vote.voter.id == signer.node)
         });
 
+        let vote = state.proposals.get(proposal.summary.proposal_id);
         takes_ballots.then(|| Self {
             proposal,
             signing: Signing::new(state, signer),
             voter: signer.map(|signer| signer.node),
-            if_rejected: consequences::of_rejecting(
-                state,
-                &Names::of(state),
-                &proposal.action,
-                &proposal.parameters,
-                state.at,
-            ),
+            if_rejected: vote
+                .and_then(|vote| {
+                    consequences::of_rejecting(state, &Names::of(state), vote, state.at)
+                })
+                .unwrap_or_default(),
         })
     }
 

@@ -10,29 +10,28 @@ use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, FactChange};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
-use crate::model::standing::covers;
+use crate::model::vote_state::VoteState;
 use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
 use crate::text::escaped_lines;
 use crate::wording::consequences;
-use crate::wording::effect::{Effect, Verb};
+use crate::wording::effect::Effect;
+use crate::wording::margin::deciders;
 use crate::wording::model_files::changes;
 use crate::wording::names::Names;
 pub(crate) use crate::wording::objections::objections_first;
 use crate::wording::objections::{Reason, earlier_rejections, reasons};
 pub use crate::wording::objections::{earlier_objections, objections_after};
 use crate::wording::owners::is_question;
-use crate::wording::progress::{self, CANCELLED, OUTGROWN};
+use crate::wording::warnings::Warnings;
 use crate::wording::words::{self, shortened};
-use crate::wording::{rules, shared_model};
+use crate::wording::{progress, rules, thresholds};
 use althing::Digest;
 use althing::model_files::{ModelFiles, ProposedFiles};
-use althing::plan::outgrown;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, NodeId, Timestamp};
-pub use warnings::Warning;
-pub(crate) use warnings::{Concern, Emphasis};
+use althing::{Decision, NodeId, ProposalKind, Timestamp};
+pub(crate) use warnings::Emphasis;
 
 /// The maximum length of a reason on a card in a list. The proposal's page has the full text.
 const BRIEF_CHARS: usize = 280;
@@ -53,31 +52,25 @@ pub struct Card {
     pub outline: Effect,
     /// The approved facts that the proposal changes.
     pub changes: Vec<FactChange>,
-    /// What stops if the proposal passes, or what keeps running because it failed.
-    pub consequences: Vec<String>,
-    /// What rejecting will do. `None` once the vote has ended.
+    /// What keeps running because the proposal failed, or what took its place.
+    pub aftermath: Option<String>,
+    /// What a member who rejects it might not expect.
     pub if_rejected: Option<String>,
-    /// What happens if nobody else votes. `None` once the vote has ended.
-    pub outlook: Option<String>,
+    /// What the vote still needs. `None` once it has ended.
+    pub progress: Option<String>,
+    /// Whether `progress` has to stand out, because the reader may wrongly assume that the vote will have its effect.
+    is_held_up: bool,
+    pub warnings: Warnings,
     /// The files behind the digests that the proposal approves.
     pub model_files: Vec<ModelFiles>,
     /// How each folder differs from the one that it follows.
     pub file_changes: BTreeMap<Digest, String>,
-    /// The other uses that software can't tell from this one.
-    overlaps: Vec<String>,
-    /// The warnings that are shown on the ballot, but not in lists.
-    added_warnings: Vec<Warning>,
     /// What each of the vote's rules requires. Empty once the vote has ended.
     pub(super) rules: Vec<String>,
     needed: u64,
-    /// The approving weight that ends the vote at once, if any does.
-    decisive: Option<u64>,
-    /// What is holding up the vote, or who can decide it.
-    status: Option<String>,
-    /// Whether `status` says that the reader's vote can decide the proposal.
+    /// The members whose single approval would pass it at once.
+    deciders: Vec<NodeId>,
     is_up_to_reader: bool,
-    /// The rank of `consequences` among the warnings.
-    gravity: Concern,
     reasons: Vec<Reason>,
     now: Timestamp,
     link: String,
@@ -93,48 +86,30 @@ impl Card {
 
         view.summary.preview = words::for_board(
             state,
-            names,
             action,
             view.summary.preview,
             view.summary.total_weight,
         );
         view.summary.title = words::title_of(names, &proposal.content);
 
-        let mut consequences =
-            Vec::from_iter(consequences::of_failure(state, names, proposal, state.at));
         let mut if_rejected = None;
-        let mut outlook = None;
         let mut rules = Vec::new();
         if proposal.ended.is_none() {
-            consequences =
-                consequences::of_passing(state, names, state.denials.as_ref(), proposal, state.at);
-            consequences.extend(consequences::of_the_past(state, names, action));
-            if_rejected = Some(consequences::of_rejecting(
-                state,
-                names,
-                action,
-                &proposal.content.parameters,
-                state.at,
-            ));
-            outlook = Some(progress::outlook(state, names, proposal));
-            rules.extend(
-                progress::rules_of(state, proposal)
-                    .iter()
-                    .map(|rule| rules::needs(state, rule)),
-            );
+            if_rejected = consequences::of_rejecting(state, names, proposal, state.at);
+            for rule in thresholds::rules_of(state, proposal) {
+                rules.push(rules::needs(state, &rule));
+            }
         }
-        if let Some(displaced) = consequences::of_correction(state, names, proposal) {
-            consequences = vec![displaced];
-        }
+        let is_freeze = action.kind() == ProposalKind::EmergencyFreeze;
+
         let summary = &mut view.summary;
-        let (approving, needed, decisive) = progress::shown_count(
+        let (approving, needed, _) = thresholds::shown_count(
             state,
             proposal,
             summary.approve_weight,
             summary.total_weight,
         );
         summary.approve_weight = approving;
-        let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
 
         let model_files = ProposedFiles::of(state, action, &proposal.content.parameters).files;
         let file_changes = model_files
@@ -146,29 +121,24 @@ impl Card {
 
         let mut all_reasons = earlier_rejections(state, names, proposal);
         all_reasons.extend(reasons(&|node| names.voter(proposal.id, node), proposal));
-        let outline = Effect::of(state, names, proposal);
 
         Self {
             heading: view.summary.title.clone(),
             has_suggested_title: words::has_suggested_title(names, &proposal.content),
-            gravity: gravity(state, action),
             effect: words::effect(state, names, proposal),
-            overlaps: overlaps(state, names, proposal, outline.verb),
-            added_warnings: Vec::new(),
             rules,
-            outline,
+            outline: Effect::of(state, names, proposal),
             changes: changed_facts(state, proposal),
-            consequences,
+            aftermath: consequences::of_correction(state, names, proposal)
+                .or_else(|| consequences::of_failure(state, names, proposal, state.at)),
             if_rejected,
-            outlook,
+            progress: progress::next_step(state, names, proposal),
+            is_held_up: is_freeze || !VoteState::of(state, proposal).is_waiting(),
+            warnings: Warnings::of_vote(state, names, proposal),
             model_files,
             file_changes,
             needed,
-            decisive,
-            status: progress::freeze_status(state, proposal, state.at, names)
-                .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
-                .or_else(|| outgrown::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
-                .or_else(|| progress::caveat(state, names, proposal)),
+            deciders: deciders(state, proposal),
             is_up_to_reader: false,
             reasons: all_reasons,
             now: state.at,
@@ -177,38 +147,25 @@ impl Card {
         }
     }
 
-    /// Replaces the status, if `status` is given. A server may know more than the ledger shows.
+    /// Replaces the progress, if a server knows more than the ledger shows.
     pub fn with_status(mut self, status: Option<String>) -> Self {
-        self.status = status.or(self.status);
+        if status.is_some() {
+            self.progress = status;
+            self.is_held_up = true;
+            self.deciders.clear();
+        }
         self
     }
 
-    /// The card with further warnings for its ballot.
-    pub fn with_warnings(mut self, warnings: Vec<Warning>) -> Self {
-        self.added_warnings.extend(warnings);
+    /// Adds the warnings that depend on the reader or on this installation.
+    pub fn with_warnings(mut self, warnings: Warnings) -> Self {
+        self.warnings.append(warnings);
         self
     }
 
-    /// Every warning of its ballot, in no particular order.
-    fn all_warnings(&self) -> Vec<Warning> {
-        let mut found = self.added_warnings.clone();
-        if !self.is_up_to_reader {
-            found.extend(Concern::NotInEffect.warnings(self.status.clone()));
-        }
-        if !self.has_notes_in_head() {
-            found.extend(Concern::Reach.warnings(self.outline.notes.clone()));
-        }
-        found.extend(self.gravity.warnings(self.consequences.clone()));
-        found.extend(Concern::Mistake.warnings(self.view.summary.preview.warnings.clone()));
-        found.extend(Concern::Overlap.warnings(self.overlaps.clone()));
-        found
-    }
-
-    /// Whether the effect's notes are shown in the card's header, rather than among the warnings, which may be
-    /// collapsed. For a freeze of a system with several uses, the heading is only an identifier, so voters need the
-    /// notes to see which uses would stop.
-    fn has_notes_in_head(&self) -> bool {
-        self.outline.verb == Verb::Freeze
+    /// What is holding up the vote.
+    fn obstacle(&self) -> Option<&String> {
+        self.progress.as_ref().filter(|_| self.is_held_up)
     }
 
     /// Replaces the card's link. Use this for a proposal that is not recorded yet, and so has no page of its own.
@@ -218,22 +175,7 @@ impl Card {
 
     /// The card for one member, who is told if the decision is up to them.
     pub fn read_by(mut self, member: Option<NodeId>) -> Self {
-        let own = self
-            .view
-            .votes
-            .iter()
-            .find(|vote| Some(vote.voter.id) == member && vote.is_awaited);
-        let approving =
-            own.map(|own| self.view.summary.approve_weight + own.weight.min(own.weight_now));
-
-        if self.status.is_none()
-            && self.view.can_pass
-            && self.decisive.is_some()
-            && approving >= self.decisive
-        {
-            self.status = Some("your approving vote can decide it".to_owned());
-            self.is_up_to_reader = true;
-        }
+        self.is_up_to_reader = member.is_some_and(|member| self.deciders.contains(&member));
         self
     }
 
@@ -245,10 +187,10 @@ impl Card {
     }
 
     /// Whether the proposal may be approved in bulk, unread. That excludes changes to members or the policy, and
-    /// proposals with a question, an objection or a consequence to warn of, such as an earlier stop.
+    /// proposals with a question, an objection or a warning that must be read.
     pub fn allows_bulk_approval(&self) -> bool {
         self.view.action.matter() != Matter::Order
-            && self.consequences.is_empty()
+            && !self.warnings.must_be_read()
             && self.reasons.iter().all(|reason| {
                 reason.decision != Decision::Reject && !is_question(reason.decision, &reason.text)
             })
@@ -319,7 +261,9 @@ impl Card {
     /// Explains why the vote is still open although it has enough approvals. `None` if it has too few, or has ended.
     pub(super) fn why_still_open(&self) -> Option<&str> {
         let has_enough = self.view.summary.approve_weight >= self.needed;
-        self.outlook.as_deref().filter(|_| has_enough)
+        self.progress
+            .as_deref()
+            .filter(|_| has_enough && !self.is_held_up)
     }
 
     /// The card as plain text, for mail.
@@ -332,7 +276,10 @@ impl Card {
 
         lines.extend(self.changes.iter().map(ToString::to_string));
         lines.extend(self.conditions());
-        lines.extend(self.consequences.iter().cloned());
+        for warning in self.warnings.important() {
+            lines.push(format!("Warning: {}", warning.text));
+        }
+        lines.extend(self.aftermath.clone());
         lines.extend(self.why().map(|why| format!("Why: {why}")));
 
         lines.push(match summary.ended_at {
@@ -349,7 +296,7 @@ impl Card {
             ),
         });
 
-        lines.extend(self.status.clone().or_else(|| self.outlook.clone()));
+        lines.extend(self.progress.clone());
         lines.extend(self.if_rejected.clone());
         lines.extend(
             self.reasons
@@ -362,40 +309,5 @@ impl Card {
             .iter()
             .map(|line| escaped_lines(line).join("\n    ") + "\n")
             .collect()
-    }
-}
-
-fn overlaps(
-    state: &SettledState<'_>,
-    names: &Names<'_>,
-    vote: &ProposalState,
-    verb: Verb,
-) -> Vec<String> {
-    if verb.keeps_terms() {
-        return Vec::new();
-    }
-
-    let (action, parameters) = (&vote.content.action, &vote.content.parameters);
-    let found = [
-        shared_model::overlap(state, names, action, parameters, Some(vote)),
-        shared_model::overlap_with_open_votes(state, names, action, parameters, Some(vote)),
-    ];
-    Vec::from_iter(
-        found
-            .into_iter()
-            .flatten()
-            .map(|text| text.trim().to_owned()),
-    )
-}
-
-fn gravity(state: &SettledState<'_>, action: &Action) -> Concern {
-    let Some((_, terms)) = action.grants() else {
-        return Concern::Consequence;
-    };
-    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
-    if replaced.all(|old| covers(&terms.scope, &old.terms.scope)) {
-        Concern::Consequence
-    } else {
-        Concern::Outage
     }
 }

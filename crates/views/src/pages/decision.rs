@@ -266,7 +266,7 @@ fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
 fn everyday_rules(card: &Card) -> Markup {
     let rules = html! {
         ul.plain { @for rule in &card.rules { li { (escaped(rule)) } } }
-        @if let (Some(outlook), None) = (&card.outlook, card.why_still_open()) { p { (escaped(outlook)) } }
+        @if let (Some(progress), None) = (&card.progress, card.why_still_open()) { p { (escaped(progress)) } }
     };
     parts::folded("Rules of this vote", &rules)
 }

@@ -10,10 +10,10 @@ use crate::forms::{NARROWS, ProposalForm, invitation};
 use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
 use crate::model::system_uses::UseIndex;
-use crate::wording::consequences;
 use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
 use crate::wording::rules::needs;
+use crate::wording::warnings::Warnings;
 use crate::wording::words;
 use althing::guards::{Hazard, gives_way};
 use althing::ledger::signing::ProposalDraft;
@@ -122,7 +122,7 @@ impl<'a> ProposalDesk<'a> {
 
             let described = describe_with(state, names, draft, |names| {
                 let mut warnings = WordedPlan::of(&plan, state, names).warnings;
-                warnings.extend(consequences::of_the_past(state, names, &draft.action));
+                warnings.add_history(state, names, &draft.action);
                 warnings
             });
             Ok(CheckedDraft::of(state, draft, described, signing))
@@ -196,10 +196,7 @@ pub fn describe(
     draft: &ProposalDraft,
 ) -> (Preview, Markup) {
     describe_with(state, known, draft, |names| {
-        let mut warnings = state.preview(&draft.action).warnings;
-        let local = state.denials.as_ref();
-        warnings.extend(consequences::of_draft(state, names, local, draft, state.at));
-        warnings
+        Warnings::of_draft(state, names, draft)
     })
 }
 
@@ -208,7 +205,7 @@ fn describe_with(
     state: &SettledState<'_>,
     known: &Names<'_>,
     draft: &ProposalDraft,
-    warnings: impl FnOnce(&Names<'_>) -> Vec<String>,
+    warnings: impl FnOnce(&Names<'_>) -> Warnings,
 ) -> (Preview, Markup) {
     let mut preview = state.preview(&draft.action);
 
@@ -223,14 +220,8 @@ fn describe_with(
     let terms = std::mem::take(&mut preview.sentence);
     preview.sentence = words::drafted(state, &names, &draft.action, &draft.parameters);
 
-    preview.warnings = warnings(&names);
-    let preview = words::for_board(
-        state,
-        &names,
-        &draft.action,
-        preview,
-        state.members.total_weight(),
-    );
+    preview.warnings = warnings(&names).texts();
+    let preview = words::for_board(state, &draft.action, preview, state.members.total_weight());
     let case = html! {
         (decision::fact_changes(&changes.unwrap_or_default()))
         (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::links::{LinkStyle, NavItem};
 use super::{parts, uses};
 use crate::model::refusals::Refusal;
+use crate::model::sections::Section;
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use crate::text::{distance, escaped};
 use crate::wording::{refusals, words};
@@ -16,17 +17,11 @@ const MOST: usize = 20;
 /// The page.
 #[must_use]
 pub fn page(status: &StatusView, links: LinkStyle) -> Markup {
-    page_with(status, &status.sections(), links)
-}
-
-/// The page, with sections from [`StatusView::sections_in`].
-#[doc(hidden)]
-#[must_use]
-pub fn page_with(status: &StatusView, sections: &[StatusSection], links: LinkStyle) -> Markup {
+    let sections = status.sections();
     html! {
         @if sections.is_empty() { p { (NOTHING_WAITS) } }
-        @for section in sections {
-            h3.label { (section.title) @if [StatusSection::UNAUTHORIZED, StatusSection::DECIDED].contains(&section.title) { " (last 30 days)" } }
+        @for section in &sections {
+            h3.label { (section.title) @if [StatusSection::UNAUTHORIZED, Section::Decided.heading()].contains(&section.title) { " (last 30 days)" } }
             @if section.title == StatusSection::UNAUTHORIZED { (uses::denied(status.at, &status.unauthorized)) }
             (list(section, status.at, links))
         }

@@ -4,8 +4,8 @@ use crate::SettledState;
 use crate::links::LinkStyle;
 use crate::model::notices::{Notice, Topic};
 use crate::status::{StatusItem, StatusSubject};
-use crate::wording::consequences;
 use crate::wording::names::Names;
+use crate::wording::warnings::Warnings;
 
 impl Notice {
     pub fn link(&self) -> String {
@@ -31,10 +31,8 @@ impl Notice {
             _ => false,
         };
         if is_about_vote && let Some(vote) = state.proposals.get(self.proposal_id) {
-            for warning in
-                consequences::of_passing(state, names, state.denials.as_ref(), vote, state.at)
-            {
-                notice.detail += &format!(" {warning}");
+            for warning in Warnings::of_vote(state, names, vote).important() {
+                notice.detail += &format!(" {}", warning.text);
             }
         }
         notice

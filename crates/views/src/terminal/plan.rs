@@ -3,13 +3,13 @@
 use super::files::first_files;
 use super::{Detail, changes, effect, effect_of, quotes};
 use crate::layout::{self, Column, Table, Text, bold, dim, escaped, green, red, yellow};
+use crate::model::voters::would_pass;
 use crate::wording::afterwards::Afterwards;
 use crate::wording::names::{Names, with_token};
 use crate::wording::objections::earlier_objections;
-use crate::wording::plan::{WordedPlan, other_vote};
+use crate::wording::plan::{WordedPlan, other_vote, vote_of};
 use althing::authorization::VoteBrief;
 use althing::plan::{Plan, PlanStep, Prospect, Purpose, StatementDraft, Wish};
-use althing::rules::state::ProposalState;
 use althing::{Decision, State};
 
 /// Whether a plan says how many approvals its vote would still need.
@@ -44,17 +44,13 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text
     }
     text.append(other_votes(&worded, state, names));
 
-    for warning in &worded.warnings {
-        text.warning(escaped(warning));
+    for warning in worded.warnings.iter() {
+        text.warning(escaped(&warning.text));
     }
     for hint in worded.shown_hints() {
         text.indented(Text::of(escaped(hint)));
     }
     text
-}
-
-fn vote_of<'a>(step: &PlanStep, state: &'a State) -> Option<&'a ProposalState> {
-    state.proposals.get(step.vote.as_ref()?.proposal)
 }
 
 fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
@@ -185,9 +181,9 @@ pub fn afterwards(list: &Afterwards) -> Text {
 
 /// Whether a step's approval is the one that lets its vote pass at the deadline.
 fn tips_the_vote(step: &PlanStep, state: &State) -> bool {
-    let passes = |prospect: &Prospect| matches!(prospect, Prospect::PassesAtDeadline { .. });
-    let passed_before = vote_of(step, state).is_some_and(|vote| passes(&Prospect::of(state, vote)));
-    step.decision() == Some(Decision::Approve) && passes(&step.prospect) && !passed_before
+    let passes = matches!(step.prospect, Prospect::PassesAtDeadline { .. });
+    let passed_before = vote_of(step, state).is_some_and(|vote| would_pass(state, vote));
+    step.decision() == Some(Decision::Approve) && passes && !passed_before
 }
 
 /// Lists the other open votes that the warnings and the extra signatures mention only by id.

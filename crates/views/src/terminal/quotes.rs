@@ -103,6 +103,13 @@ pub fn debate(
 /// An earlier decision against an action's subject, with the winning side's reason.
 pub fn past(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> Text {
     let mut text = Text::of(escaped(&past_heading(names, action, vote)) + ".");
+    text.append(past_reason(names, action, vote));
+    text
+}
+
+/// The winning side's reason for an earlier decision.
+pub(super) fn past_reason(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> Text {
+    let mut text = Text::new();
     let is_rejected = vote.status == ProposalStatus::Rejected;
 
     if let Some(words) = prevailing_reason(vote) {

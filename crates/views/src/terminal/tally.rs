@@ -2,7 +2,7 @@
 
 use crate::layout::{Column, Table, Text, escaped, plural};
 use crate::proposals::ProposalView;
-use crate::wording::progress;
+use crate::wording::thresholds;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
 use althing::{Decision, NodeId, State};
@@ -42,7 +42,7 @@ pub fn requirements(state: &State, vote: &ProposalState) -> Text {
     };
     let vote = state.proposals.get(vote.id).unwrap_or(vote);
     let tally = state.tally(vote);
-    let rules = progress::rules_of(state, vote);
+    let rules = thresholds::rules_of(state, vote);
     // A role counts only if the member had it at the opening and still has it.
     let holds = |node: NodeId, role: &Slug| {
         let then = vote.electorate.get(&node);
@@ -90,7 +90,7 @@ pub fn requirements(state: &State, vote: &ProposalState) -> Text {
 
     let mut text = Text::new();
     text.table(table);
-    if let Some(note) = progress::total_note(state, vote, tally.total) {
+    if let Some(note) = thresholds::total_note(state, vote, tally.total) {
         text.line(note);
     }
     if rules.iter().any(|rule| rule.runs_in_full) {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::cards::{propose, vote};
 use super::{approve, propose_as, settled};
 use crate::pages::board::running::{Process, running};
-use crate::pages::board::voting::{LocalFacts, review_card, warnings};
+use crate::pages::board::voting::{LocalFacts, local_warnings, review_card};
 use crate::pages::card::Card;
 use crate::pages::decision::{Extras, page};
 use crate::wording::names::Names;
@@ -24,11 +24,10 @@ const LOCAL_WARNING: &str = "The cluster would halt.";
 fn card(group: &TestGroup, names: &Names<'_>, id: ProposalId) -> Card {
     let (state, proposal) = (settled(group), group.proposal(id));
     let local = LocalFacts {
-        unrecorded: None,
         cluster_warning: Some(LOCAL_WARNING.to_owned()),
         is_blocked: true,
     };
-    Card::of(&state, names, proposal).with_warnings(warnings(&state, names, proposal, local))
+    Card::of(&state, names, proposal).with_warnings(local_warnings(&state, names, proposal, local))
 }
 
 fn ballot(card: &Card, running: Markup) -> String {
@@ -171,7 +170,6 @@ fn every_kind_of_ballot_has_its_reason_and_then_one_box() {
 fn the_box_has_the_warning_that_matters_most() {
     for (action, expected) in [
         (actions::freeze("gpt", 3), "Not frozen yet."),
-        (actions::revoke("gpt"), "This applies to every use of it"),
         (actions::authorize("other"), LOCAL_WARNING),
     ] {
         let (mut group, _) = board();
@@ -180,6 +178,12 @@ fn the_box_has_the_warning_that_matters_most() {
         let text = page[boxes(&page)[0]..].split_once('>').unwrap().1;
         assert!(text.starts_with(expected), "{text}");
     }
+
+    // The uses that a stop ends are part of its effect, which is never folded away.
+    let (mut group, _) = board();
+    let id = group.propose(0, actions::revoke("gpt"));
+    let page = page_of(&group, id);
+    assert!(page[..boxes(&page)[0]].contains("This applies to every use of it"));
 }
 
 #[test]
@@ -236,7 +240,10 @@ fn a_board_without_software_hears_nothing_of_callers_and_requests() {
             page.contains("does not count or add up max_letters"),
             "{page}"
         );
-        assert_eq!(page.contains("the caller states"), has_software, "{page}");
+        assert!(
+            !page.contains("caller") && !page.contains("one request"),
+            "{page}"
+        );
     }
 }
 
@@ -280,7 +287,7 @@ fn a_policy_s_ballot_shows_only_what_changes_in_everyday_words() {
     let page = page_of(&group, id);
     let (shown, _) = page.split_once("Signed terms").unwrap();
     assert!(
-        shown.contains("it has no effect") && shown.contains("veto on every approval"),
+        shown.contains("no effect") && shown.contains("veto on every proposal"),
         "{shown}"
     );
     for term in [

@@ -9,10 +9,10 @@ use super::approve;
 use crate::forms::ProposalForm;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
-use crate::wording::consequences::of_draft;
 use crate::wording::inventory_csv::csv;
-use crate::wording::progress::{freeze_status, thresholds};
-use crate::wording::warnings::of_terms;
+use crate::wording::progress::needs;
+use crate::wording::thresholds::thresholds;
+use crate::wording::warnings::{Warnings, background};
 
 fn form(kind: ProposalKind, fields: &[(&str, &str)]) -> ProposalForm {
     let fields = fields.iter().chain(&[("title", "A title")]);
@@ -28,28 +28,23 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     group.pass(&[0, 1], actions::freeze("first", 1));
     let freeze = group.propose(2, actions::freeze("second", 1));
     let status = |group: &TestGroup| {
-        freeze_status(
+        needs(
             &super::settled(group),
-            group.proposal(freeze),
-            group.now,
             &Names::of(&group.state),
+            group.proposal(freeze),
         )
     };
     approve(&mut group, &[2], freeze);
     assert_eq!(
-        status(&group).unwrap(),
+        status(&group),
         "Not frozen yet. Needs one more approval, from member-3 or member-4."
     );
     // With one more, member-1 would complete a majority.
     approve(&mut group, &[0], freeze);
-    assert!(
-        status(&group)
-            .unwrap()
-            .ends_with("from member-1, member-3 or member-4.")
-    );
+    assert!(status(&group).ends_with("from member-1, member-3 or member-4."));
     approve(&mut group, &[1], freeze);
-    assert_eq!(status(&group), None);
-    let rule = of_terms(
+    assert_eq!(status(&group), "This is already decided.");
+    let rule = background(
         &group.state,
         &Names::of(&group.state),
         &actions::freeze("third", 1),
@@ -72,13 +67,11 @@ fn a_freeze_tells_of_a_new_members_twin_that_is_in_force() {
     let second = group.propose(6, actions::freeze("triage", 1));
     approve(&mut group, &[6, 1], second);
     let status = |group: &TestGroup, id| {
-        freeze_status(
+        needs(
             &super::settled(group),
-            group.proposal(id),
-            group.now,
             &Names::of(&group.state),
+            group.proposal(id),
         )
-        .unwrap()
     };
     assert!(status(&group, first).starts_with("Not frozen yet"));
     approve(&mut group, &[0], second);
@@ -165,7 +158,10 @@ fn revoking_an_agent_as_a_model_warns_that_it_keeps_its_grant() {
     let warned = |kind| {
         let draft = form(kind, &[("subject", "urn:agent:porter")]).draft();
         let names = crate::wording::names::Names::of(&group.state);
-        of_draft(&group.state, &names, None, &draft.unwrap(), group.now).pop()
+        Warnings::of_draft(&super::settled(&group), &names, &draft.unwrap())
+            .texts()
+            .into_iter()
+            .next()
     };
     assert_eq!(
         warned(ProposalKind::RevokeModel).unwrap(),

@@ -64,7 +64,7 @@ pub(super) fn today(group: &TestGroup) -> String {
         names: &names,
         reader: Some(group.id(1)),
         timeline: &timeline,
-        notices: &notices,
+        notices: &Vec::from_iter(notices.iter().filter(|it| it.is_listed())),
         conflicts: &[],
         unauthorized: &[],
         unjudged: &[],
@@ -277,7 +277,7 @@ fn the_needed_approvals_grow_with_the_rejections() {
         assert!(text.contains(expected), "{text}");
     }
     let is_close = |group: &TestGroup| {
-        crate::wording::progress::has_enough_approvals(&group.state, group.proposal(vote))
+        crate::wording::thresholds::has_enough_approvals(&group.state, group.proposal(vote))
     };
     assert!(!is_close(&group));
     approve(&mut group, &[4], vote);

@@ -12,10 +12,10 @@ use crate::model::review::Conclusion;
 use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
 use crate::pages::{self, story::Story};
-use crate::wording::consequences::of_the_past;
 use crate::wording::effect::Verb;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
+use crate::wording::warnings::Warnings;
 use crate::wording::words;
 
 fn request(group: &mut TestGroup, facts: Value) -> ProposalId {
@@ -85,7 +85,7 @@ fn a_corrected_request_takes_the_place_of_the_lost_one() {
     assert!(!mail(&group, lost).contains("has rejected"));
 
     let (state, names) = (settled(&group), Names::of(&group.state));
-    assert!(of_the_past(&state, &names, &actions::authorize("gpt")).is_empty());
+    assert!(history(&group).is_empty());
 
     let subject = actions::model("gpt");
     let timeline = Timeline::for_system(&state, &subject);
@@ -117,8 +117,7 @@ fn a_rejection_is_dated_by_the_close_of_its_vote_everywhere() {
     assert_eq!(ending(&group), lost_at);
     assert_eq!(card(&group, id).view.summary.ended_at, Some(lost_at));
 
-    let names = Names::of(&group.state);
-    let warnings = of_the_past(&group.state, &names, &actions::authorize("gpt"));
+    let warnings = history(&group);
     assert!(warnings[0].contains(&words::day(lost_at)), "{warnings:?}");
 }
 
@@ -213,4 +212,15 @@ fn the_review_page_offers_what_the_guards_accept() {
         let draft = form.unwrap().draft_in(&state).unwrap();
         assert_eq!(pages::propose::check(&state, &draft, None).is_ok(), is_free);
     }
+}
+
+/// What a new proposal for the model is told of its past.
+fn history(group: &TestGroup) -> Vec<String> {
+    let mut warnings = Warnings::default();
+    warnings.add_history(
+        &group.state,
+        &Names::of(&group.state),
+        &actions::authorize("gpt"),
+    );
+    warnings.texts()
 }

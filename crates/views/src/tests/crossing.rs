@@ -7,6 +7,7 @@ use althing::{Action, Decision};
 use super::cards::{card, today, vote};
 use super::{approve, settled};
 use crate::model::notices::{Notice, Topic};
+use crate::model::sections::Section;
 use crate::model::timeline::Timeline;
 use crate::wording::names::Names;
 use crate::wording::objections::objections_after;
@@ -19,7 +20,8 @@ fn with_approved_model() -> TestGroup {
 
 fn notice(group: &TestGroup, topic: Topic) -> Option<Notice> {
     let notices = Timeline::for_notices(&settled(group)).notices(&Names::of(&group.state));
-    notices.into_iter().find(|notice| notice.topic == topic)
+    let found = notices.iter().find(|notice| notice.topic == topic)?;
+    Some(found.with_warnings(&settled(group), &Names::of(&group.state)))
 }
 
 /// The members who get a notice of this topic.
@@ -136,7 +138,8 @@ fn split_votes_get_one_notice_and_none_after_a_lift() {
     group.pass(&[0, 1], actions::freeze("fraud", 3));
     group.pass(&[0, 1, 2], Action::LiftFreeze { target });
     assert!(notice(&group, Topic::FreezeInstead).is_none());
-    assert!(notice(&group, Topic::Vote).is_none());
+    let leftover = notice(&group, Topic::Vote).unwrap();
+    assert_eq!(leftover.section(None), Section::LeftByLift);
     group.wait_days(2);
     assert!(notice(&group, Topic::RevocationUnopposed).is_none());
 }

@@ -190,7 +190,7 @@ fn a_board_with_only_passkeys_asks_no_member_for_a_confirmation() {
     assert!(lacks_confirmation(&silent, false));
     assert_eq!(
         confirmations(&names, &silent),
-        "no confirmation from the board's server"
+        "stopped at 0 of 1 member; no confirmation from the board's server"
     );
     assert!(!lacks_confirmation(&board(Outcome::Stopped, 1), false));
     assert!(lacks_confirmation(&board(Outcome::StillRunning, 1), true));

@@ -65,8 +65,7 @@ fn a_running_use_ends_only_when_its_lost_vote_closes() {
     let warns = |id| {
         card(&group, id)
             .if_rejected
-            .unwrap()
-            .contains("switch it off")
+            .is_some_and(|it| it.contains("switch it off"))
     };
     assert_eq!([warns(running), warns(planned)], [true, false]);
 
@@ -126,7 +125,7 @@ fn a_lost_vote_on_a_running_use_stays_in_view_until_it_is_corrected_or_closes() 
         reject(&mut group, lost);
         reject(&mut group, planned);
         assert_eq!(listed(&group), [lost]);
-        assert!(today(&group).contains("pass as it is"));
+        assert!(today(&group).contains("Too many members reject it"));
 
         let corrected = request(&mut group, "Scribe", "Wards");
         assert_eq!(listed(&group), [corrected]);

@@ -39,7 +39,7 @@ fn overtaken_revocation() -> (TestGroup, ProposalId, GrantId) {
 }
 
 #[test]
-fn approvers_who_did_not_end_a_vote_get_the_command_that_proposes_it_again() {
+fn the_approvers_of_a_lost_vote_are_told_until_it_is_proposed_again() {
     let (mut group, revocation, renewal) = overtaken_revocation();
     let [notice] = &notices(&group, revocation)[..] else {
         panic!("expected one notice");
@@ -47,9 +47,7 @@ fn approvers_who_did_not_end_a_vote_get_the_command_that_proposes_it_again() {
     assert_eq!(notice.topic, Topic::ProposeAgain);
     assert!(notice.remedies.is_empty());
     let told = (0..5).filter(|member| notice.is_shown_to(Some(group.id(*member))));
-    assert_eq!(Vec::from_iter(told), [0]);
-    let command = format!("--grant {} --title TEXT --approve", renewal.short());
-    assert!(notice.detail.ends_with(&command), "{}", notice.detail);
+    assert_eq!(Vec::from_iter(told), [0, 1]);
 
     group.propose(0, revoke_grant(renewal));
     assert!(notices(&group, revocation).is_empty());

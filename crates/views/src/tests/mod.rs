@@ -27,7 +27,11 @@ use althing::testing::TestGroup;
 use althing::{Action, Command, Decision, ProposalId};
 
 use crate::SettledState;
+use crate::model::timeline::Timeline;
 use crate::proposals::ProposalView;
+use crate::status::{StatusSection, StatusView};
+use crate::wording::names::Names;
+use crate::wording::warnings::Warnings;
 
 /// A group as it is now.
 fn settled(group: &TestGroup) -> SettledState<'_> {
@@ -60,4 +64,23 @@ fn propose_as(group: &mut TestGroup, action: Action, title: &str, description: &
 fn contradict(group: &mut TestGroup, member: usize, on: ProposalId) {
     let found = group.contradiction(member, on);
     group.submit(&Command::Accuse(Box::new(found))).unwrap();
+}
+
+/// The warnings that a list shows with an open vote.
+fn warnings_in_list(group: &TestGroup, id: ProposalId) -> Vec<String> {
+    let warnings = Warnings::of_vote(
+        &settled(group),
+        &Names::of(&group.state),
+        group.proposal(id),
+    );
+    warnings.important().map(|it| it.text.clone()).collect()
+}
+
+/// The sections of the feed.
+fn sections(group: &TestGroup, status: &StatusView) -> Vec<StatusSection> {
+    let state = settled(group);
+    let names = Names::of(&group.state);
+    let mut notices = Timeline::for_notices(&state).notices(&names);
+    notices.retain(|notice| notice.is_listed());
+    status.sections_with(&state, &names, &notices)
 }

@@ -16,7 +16,6 @@ use crate::pages::{LinkStyle, today};
 use crate::search::search;
 use crate::status::StatusView;
 use crate::uses::UnauthorizedUse;
-use crate::wording::names::Names;
 
 #[test]
 fn a_member_sees_what_waits_for_its_vote() {
@@ -270,16 +269,17 @@ fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
 #[test]
 fn an_open_freeze_says_that_it_is_not_in_force() {
     let mut group = TestGroup::of(&[1, 1, 1]);
+    group.pass(&[0, 1], actions::authorize("fast"));
     let freeze = group.propose(0, actions::freeze("fast", 1));
     approve(&mut group, &[0], freeze);
     let state = settled(&group);
     let status = StatusView::of(&state, None, None);
-    let sections = status.sections_in(&state, &Names::of(&group.state));
+    let sections = super::sections(&group, &status);
     let line = "Not frozen yet. Needs one more approval, from member-1 or member-2. \
         Proposed by member-0: “emergency-freeze”";
     assert_eq!(sections[0].items[0].remark, line);
-    let page = today::page_with(&status, &sections, LinkStyle::Paths).into_string();
-    assert!(page.contains(line), "{page}");
+    let feed = atom(&status, &group.state);
+    assert!(feed.contains(line), "{feed}");
 }
 
 #[test]
@@ -311,7 +311,7 @@ fn every_front_says_the_same_of_the_same_things() {
         },
     );
     let status = StatusView::of(&state, Some(group.id(0)), None).with_uses(&state, Ok(&uses));
-    let sections = status.sections_in(&state, &Names::of(&group.state));
+    let sections = super::sections(&group, &status);
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [
         "Frozen",
@@ -322,7 +322,7 @@ fn every_front_says_the_same_of_the_same_things() {
         "Recently decided",
     ];
     assert_eq!(titles, expected);
-    let page = today::page_with(&status, &sections, LinkStyle::Paths).into_string();
+    let page = today::page(&status, LinkStyle::Paths).into_string();
     let feed = atom(&status, &group.state);
     let calendar = calendar(&status, &group.state);
     let lines = calendar.split_terminator("\r\n");
@@ -335,11 +335,11 @@ fn every_front_says_the_same_of_the_same_things() {
     let all = sections.iter();
     for item in all.flat_map(|it| &it.items) {
         let sentence = item.sentence.as_str();
-        assert!(
-            page.contains(sentence) && feed.contains(sentence),
-            "{sentence}"
-        );
+        assert!(feed.contains(sentence), "{sentence}");
         assert!(feed.contains(&item.lasting_note()), "{sentence}");
+    }
+    for title in expected {
+        assert!(page.contains(title), "{title}");
     }
     let summaries = unfolded
         .lines()

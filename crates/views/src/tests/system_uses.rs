@@ -17,7 +17,7 @@ use crate::model::timeline::Timeline;
 use crate::uses::date;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
-use crate::wording::{consequences, progress};
+use crate::wording::progress;
 
 const DAY: u64 = 86_400;
 
@@ -157,7 +157,7 @@ fn open_votes_on_overlapping_uses_name_each_other() {
         let second = request(&mut group, name, scope, None);
         let names = |group: &TestGroup, id, other: &str| {
             let warning = format!("also voting on {other}, whose limits overlap");
-            card(group, id).effect.contains(&warning)
+            card(group, id).text().contains(&warning)
         };
         assert_eq!(names(&group, first, name), expected, "{name} {scope}");
         assert_eq!(names(&group, second, "Scribe"), expected, "{name} {scope}");
@@ -194,15 +194,12 @@ fn a_card_says_what_it_means_for_the_other_uses() {
     let third = request(&mut group, "Coder", "app=menu", None);
     let third = card(&group, third);
     assert!(
-        third.effect.contains("can't tell this use from Menu,"),
+        third.text().contains("can't tell this use from Menu,"),
         "{}",
-        third.effect
+        third.text()
     );
     assert_eq!(third.changes, []);
-    assert_eq!(
-        third.if_rejected.unwrap(),
-        "If it is rejected, Coder (gpt) gets no approval from this vote."
-    );
+    assert_eq!(third.if_rejected, None);
 
     let freeze = group.propose(0, actions::freeze("gpt", 3));
     assert_eq!(
@@ -289,9 +286,7 @@ fn only_an_approval_of_the_same_use_is_said_to_stay_in_force() {
     for (name, expected) in [("Menu", true), ("Coder", false)] {
         let (mut group, _) = two_uses(3);
         let id = request(&mut group, name, "app=menu", None);
-        let names = Names::of(&group.state);
-        let warnings =
-            consequences::of_passing(&group.state, &names, None, group.proposal(id), group.now);
+        let warnings = super::warnings_in_list(&group, id);
         let text = warnings.join(" ");
         assert_eq!(text.contains("stays in force"), expected, "{name}: {text}");
     }
@@ -354,14 +349,9 @@ fn a_review_revokes_an_unnamed_approval_alone_or_names_what_else_ends() {
             id
         });
         let revocation = conclude(&mut group, canteen, Conclusion::Withdraw);
-        let action = &group.proposal(revocation).content.action;
-        let warnings = crate::wording::warnings::of_terms(
-            &group.state,
-            &Names::of(&group.state),
-            action,
-            group.now,
-        );
-        assert_eq!(warnings.concat().contains("dictation"), !ends_alone);
+        let warnings = super::warnings_in_list(&group, revocation);
+        let mut ends = warnings.iter().filter(|it| it.starts_with("This ends"));
+        assert_eq!(ends.any(|it| it.contains("dictation")), !ends_alone);
 
         approve(&mut group, &[0, 1], revocation);
         assert!(!group.state.grants.stands(canteen));

@@ -26,7 +26,6 @@ use crate::model::timeline::Timeline;
 use crate::pages::story::Story;
 use crate::status::StatusView;
 use crate::uses::date;
-use crate::wording::consequences;
 use crate::wording::names::Names;
 
 const HOUR: u64 = 3_600;
@@ -158,10 +157,7 @@ fn reminders_reach_the_silent_and_objections_those_who_approved() {
         page.contains("A colleague objects to what you approved"),
         "{page}"
     );
-    assert!(
-        page.contains("It stays open because the members who have not approved"),
-        "{page}"
-    );
+    assert!(page.contains("unless enough members object"), "{page}");
 }
 
 #[test]
@@ -205,7 +201,7 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
             .map(|notice| notice.with_warnings(&state, &names)),
     );
     assert_eq!(worded[0].topic, Topic::Reminder);
-    let status = StatusView::of(&state, None, None).sections_in(&state, &names);
+    let status = super::sections(&group, &StatusView::of(&state, None, None));
     let item = &status[0].items[0];
     for text in [
         format!("{} {}", worded[0].headline, worded[0].detail),
@@ -215,7 +211,7 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
             "The model 分診 may run",
             "2031-01-01",
             "member-2, member-3",
-            "The running version of 分診 stops at the deciding vote",
+            "分診 stops at the deciding vote",
         ] {
             assert!(text.contains(expected) && !text.contains('%'), "{text}");
         }
@@ -488,7 +484,7 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
     for weights in [&[two][..], &[]] {
         let warning = told(weights, &[running]);
         assert!(
-            warning.contains("stops at the deciding vote") && warning.contains("To overlap"),
+            warning.contains("stops at the deciding vote") && warning.contains("do not replace"),
             "{warning}"
         );
     }
@@ -723,11 +719,5 @@ proptest! {
 fn told_of(group: &TestGroup, action: Action) -> Vec<String> {
     let mut group = group.clone();
     let id = group.propose(0, action);
-    consequences::of_passing(
-        &group.state,
-        &Names::of(&group.state),
-        None,
-        group.proposal(id),
-        group.now,
-    )
+    super::warnings_in_list(&group, id)
 }

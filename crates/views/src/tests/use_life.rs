@@ -18,6 +18,7 @@ use crate::wording::consequences;
 use crate::wording::effect::{Label, Verb};
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
+use crate::wording::warnings::Warnings;
 use crate::wording::{mail_subjects, words};
 
 fn form(fields: &[(&str, &str)]) -> ProposalForm {
@@ -433,7 +434,7 @@ fn revoking_one_use_names_the_other_and_its_owner() {
     let revocation = Conclusion::Withdraw.form(&group.state, &names, wards, group.now);
     let draft = draft(&group, &revocation.unwrap());
 
-    let warnings = consequences::of_draft(&group.state, &names, None, &draft, group.now);
+    let warnings = Warnings::of_draft(&settled(&group), &names, &draft).texts();
     let expected = "gpt stays approved as Notes (owned by Labs, everywhere).".to_owned();
     assert!(warnings.contains(&expected), "{warnings:?}");
 }
@@ -501,13 +502,12 @@ fn approvals_that_differ_are_renewed_one_at_a_time() {
         assert_eq!(refused.unwrap_err().label, "Limits");
     }
 
-    let ProposalDraft {
-        action, parameters, ..
-    } = draft(&group, &renewal(&group, id));
+    let action = draft(&group, &renewal(&group, id)).action;
     assert_eq!(action.grants().unwrap().1.replaces, [id].into());
+    let vote = group.propose(0, action);
     let names = Names::of(&group.state);
     let rejecting =
-        consequences::of_rejecting(&group.state, &names, &action, &parameters, group.now);
+        consequences::of_rejecting(&group.state, &names, group.proposal(vote), group.now).unwrap();
     assert!(
         rejecting.contains("stays approved with environment=prod"),
         "{rejecting}"

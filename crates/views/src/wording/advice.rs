@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use super::progress::last_renewal;
 use super::refusals::scope_option;
 use crate::input;
 use crate::layout::{self, shell_word};
 use crate::model::renewal_step::RenewalStep;
 use althing::plan::renewal::{delegations, ends_at, longest_parent, term};
+use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
 use althing::{Digest, GrantId, GrantKind, Scope, Seconds, State, Timestamp};
 
@@ -35,7 +35,7 @@ impl Advice {
     pub fn to_continue(state: &State, id: GrantId, now: Timestamp) -> Option<Self> {
         let name = |id| Some(layout::name(state, &state.grants.get(id)?.terms.subject));
         let end = ends_at(state, id);
-        let when = match last_renewal(state, state.proposals.get(id)?, end, now) {
+        let when = match last_day_to_renew(state, state.proposals.get(id)?, end, now) {
             _ if end <= now || end == Timestamp::MAX => String::new(),
             Some(latest) => format!(" by {}", layout::time(latest)),
             None => " now, and have enough members approve before it ends".to_owned(),
@@ -82,6 +82,18 @@ impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.lead, self.command)
     }
+}
+
+/// The last time to propose these terms again so that the vote ends by `end`; `None` if that has passed.
+pub(crate) fn last_day_to_renew(
+    state: &State,
+    proposal: &ProposalState,
+    end: Timestamp,
+    now: Timestamp,
+) -> Option<Timestamp> {
+    let (_, vote_ends) = state.terms_of_vote(&proposal.content, now);
+    let spare = end.as_micros().checked_sub(vote_ends.as_micros())?;
+    Timestamp::from_micros(now.as_micros() + spare)
 }
 
 /// The command that proposes a grant's terms again without replacing it. `None` if `--scope` can't express its limits.

@@ -10,11 +10,11 @@ use crate::model::inventory::short_name;
 use crate::model::standing::covers;
 use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
 use althing::plan::renewal::delegations;
-use althing::plan::{Consequences, GrantChange, TOKEN_NAME, only_retires};
+use althing::plan::{Consequences, GrantChange, only_retires};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalId, State, Timestamp};
+use althing::{Action, GrantId, GrantKind, GrantTerms, State, Timestamp};
 
 fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
@@ -231,12 +231,6 @@ pub(super) fn warnings(
             found
                 .changes
                 .iter()
-                .filter_map(|old| interruption(state, names, parameters, new, old, found)),
-        );
-        sentences.extend(
-            found
-                .changes
-                .iter()
                 .filter_map(|old| shortening(state, names, new, old)),
         );
         sentences.extend(overlap(state, names, action, parameters, new, found));
@@ -307,84 +301,49 @@ fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Opt
     })
 }
 
-/// An open vote that would go on allowing all that `old` does.
-fn open_renewal(state: &State, old: &GrantChange) -> Option<ProposalId> {
-    let mut votes = state.proposals.about(old.terms.subject.as_str());
-    let renewal = votes.find(|vote| {
-        let granted = vote.content.action.grants();
-        vote.ended.is_none()
-            && granted.is_some_and(|(_, terms)| covers(&terms.scope, &old.terms.scope))
-    })?;
-    Some(renewal.id)
+/// Warns of each replaced grant whose work no other grant allows right after the decision.
+pub(super) fn interruptions(names: &Names<'_>, found: &Consequences) -> Vec<String> {
+    let Some(new) = found.changes.iter().find(|change| change.grant.is_none()) else {
+        return Vec::new();
+    };
+    let changes = found.changes.iter();
+    changes
+        .filter_map(|old| interruption(names, new, old, found))
+        .collect()
 }
 
-/// Warns if something that runs under a replaced grant is allowed by no other grant right after the decision.
+/// An older version gets this warning too, because somebody may have rolled back to it.
 fn interruption(
-    state: &State,
     names: &Names<'_>,
-    parameters: &Map<String, Value>,
     new: &GrantChange,
     old: &GrantChange,
     found: &Consequences,
 ) -> Option<String> {
+    let id = old.grant?;
     let at = found.decided_at;
-    if !new.terms.replaces.contains(&old.grant?) || !allows(&old.before, at) {
-        return None;
-    }
-    if found
-        .unchanged
-        .iter()
-        .chain([new])
-        .any(|other| takes_over(other, old, at))
+    let mut remaining = found.unchanged.iter().chain([new]);
+    if !new.terms.replaces.contains(&id)
+        || !allows(&old.before, at)
+        || remaining.any(|other| takes_over(other, old, at))
     {
         return None;
     }
 
     let system = names.system(old.terms.subject.as_str());
-    let limits = names.extent(old.grant?, &old.terms.scope);
+    let limits = names.extent(id, &old.terms.scope);
     let noun = names.grant_noun();
-    let keeps_files = old
-        .terms
-        .scope
-        .artifact_digests()
-        .is_subset(&new.terms.scope.artifact_digests());
-    let is_other_version = !keeps_files || !new.terms.scope.overlaps(&old.terms.scope);
     let when = if found.waits {
         format!("on {}", names.moment(at))
     } else {
         "at the deciding vote".to_owned()
     };
-    Some(if new.terms.subject != old.terms.subject {
-        format!("{system} loses the replaced {noun} {when}, and stops where it relies on it.")
-    } else if parameters.contains_key(TOKEN_NAME) && only_retires(state, &new.terms, old.grant?) {
-        // A pipeline knows what it runs. A person may be replacing the version that a rollback has brought back.
-        return None;
-    } else if let Some(first) = new.after.first().filter(|first| first.from > at) {
-        format!(
-            "If this is decided before {}, {system} stops at the deciding vote until then. To avoid the gap, do not replace the old {noun}.",
-            names.moment(first.from)
-        )
-    } else if is_other_version && names.is_for_terminal() {
-        // A terminal lists the grants, but there the end of the latest files looks like the retirement of idle ones.
-        if keeps_files || new.kind != GrantKind::Model {
-            return None;
-        }
-        format!(
-            "{system} stops {when} wherever it runs under grant {}. To avoid an outage, propose the new files with \
-             `authorize-model`, without replacing that grant.",
-            old.grant?.short()
-        )
-    } else if is_other_version && let Some(renewal) = open_renewal(state, old) {
-        format!(
-            "The running version of {system} stops {when}, unless vote {} passes too.",
-            renewal.short()
-        )
-    } else if is_other_version {
-        format!(
-            "The running version of {system} stops {when}. To overlap the two, propose the new one without \
-             replacing the old approval, and revoke only the old one once the new one runs."
-        )
-    } else {
+
+    let old_files = old.terms.scope.artifact_digests();
+    let is_narrowed = new.terms.subject == old.terms.subject
+        && allows(&new.after, at)
+        && new.terms.scope.overlaps(&old.terms.scope)
+        && old_files.is_subset(&new.terms.scope.artifact_digests());
+    if is_narrowed {
         // A check need not state an amount, but has to state every key that lists values.
         let has_new_key = new.terms.scope.dimensions().any(|(key, _)| {
             !new.terms.scope.values_of(key.as_str()).is_empty()
@@ -395,11 +354,25 @@ fn interruption(
         } else {
             ""
         };
-        format!(
+        return Some(format!(
             "Today {system} may run {limits}. {}, it stops wherever the new limits are not met{programs}.",
             words::capitalized(&when)
-        )
-    })
+        ));
+    }
+
+    let gap = match new.after.first() {
+        Some(first) if first.from > at => {
+            format!(
+                " The new {noun} begins only on {}.",
+                names.moment(first.from)
+            )
+        }
+        _ => String::new(),
+    };
+    Some(format!(
+        "{system} stops {when} wherever it runs under the {noun} that holds {limits}.{gap} If that is still in \
+         use, do not replace the {noun}."
+    ))
 }
 
 /// Warns if a renewal ends earlier than the old grant. A renewal sounds like more time, but its duration counts from

@@ -1,12 +1,10 @@
-//! What a vote does beyond what its terms say: what stops if it passes, and what stays if it does not.
+//! What the group has decided on a system before, and what stays as it is if a vote fails.
 
 use serde_json::{Map, Value};
 
-use super::model_files;
 use super::names::Names;
 use super::reasons::{REASON_CHARS, in_quotes};
 use super::words;
-use super::{changes, warnings};
 use crate::layout;
 use crate::model::defeat::correction;
 use crate::model::outcome::Outcome;
@@ -14,136 +12,10 @@ pub(crate) use crate::model::standing::covers;
 use crate::model::standing::end_of;
 use crate::model::switch_off::{is_in_use, is_running};
 use crate::text::plural;
-use althing::authorization::{Authorizer, Standings, VoteBrief};
-use althing::ledger::signing::ProposalDraft;
-use althing::plan::stale::{lift_since, lifted_at, opposing_vote};
-use althing::plan::{Consequences, past_of, wider_votes};
-use althing::rules::action::FreezeTarget;
+use althing::authorization::{Standings, VoteBrief};
+use althing::plan::stale::lifted_at;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalKind, ProposalStatus, State, Timestamp};
-
-/// All warnings and notes about one proposal, whether it is open or has ended.
-pub fn all(
-    state: &State,
-    names: &Names<'_>,
-    local: Option<&Authorizer>,
-    proposal: &ProposalState,
-    now: Timestamp,
-) -> Vec<String> {
-    if proposal.ended.is_some() {
-        return Vec::from_iter(of_failure(state, names, proposal, now));
-    }
-    let action = &proposal.content.action;
-    let mut sentences = of_vote(state, names, local, proposal, now);
-    sentences.extend(of_the_past(state, names, action));
-    sentences.push(of_rejecting(
-        state,
-        names,
-        action,
-        &proposal.content.parameters,
-        now,
-    ));
-    sentences
-}
-
-/// The warnings about an open vote, with every related vote run to its deadline.
-pub fn of_vote(
-    state: &State,
-    names: &Names<'_>,
-    local: Option<&Authorizer>,
-    vote: &ProposalState,
-    now: Timestamp,
-) -> Vec<String> {
-    let (action, parameters) = (&vote.content.action, &vote.content.parameters);
-    let found = Consequences::of_vote(state, vote, local, now);
-    let mut sentences = Vec::from_iter(doubt_about_stop(state, names, vote));
-    sentences.extend(worded(state, names, action, parameters, &found, now));
-    sentences.extend(model_files::doubts(state, action, parameters));
-    sentences
-}
-
-/// What voters must know before they approve an open vote, as a list shows it.
-pub fn of_passing(
-    state: &State,
-    names: &Names<'_>,
-    local: Option<&Authorizer>,
-    vote: &ProposalState,
-    now: Timestamp,
-) -> Vec<String> {
-    if vote.ended.is_some() {
-        return Vec::new();
-    }
-    let found = Consequences::direct(state, vote, local, now);
-    let action = &vote.content.action;
-    let mut sentences = Vec::from_iter(doubt_about_stop(state, names, vote));
-    sentences.extend(worded(
-        state,
-        names,
-        action,
-        &vote.content.parameters,
-        &found,
-        now,
-    ));
-    sentences.extend(model_files::doubts(state, action, &vote.content.parameters));
-    sentences
-}
-
-pub(crate) fn doubt_about_stop(
-    state: &State,
-    names: &Names<'_>,
-    vote: &ProposalState,
-) -> Option<String> {
-    let other = lift_since(state, vote).or_else(|| opposing_vote(state, vote))?;
-    Some(warnings::opposed(names, other))
-}
-
-/// What a proposer must know before signing a draft.
-pub fn of_draft(
-    state: &State,
-    names: &Names<'_>,
-    local: Option<&Authorizer>,
-    draft: &ProposalDraft,
-    now: Timestamp,
-) -> Vec<String> {
-    let mut sentences = match Consequences::of_draft(state, draft, local, now) {
-        Some(found) => worded(state, names, &draft.action, &draft.parameters, &found, now),
-        None => Vec::new(),
-    };
-    sentences.extend(warnings::of_terms(state, names, &draft.action, now));
-    sentences.extend(model_files::doubts(state, &draft.action, &draft.parameters));
-    for wider in wider_votes(state, &draft.action, None, now) {
-        sentences.push(warnings::wider_vote(state, names, &wider));
-    }
-    sentences.extend(of_the_past(state, names, &draft.action));
-    sentences
-}
-
-/// The warnings that follow from an action's consequences, and from what the group has decided before.
-pub(super) fn worded(
-    state: &State,
-    names: &Names<'_>,
-    action: &Action,
-    parameters: &Map<String, Value>,
-    found: &Consequences,
-    now: Timestamp,
-) -> Vec<String> {
-    let mut sentences = changes::warnings(state, names, action, parameters, found);
-    if let Some((_, terms)) = action.grants() {
-        sentences.extend(warnings::revoked_weights(state, names, terms));
-        sentences.extend(warnings::failed_review(state, names, action, now));
-    }
-    sentences.extend(warnings::stopped_machines(state, names, action));
-    sentences
-}
-
-/// Describes the group's earlier decisions against an action's subject.
-pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<String> {
-    let past = past_of(state, action);
-    past.iter()
-        .filter(|vote| !is_corrected(names, vote))
-        .map(|vote| past_decision(names, action, vote))
-        .collect()
-}
 
 /// Whether a corrected version of this rejected proposal has passed. If so, the rejection needs no warning.
 pub(super) fn is_corrected(names: &Names<'_>, vote: &VoteBrief) -> bool {
@@ -244,40 +116,41 @@ pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief
     }
 }
 
-/// Explains what rejecting an open vote would do, for its ballot.
+/// What a member who rejects an open vote might not expect.
 pub fn of_rejecting(
     state: &State,
     names: &Names<'_>,
-    action: &Action,
-    parameters: &Map<String, Value>,
+    vote: &ProposalState,
     now: Timestamp,
-) -> String {
-    let unchanged = unchanged(state, names, action, parameters, now);
-    let is_approved = !approvals(state, names, action, parameters, now).is_empty();
-
-    match action.grants() {
-        Some((kind, terms)) if is_approved && names.is_for_terminal() => {
-            let standings = Standings::of(state);
-            let live = standings.live_grants(kind, &terms.subject, now.max(state.now));
-            format!(
-                "Rejecting does not stop {}, which keeps {}. To stop it: althing stop {} --reason TEXT",
-                layout::name(state, &terms.subject),
-                plural(live.count(), "grant"),
-                layout::argument(state, &terms.subject)
-            )
-        }
-        Some(_) if is_approved => {
-            format!("Reject does not stop it: {unchanged} To stop it now, propose to revoke it.")
-        }
-        Some(_) if is_in_use(parameters) || is_running(state, action, parameters) => {
-            "It is already in use. If it is rejected, its owner has to switch it off.".to_owned()
-        }
-        // On a page, the choice is called "Keep it".
-        None if is_approved && !names.is_for_terminal() => {
-            format!("If the group keeps it, {unchanged}")
-        }
-        _ => format!("If it is rejected, {unchanged}"),
+) -> Option<String> {
+    let action = &vote.content.action;
+    let parameters = &vote.content.parameters;
+    if action.kind() == ProposalKind::EmergencyFreeze {
+        return Some(
+            "Rejections can't prevent a freeze that gets enough approving votes.".to_owned(),
+        );
     }
+    let (kind, terms) = action.grants()?;
+
+    let Some(approved) = still_approved(state, names, action, parameters, now) else {
+        let is_used = is_in_use(parameters) || is_running(state, action, parameters);
+        let duty = "It is already in use. If it is rejected, its owner has to switch it off.";
+        return is_used.then(|| duty.to_owned());
+    };
+    if !names.is_for_terminal() {
+        return Some(format!(
+            "Reject does not stop it: {approved} To stop it now, propose to revoke it."
+        ));
+    }
+
+    let standings = Standings::of(state);
+    let live = standings.live_grants(kind, &terms.subject, now.max(state.now));
+    Some(format!(
+        "Rejecting does not stop {}, which keeps {}. To stop it: althing stop {} --reason TEXT",
+        layout::name(state, &terms.subject),
+        plural(live.count(), "grant"),
+        layout::argument(state, &terms.subject)
+    ))
 }
 
 /// For a rejected or lapsed vote, says that the system is still approved, if an earlier grant is still live.
@@ -300,12 +173,12 @@ pub fn of_failure(
         return None;
     }
 
-    let unchanged = unchanged(state, names, action, parameters, now);
+    let approved = still_approved(state, names, action, parameters, now)?;
     // Omit "This vote stopped nothing" for a renewal or upgrade that lapsed, because nobody meant it to stop anything.
     if action.grants().is_some() && Outcome::of(proposal) == Outcome::Lapsed {
-        return Some(unchanged);
+        return Some(approved);
     }
-    Some(format!("This vote stopped nothing: {unchanged}"))
+    Some(format!("This vote stopped nothing: {approved}"))
 }
 
 /// The live grants of the use or system that an action grants or revokes, the newest first.
@@ -339,68 +212,39 @@ fn approvals<'a>(
         .collect()
 }
 
-/// Describes what stays as it is if the action is not adopted.
-fn unchanged(
+/// Names the approval that stays if an action is not adopted.
+fn still_approved(
     state: &State,
     names: &Names<'_>,
     action: &Action,
     parameters: &Map<String, Value>,
     now: Timestamp,
-) -> String {
+) -> Option<String> {
     // A vote on production is about production's approval, even if staging's is newer.
     let mut live = approvals(state, names, action, parameters, now);
     if let Some((_, terms)) = action.grants() {
+        let limits = terms.scope.without_version();
         live.sort_by_key(|(id, grant)| {
-            (
-                !terms.replaces.contains(id),
-                layout::limits(&grant.terms.scope) != layout::limits(&terms.scope),
-            )
+            let has_other_limits = grant.terms.scope.without_version() != limits;
+            (!terms.replaces.contains(id), has_other_limits)
         });
     }
-    if let Some(((id, closest), rest)) = live.split_first() {
-        let end = match end_of(state, closest) {
-            Some(end) => format!("until {}", names.moment(end)),
-            None => "with no end date".to_owned(),
-        };
-        let others = match rest.len() {
-            0 => String::new(),
-            count => format!(
-                ", and keeps {}",
-                plural(count, &format!("other {}", names.grant_noun()))
-            ),
-        };
-        let system = names.action(action, parameters, None);
-        return format!(
-            "{system} stays approved {}, {end}{others}.",
-            names.extent(*id, &closest.terms.scope)
-        );
-    }
-    if action.grants().is_some() {
-        return format!(
-            "{} gets no {} from this vote.",
-            names.action(action, parameters, None),
-            names.grant_noun()
-        );
-    }
 
-    let name = |target: &FreezeTarget| match target {
-        FreezeTarget::Everything => "everything".to_owned(),
-        FreezeTarget::Subject(subject) => names.system(subject.as_str()),
+    let ((id, closest), rest) = live.split_first()?;
+    let end = match end_of(state, closest) {
+        Some(end) => format!("until {}", names.moment(end)),
+        None => "with no end date".to_owned(),
     };
-    match action {
-        Action::EmergencyFreeze { .. } => {
-            "this vote freezes nothing. Rejections can't prevent a freeze that gets enough approving votes."
-                .to_owned()
+    let others = match rest.len() {
+        0 => String::new(),
+        count => {
+            let noun = format!("other {}", names.grant_noun());
+            format!(", and keeps {}", plural(count, &noun))
         }
-        Action::LiftFreeze { target } => {
-            format!("{} stays frozen until the freeze runs out.", name(target))
-        }
-        Action::AddNode(_) => "they do not become a member.".to_owned(),
-        Action::RemoveNode { .. } => "they stay a member.".to_owned(),
-        Action::ReplaceKey { .. } => {
-            "the old key keeps its vote, and the new one gets none.".to_owned()
-        }
-        Action::UpdatePolicy { .. } => "the current policy stays.".to_owned(),
-        _ => "nothing changes.".to_owned(),
-    }
+    };
+    Some(format!(
+        "{} stays approved {}, {end}{others}.",
+        names.action(action, parameters, None),
+        names.extent(*id, &closest.terms.scope)
+    ))
 }

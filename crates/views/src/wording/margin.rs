@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use super::progress::{awaited, least_weight, refusal, rules_of};
+use super::thresholds::{least_weight, rules_of};
 use crate::SettledState;
-use althing::plan::dormant::is_dormant;
-use althing::plan::{Plan, PlanStep, Prospect, crossing};
+use crate::model::vote_state::VoteState;
+use crate::model::voters::awaited;
+use althing::plan::{Plan, PlanStep, Prospect, check_approval, crossing};
 use althing::rules::policy::Rule;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, NodeId, State, Timestamp};
@@ -118,7 +119,7 @@ impl Margin {
 
 /// The members whose single approval would pass an open vote at once, unless it waits for nobody.
 pub fn deciders(state: &SettledState<'_>, vote: &ProposalState) -> Vec<NodeId> {
-    if is_dormant(state, vote, state.at) {
+    if !VoteState::of(state, vote).is_waiting() {
         return Vec::new();
     }
     let mut members = match Prospect::of(state, vote) {
@@ -126,7 +127,7 @@ pub fn deciders(state: &SettledState<'_>, vote: &ProposalState) -> Vec<NodeId> {
             approvals: Some(1),
             from,
         } => from,
-        Prospect::PassesAtDeadline { .. } if refusal(state, vote).is_none() => {
+        Prospect::PassesAtDeadline { .. } if check_approval(state, vote).is_ok() => {
             let revocations = Vec::from_iter(crossing::undone_by(state, vote));
             let mut members = awaited(state, vote);
             members.retain(|member| {

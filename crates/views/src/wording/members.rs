@@ -1,7 +1,6 @@
 //! Sentences about members, under the names that people know them by.
 
 use super::names::{Names, PersonName};
-use super::words::listed;
 use crate::model::switch_off::{met_running_work, sole_server};
 use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
 use althing::rules::action::{MemberChange, NewMember};
@@ -136,42 +135,7 @@ pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
 }
 
 fn clauses(names: &Names<'_>, outcome: &GroupOutcome) -> Vec<String> {
-    let shown = as_shown(names, outcome);
-    if names.is_for_terminal() {
-        return shown.clauses();
-    }
-    let is_idle = !met_running_work(&shown) && shown.0.iter().all(|member| !member.declared);
-    if is_idle && shown.with(Outcome::CannotConfirm).count() < shown.0.len() {
-        return without_processes(&shown);
-    }
-    shown.clauses()
-}
-
-/// Words the outcome of a stop that found no running process. Member names are more useful than counts here.
-fn without_processes(outcome: &GroupOutcome) -> Vec<String> {
-    if outcome.is_complete() && outcome.0.len() > 1 {
-        return vec!["no process was known at any member".to_owned()];
-    }
-    let who = |kind: Outcome, obstacle: Option<Obstacle>| {
-        let members = outcome
-            .with(kind)
-            .filter(|member| member.obstacle == obstacle);
-        listed(members.map(|member| member.member.clone()))
-    };
-    let clauses = [
-        who(Outcome::NothingRunning, None).map(|who| format!("no process was known at {who}")),
-        who(Outcome::Unconfirmed, None).map(|who| format!("no confirmation from {who}")),
-        who(Outcome::CannotConfirm, Some(Obstacle::NoMachineKey))
-            .map(|who| format!("{who} can't confirm without a server")),
-        who(
-            Outcome::CannotConfirm,
-            Some(Obstacle::PredatesConfirmations),
-        )
-        .map(|who| format!("{who} began to confirm only after this stop")),
-        who(Outcome::CannotConfirm, Some(Obstacle::Database))
-            .map(|who| format!("{who} can't confirm with a ledger in PostgreSQL")),
-    ];
-    clauses.into_iter().flatten().collect()
+    as_shown(names, outcome).clauses()
 }
 
 /// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.

@@ -1,6 +1,6 @@
 //! Describes a policy change in everyday words. A terminal uses the terms of the policy file instead.
 
-use super::progress::least_weight;
+use super::thresholds::least_weight;
 use super::words::{capitalized, limits, listed};
 use crate::layout::duration;
 use crate::text::plural;
@@ -146,71 +146,4 @@ impl Part {
 pub(super) fn kinds(is_wanted: impl Fn(&ProposalKind) -> bool) -> Option<String> {
     let wanted = RULE_KINDS.iter().filter(|(kind, _)| is_wanted(kind));
     listed(wanted.map(|(_, label)| label.to_lowercase()))
-}
-
-/// Rewords the library's policy warnings without the terms of the policy file. The state keeps only the sentences
-/// of an ended vote, so they are matched by text.
-pub(crate) fn warnings(policy: &Policy, mut warnings: Vec<String>) -> Vec<String> {
-    for requirement in &policy.requirements {
-        let alone = Policy {
-            requirements: vec![requirement.clone()],
-        };
-        for idle in alone.idle_conditions() {
-            for warning in warnings.iter_mut().filter(|it| it.ends_with(&idle)) {
-                *warning = format!(
-                    "A policy can only add to the usual rule for approvals. Where the requirement {} asks for no more \
-                     than that rule, it has no effect.",
-                    requirement.name
-                );
-            }
-        }
-    }
-    warnings
-}
-
-/// The phrases in which the library's warnings mention a grant. They are long, so that they don't match a name or a
-/// value that a warning quotes.
-const GRANT_PHRASES: [&str; 3] = [
-    "No grant can meet the requirement ",
-    " alone can veto every grant and its own removal.",
-    ", which is a veto on every grant that ",
-];
-
-/// A warning with the board's word for a grant. As in [`warnings`], only its text is available.
-pub(crate) fn about_approvals(warning: &str) -> String {
-    let mut warning = warning.to_owned();
-    for phrase in GRANT_PHRASES {
-        warning = warning.replace(phrase, &phrase.replace("grant", "approval"));
-    }
-    warning
-}
-
-#[cfg(test)]
-mod tests {
-    use althing::rules::lint::Remark;
-
-    use super::*;
-
-    #[test]
-    fn only_the_librarys_own_words_become_approvals() {
-        let veto = Remark::Veto {
-            name: "ana".to_owned(),
-        };
-        let role = Remark::Role {
-            requirement: "clinical".to_owned(),
-            role: "doctor".to_owned(),
-            expected: 2,
-            found: 1,
-        };
-        for remark in [veto, role] {
-            let worded = about_approvals(&remark.to_string());
-            assert!(
-                worded.contains("approval") && !worded.contains("grant"),
-                "{worded}"
-            );
-        }
-
-        let typed = "No requirement covers purpose scoring every grant application, only triage.";
-        assert_eq!(about_approvals(typed), typed);
-    }
 }

@@ -6,6 +6,15 @@ use crate::layout;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, State, Subject};
 
+/// Warns that passing a vote would undo `decision`, which has passed or is expected to.
+pub(super) fn would_undo(decision: &ProposalState) -> String {
+    let noun = match decision.content.action.revokes() {
+        Some(_) => "revocation",
+        None => "decision",
+    };
+    format!("It would undo the {noun} {}.", decision.id.short())
+}
+
 /// Warns the signer of a plan that the vote `other` undoes, or may undo, the plan's decision. An open vote on a grant
 /// needs no sentence, here or in [`undoes`], because the plan lists it.
 pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> Option<String> {

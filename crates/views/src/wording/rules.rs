@@ -2,7 +2,7 @@
 
 use super::effect::Verb;
 use super::margin::decisive_weight;
-use super::progress::least_weight;
+use super::thresholds::least_weight;
 use crate::layout::duration;
 use crate::text::plural;
 use althing::State;

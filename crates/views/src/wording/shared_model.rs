@@ -69,7 +69,7 @@ fn shared_uses(
 }
 
 /// Warns about other uses with overlapping limits. Checks see only limits, so one use's grant also allows the others.
-pub(crate) fn overlap(
+pub(super) fn overlap(
     state: &State,
     names: &Names<'_>,
     action: &Action,
@@ -96,13 +96,13 @@ pub(crate) fn overlap(
         .iter()
         .filter(|other| Some(other.id) != own && other.grants.iter().any(is_overlapping));
     Some(format!(
-        " Software can't tell this use from {}, because their limits overlap: it allows both while either is approved.",
+        "Software can't tell this use from {}, because their limits overlap: it allows both while either is approved.",
         names_of(others)?
     ))
 }
 
 /// As [`overlap`], for the uses that other open votes would approve.
-pub(crate) fn overlap_with_open_votes(
+pub(super) fn overlap_with_open_votes(
     state: &State,
     names: &Names<'_>,
     action: &Action,
@@ -147,7 +147,7 @@ pub(crate) fn overlap_with_open_votes(
         }
     }
     Some(format!(
-        " The group is also voting on {}, whose limits overlap these. If both pass, software can't tell the uses apart.",
+        "The group is also voting on {}, whose limits overlap these. If both pass, software can't tell the uses apart.",
         listed(others.into_iter())?
     ))
 }

@@ -1,5 +1,7 @@
-//! Warnings to show before signing, such as about revoked files or a likely mistake. They cover the problems that
-//! forecasting a vote's consequences does not reveal.
+//! The warnings about a proposal. [`Warnings`] is the list that every channel shows. This file words those that a
+//! forecast of the vote's consequences does not reveal, such as about revoked files.
+
+mod list;
 
 use std::collections::BTreeSet;
 
@@ -12,13 +14,13 @@ use althing::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
-use althing::{
-    Action, GrantId, GrantTerms, Policy, ProposalId, ProposalKind, Requirement, Scope, State,
-    Timestamp,
-};
+use althing::{Action, GrantId, GrantTerms, Policy, ProposalId, Scope, State, Timestamp};
 
-/// The warnings about an action's own terms.
-pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp) -> Vec<String> {
+pub(crate) use list::ProposedTerms;
+pub use list::{Concern, Warning, Warnings};
+
+/// Warns that an action allows or ends more than it seems to.
+fn reach(state: &State, names: &Names<'_>, action: &Action, at: Timestamp) -> Vec<String> {
     if let Some((kind, terms)) = action.grants() {
         if is_misfiled(kind, &terms.subject) {
             return vec![format!(
@@ -50,15 +52,21 @@ pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp
             super::words::listed(extents).map(|all| format!("This ends what is approved {all}.")),
         );
     }
+    Vec::new()
+}
 
+/// The rules and risks that apply to every action of this kind.
+pub(crate) fn background(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    at: Timestamp,
+) -> Vec<String> {
     match action {
         Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
             vec![freeze_rule(state, names, at)]
         }
-        Action::UpdatePolicy { policy } if names.is_for_terminal() => evasions(policy),
-        Action::UpdatePolicy { policy } => {
-            Vec::from_iter(policy.requirements.iter().filter_map(uncovered_kinds))
-        }
+        Action::UpdatePolicy { policy } => evasions(policy),
         _ if names.is_for_terminal() || has_replicas(state) => {
             Vec::from_iter(replica_warning(state, action))
         }
@@ -123,7 +131,7 @@ pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) ->
 }
 
 /// Warns if a new name resembles a known one, because a misspelled name would create a separate system.
-pub(crate) fn similar_name(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
+pub(super) fn similar_name(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let subject = action.subject().and_then(|subject| subject.parse().ok());
     let near = subject.and_then(|subject| althing::names::suggestion(state, &subject))?;
     Some(format!(
@@ -134,34 +142,17 @@ pub(crate) fn similar_name(state: &State, names: &Names<'_>, action: &Action) ->
 
 /// Warns about requirements that can be avoided by proposing a grant of another kind.
 pub fn evasions(policy: &Policy) -> Vec<String> {
-    let granting = [
-        ProposalKind::AuthorizeModel,
-        ProposalKind::AuthorizeAgent,
-        ProposalKind::Delegation,
-    ];
     let mut found = Vec::new();
     for requirement in &policy.requirements {
-        let missing = granting
-            .iter()
-            .filter(|kind| !requirement.kinds.contains(kind));
-        if let Some(kinds) = words::listed(missing.map(ToString::to_string)) {
+        if let Some(kinds) = policy::kinds(|kind| !requirement.kinds.contains(kind)) {
             found.push(format!(
-                "The requirement {} does not cover {kinds}. A subject whose name does not show its kind, such as a DID, \
-                 can be approved that way instead. To prevent that, list every kind.",
+                "The requirement {} does not apply to {kinds}. A system whose name does not show its kind could avoid \
+                 it by being proposed as one of those. To prevent that, list every kind.",
                 requirement.name
             ));
         }
     }
     found
-}
-
-/// As [`evasions`], in everyday words.
-fn uncovered_kinds(requirement: &Requirement) -> Option<String> {
-    let kinds = policy::kinds(|kind| !requirement.kinds.contains(kind))?;
-    Some(format!(
-        "The requirement {} does not apply to {kinds}. Some systems could avoid it by being proposed as one of those.",
-        requirement.name
-    ))
 }
 
 /// Warns if a grant allows more than an existing one. It is easy to leave out a limit when renewing a grant.
@@ -218,11 +209,7 @@ fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
 
 /// Warns that removing a member stops the systems on their machines. A former member's machines can't learn of a stop,
 /// so they allow nothing.
-pub(super) fn stopped_machines(
-    state: &State,
-    names: &Names<'_>,
-    action: &Action,
-) -> Option<String> {
+fn stopped_machines(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let Action::RemoveNode { node } = action else {
         return None;
     };
@@ -253,7 +240,7 @@ fn is_other_version(old: &Scope, new: &Scope) -> bool {
 
 /// Warns if a grant that these terms replace has already ended. That can happen while a renewal is open, and passing
 /// the renewal then allows again what the group has stopped.
-pub fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
+fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
     let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
     let has_ended = |id: &&GrantId| {
         let ended = state.grants.get(**id).and_then(|old| old.ended);
@@ -292,7 +279,7 @@ fn escaped_revocation(state: &State, names: &Names<'_>, terms: &GrantTerms) -> O
     ))
 }
 
-pub(super) fn failed_review(
+fn failed_review(
     state: &State,
     names: &Names<'_>,
     action: &Action,
@@ -310,7 +297,7 @@ pub(super) fn failed_review(
     ))
 }
 
-pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Vec<String> {
+fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Vec<String> {
     let proposed = terms.scope.artifact_digests();
     if proposed.is_empty()
         && !state

@@ -197,23 +197,14 @@ fn described(
                 ConditionChange::Rewritten => format!("This changes the conditions. {text}"),
             };
         }
-        text += &replacements(state, names, terms, added_term(parameters).is_some());
-        text.extend(shared_model::overlap(
-            state, names, action, parameters, vote,
-        ));
-        text.extend(shared_model::overlap_with_open_votes(
-            state, names, action, parameters, vote,
-        ));
-        return text;
+        return text + &replacements(state, names, terms, added_term(parameters).is_some());
     }
     if let Some((kind, terms)) = action.revokes() {
-        let others = match terms.grant_id {
-            Some(_) => {
-                shared_model::overlap(state, names, action, parameters, vote).unwrap_or_default()
-            }
-            None => shared_model::every_use(state, names, &terms.subject, vote),
-        };
-        return revoked(state, names, kind, terms) + &others;
+        let mut text = revoked(state, names, kind, terms);
+        if terms.grant_id.is_none() {
+            text += &shared_model::every_use(state, names, &terms.subject, vote);
+        }
+        return text;
     }
 
     let is_over = vote.is_some_and(|vote| vote.ended.is_some());
@@ -296,32 +287,12 @@ pub(super) fn replacements(
 /// An action's preview in a board's words, for a group with `total` votes.
 pub(crate) fn for_board(
     state: &State,
-    names: &Names<'_>,
     action: &Action,
     mut preview: Preview,
     total: u64,
 ) -> Preview {
     if let Action::UpdatePolicy { policy } = action {
         preview.changes = policy::changes(state, policy, preview.changes, total);
-        preview.warnings = policy::warnings(policy, preview.warnings);
-    }
-    for warning in &mut preview.warnings {
-        *warning = policy::about_approvals(warning);
-    }
-    // A limit must not look enforced, but callers and requests mean nothing to a board without software.
-    if let Some((_, terms)) = action.grants()
-        && !names.may_have_software()
-    {
-        for (key, _) in terms.scope.obligations() {
-            let uncounted = format!("Althing does not count or add up {key}.");
-            if let Some(warning) = preview
-                .warnings
-                .iter_mut()
-                .find(|it| it.starts_with(&uncounted))
-            {
-                *warning = format!("{uncounted} The system's owner has to keep to this limit.");
-            }
-        }
     }
 
     // A revocation's only row counts grants, which a board calls approvals.

@@ -1,8 +1,8 @@
 //! One proposal in full: its effect, its votes, the rules' arithmetic and its files.
 
-use althing::authorization::{Authorizer, VoteBrief};
+use althing::authorization::VoteBrief;
 use althing::model_files::ProposedFiles;
-use althing::plan::{Consequences, past_of};
+use althing::plan::Consequences;
 use althing::rules::state::ProposalState;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, bold, escaped, fields};
@@ -11,16 +11,17 @@ use althing_views::proposals::ProposalView;
 use althing_views::terminal::{self, Detail, ballots, quotes, requirements};
 use althing_views::wording::afterwards::Afterwards;
 use althing_views::wording::names::Names;
-use althing_views::wording::warnings::revived;
+use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 use althing_views::wording::{consequences, model_files, progress};
 
+/// `found` is what follows if the vote passes, while it is open.
 pub(super) fn text(
     state: &SettledState<'_>,
     vote: &ProposalState,
     view: &ProposalView,
     files: &ProposedFiles,
-    local: Option<&Authorizer>,
+    found: Option<&Consequences>,
 ) -> Text {
     let names = Names::of(state).for_terminal();
     let action = &vote.content.action;
@@ -46,7 +47,7 @@ pub(super) fn text(
         let deadline = layout::time(vote.deadline);
         let needs = escaped(&progress::needs(state, &names, vote));
         text.line(format!("Open until {deadline}. {needs}"));
-        if let Some(sooner) = terminal::passes_now(state, &names, vote) {
+        if let Some(sooner) = progress::passes_now(state, &names, vote) {
             text.line(escaped(&sooner));
         }
         text.gap().append(ballots(view));
@@ -60,7 +61,7 @@ pub(super) fn text(
         }
     }
     text.gap().append(terminal::all_files(action, &files.files));
-    text.gap().append(warnings(state, &names, vote, local));
+    text.gap().append(warnings(state, &names, vote, found));
 
     let mut record = vec![
         ("proposal", vote.id.to_string()),
@@ -90,37 +91,48 @@ pub(super) fn ending(view: &ProposalView) -> Text {
     text
 }
 
+/// What follows from a vote, or from its failure.
+pub(super) fn consequences(
+    state: &SettledState<'_>,
+    vote: &ProposalState,
+    found: Option<&Consequences>,
+) -> Vec<String> {
+    let names = Names::of(state);
+    let Some(found) = found else {
+        return Vec::from_iter(consequences::of_failure(state, &names, vote, state.at));
+    };
+    let mut sentences = Warnings::of_forecast(state, &names, vote, found).texts();
+    sentences.extend(consequences::of_rejecting(state, &names, vote, state.at));
+    sentences
+}
+
+/// Lays out the [`consequences`].
 fn warnings(
     state: &SettledState<'_>,
     names: &Names<'_>,
     vote: &ProposalState,
-    local: Option<&Authorizer>,
+    found: Option<&Consequences>,
 ) -> Text {
-    let (action, parameters) = (&vote.content.action, &vote.content.parameters);
+    let action = &vote.content.action;
     let mut text = Text::new();
-    let mut sentences = Vec::from_iter(consequences::of_failure(state, names, vote, state.at));
-    if vote.ended.is_none() {
-        let found = Consequences::of_vote(state, vote, local, state.at);
-        let mut list = Afterwards::default();
-        list.add(names, action, &found, false, state.at);
-        if action.grants().is_some() && list.rows.len() > 1 {
-            text.line("If it passes:")
-                .indented(terminal::afterwards(&list));
+    let Some(found) = found else {
+        if let Some(sentence) = consequences::of_failure(state, names, vote, state.at) {
+            text.warning(escaped(&sentence));
         }
-        for earlier in past_of(state, action) {
-            text.append(quotes::past(names, action, &earlier));
-        }
-        if let Some((_, terms)) = action.grants() {
-            sentences.extend(revived(state, names, terms));
-        }
-        sentences.extend(consequences::of_vote(state, names, local, vote, state.at));
+        return text;
+    };
+
+    let mut changes = Afterwards::default();
+    changes.add(names, action, found, false, state.at);
+    if action.grants().is_some() && changes.rows.len() > 1 {
+        text.line("If it passes:")
+            .indented(terminal::afterwards(&changes));
     }
-    for sentence in sentences {
-        text.warning(escaped(&sentence));
-    }
-    if vote.ended.is_none() {
-        let if_rejected = consequences::of_rejecting(state, names, action, parameters, state.at);
-        text.line(escaped(&if_rejected));
+
+    let list = Warnings::of_forecast(state, names, vote, found);
+    text.append(terminal::warnings(state, names, action, list.iter()));
+    if let Some(surprise) = consequences::of_rejecting(state, names, vote, state.at) {
+        text.line(escaped(&surprise));
     }
     text
 }

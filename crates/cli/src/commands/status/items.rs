@@ -3,16 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use althing::authorization::{Block, VoteBrief};
-use althing::receipts::confirmation::Outcome;
-use althing::rules::grants::CheckReason;
+use althing::authorization::VoteBrief;
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, NodeId, ProposalId, Seconds, State, Timestamp};
-use althing_app::status::{Alert, PendingStop, RefusalView, Status};
+use althing_app::status::{Alert, PendingStop, RefusalView, Status, has_ended};
 use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::refusals::Remedy;
+use althing_views::model::sections::Section;
 use althing_views::model::switch_off::leaves_only_other_uses;
 use althing_views::status::{StatusItem, StatusSubject};
 use althing_views::terminal::{Detail, quotes};
@@ -27,10 +26,7 @@ pub(super) const SHOWN_ITEMS: usize = 20;
 /// Whether a stop is a day old, and no confirmation is awaited. After a freeze has ended, none is.
 pub(super) fn is_over(stop: &ConfirmedStop, state: &SettledState<'_>) -> bool {
     let is_confirmed = !stop.members.needs_attention() && stop.on_databases.is_empty();
-    let mut freezes = state.grants.freezes(state.at);
-    let has_ended = stop.recorded
-        && stop.cause == CheckReason::Frozen
-        && !freezes.any(|(target, _)| *target == stop.subject);
+    let has_ended = has_ended(stop, state, state.at);
     stop.decided_at.saturating_add(Seconds::DAY) <= state.at
         && (is_confirmed || has_ended && !stop.is_still_running())
 }
@@ -40,24 +36,9 @@ pub(super) fn id_label(state: &State, id: ProposalId) -> String {
     dim(&layout::id(state, id)) + "  "
 }
 
-pub(super) fn label(state: &State, item: &StatusItem) -> String {
-    match &item.subject {
-        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => id_label(state, *id),
-        StatusSubject::Evidence(seq) => dim(&format!("entry {seq}")) + "  ",
-        StatusSubject::Uses(kind, _) => dim(kind.name()) + "  ",
-    }
-}
-
-/// The proposal that an item is about, or that decided its grant.
-pub(super) fn proposal_of<'a>(state: &'a State, item: &StatusItem) -> Option<&'a ProposalState> {
-    match item.subject {
-        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => state.proposals.get(id),
-        _ => None,
-    }
-}
-
 /// An item that has no layout of its own.
-pub(super) fn notice(item: &StatusItem, now: Timestamp) -> Text {
+pub(super) fn plain(state: &SettledState<'_>, item: &StatusItem, more: Text) -> Text {
+    let now = state.at;
     let mut text = Text::of(escaped(item.sentence.trim_end_matches('.')) + ".");
     let when = item.time.map(|(what, at)| {
         let distance = layout::distance(now, at);
@@ -67,7 +48,16 @@ pub(super) fn notice(item: &StatusItem, now: Timestamp) -> Text {
     if !note.is_empty() {
         text.line(escaped(note.trim_end()));
     }
-    text
+    text.append(more);
+
+    let label = match &item.subject {
+        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => id_label(state, *id),
+        StatusSubject::Evidence(seq) => dim(&format!("entry {seq}")) + "  ",
+        StatusSubject::Uses(kind, _) => dim(kind.name()) + "  ",
+    };
+    let mut labelled = Text::new();
+    labelled.hanging(label, text);
+    labelled
 }
 
 /// A freeze that is in force, with the reason for it.
@@ -97,70 +87,38 @@ pub(super) fn freeze(
     text
 }
 
-/// Formats an alert as a warning, with any reasons quoted below it.
+/// Formats an alert as a warning, with its reasons and advice below it.
 pub(super) fn alert(
     alert: Alert<'_>,
     state: &State,
     names: &Names<'_>,
     reader: Option<NodeId>,
 ) -> Text {
-    let mut reasons = Text::new();
-    let sentence = match alert {
-        Alert::Blocked(block) => {
-            if !block.reason.is_empty() {
-                reasons.quote(&block.by, &block.reason);
-            }
-            blocked(block, state)
-        }
-        Alert::PendingStop(stop) => {
-            if let Some(vote) = &stop.vote {
-                let subject = Some(stop.progress.subject.clone());
-                reasons = quotes::debate(names, subject, vote, Detail::Brief);
-            }
-            pending(stop, names)
-        }
-        _ => alert.statement(state, names, reader),
-    };
-
     let mut text = Text::new();
+    text.warning(escaped(&alert.statement(state, names, reader)));
+
+    let mut reasons = Text::new();
     match alert {
-        Alert::Unhealthy(..)
-        | Alert::ExpiringToken(_)
-        | Alert::ExpiringCertificate(..)
-        | Alert::Outage(_)
-        | Alert::WorkEnding(_) => text.warning(escaped(&sentence)),
-        _ => text.warning(format!("{} {}", alert.label(), escaped(&sentence))),
-    };
+        Alert::Blocked(block) if !block.reason.is_empty() => {
+            reasons.quote(&block.by, &block.reason);
+        }
+        Alert::PendingStop(PendingStop {
+            progress,
+            vote: Some(vote),
+        }) => {
+            reasons = quotes::debate(names, Some(progress.subject.clone()), vote, Detail::Brief);
+        }
+        Alert::Notice(notice) if !notice.detail.is_empty() => {
+            reasons.line(escaped(&notice.detail));
+        }
+        _ => {}
+    }
+    text.indented(reasons);
+
     for advice in alert.advice(state) {
         text.indented(Text::of(escaped(&advice.to_string())));
     }
-    text.indented(reasons);
     text
-}
-
-fn blocked(block: &Block, state: &State) -> String {
-    let since = match block.since {
-        Some(since) => format!(", by {} since {}", block.by, layout::time(since)),
-        None => String::new(),
-    };
-    match &block.subject {
-        Some(subject) => format!(
-            "{}{since}. To lift the block: althing unblock {}",
-            layout::name(state, subject),
-            layout::argument(state, subject)
-        ),
-        None => format!("the subject with the SHA-256 {}{since}.", block.digest),
-    }
-}
-
-fn pending(stop: &PendingStop, names: &Names<'_>) -> String {
-    format!(
-        "{} of {} ({}). {}",
-        stop.progress.kind,
-        names.identifier(&stop.progress.subject),
-        stop.progress.proposal.short(),
-        stop.outlook(names)
-    )
 }
 
 /// Lists the recently refused requests under a heading. Only the full list drafts proposals for them.
@@ -204,7 +162,6 @@ pub(super) struct Stops<'a> {
     names: &'a Names<'a>,
     unshown: Vec<&'a ConfirmedStop>,
     unenforced: &'a BTreeSet<ProposalId>,
-    is_for_voter: bool,
 }
 
 impl<'a> Stops<'a> {
@@ -219,13 +176,7 @@ impl<'a> Stops<'a> {
             names,
             unshown: Vec::from_iter(stops),
             unenforced,
-            is_for_voter: false,
         }
-    }
-
-    /// Words the stops for a member who only votes.
-    pub(super) const fn for_voter(&mut self) {
-        self.is_for_voter = true;
     }
 
     /// Formats the confirmations of one stop, and marks the stop as shown.
@@ -242,9 +193,9 @@ impl<'a> Stops<'a> {
     /// The stops that are in force but not in the ledger yet, in the form of [`freeze`]. `not_reached` names the
     /// members who may not have received a stop. They are shown instead of its confirmations, unless the subject is
     /// still running.
-    pub(super) fn unrecorded<'s>(
+    pub(super) fn unrecorded(
         &mut self,
-        stops: impl Iterator<Item = &'s PendingStop>,
+        stops: &[&PendingStop],
         not_reached: &BTreeMap<ProposalId, Vec<String>>,
     ) -> Text {
         let mut text = Text::new();
@@ -344,7 +295,7 @@ impl<'a> Stops<'a> {
 
         let mut text = Text::new();
         if !list.is_empty() {
-            text.heading("Stops across the group").indented(list);
+            text.heading(Section::Stops.heading()).indented(list);
         }
         text
     }
@@ -353,7 +304,6 @@ impl<'a> Stops<'a> {
         let Self { state, names, .. } = *self;
         let clauses = match self.unenforced.contains(&stop.proposal) {
             true => unenforced_clauses(names, &stop.members),
-            false if self.is_for_voter => for_voter(stop),
             false => stop.clauses(),
         };
         let revoked = self.revoked_grant(stop);
@@ -389,24 +339,4 @@ impl<'a> Stops<'a> {
         }
         text
     }
-}
-
-/// Words a stop's confirmations for a member who only votes. Such members confirm whenever they next run a command, so
-/// missing confirmations are normal. If nothing else is wrong, this says only where the subject has stopped. A server
-/// that fails to confirm gets a separate alert.
-fn for_voter(stop: &ConfirmedStop) -> Vec<String> {
-    let members = &stop.members;
-    let is_only_silence = members.with(Outcome::Unconfirmed).next().is_some()
-        && members.with(Outcome::Unconfirmed).all(|it| it.running == 0)
-        && (members.0.iter()).all(|it| !it.declared && it.outlasted == 0)
-        && !stop.is_still_running();
-    if !is_only_silence {
-        return stop.clauses();
-    }
-
-    let stopped = members.with(Outcome::Stopped).map(|it| it.member.clone());
-    let mut clauses =
-        Vec::from_iter(joined(stopped, "and").map(|it| format!("it has stopped at {it}")));
-    clauses.push("some members have not yet said whether they run it".to_owned());
-    clauses
 }

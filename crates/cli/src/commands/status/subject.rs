@@ -86,21 +86,18 @@ impl CommandReport for SubjectReport<'_> {
         }
 
         text.gap();
-        for alert in &status.alerts {
-            // These alerts appear in the lists below.
-            if !matches!(
-                alert,
-                Alert::Notice(_) | Alert::StillRunning(_) | Alert::LostLease(_)
-            ) && !group.repeats(*alert)
-            {
-                text.append(items::alert(*alert, state, names, None));
+        for item in status
+            .agenda
+            .lists()
+            .into_iter()
+            .flat_map(|list| list.items)
+        {
+            if !is_in_lists(item.alert) {
+                text.append(items::alert(item.alert, state, names, None));
             }
         }
         for warning in &status.warnings {
             text.warning(escaped(warning));
-        }
-        for notice in status.notices.iter().filter(|it| adds_to_lists(it.topic)) {
-            text.warning(escaped(&format!("{}. {}", notice.headline, notice.detail)));
         }
         text.gap().append(self.grants());
 
@@ -132,7 +129,7 @@ impl CommandReport for SubjectReport<'_> {
             if let Some(vote) = state.proposals.get(brief.proposal)
                 && !group.is_outdated(vote)
             {
-                let item = terminal::open_vote(state, names, vote, None, &group.notices);
+                let item = terminal::open_vote(state, names, vote, None);
                 votes.hanging(items::id_label(state, vote.id), item);
             }
         }
@@ -264,15 +261,19 @@ fn next_change(state: &State, change: NextChange) -> String {
     format!("Unless someone acts, {what}.")
 }
 
-/// Whether a notice says something that the lists of grants, freezes and votes do not.
-const fn adds_to_lists(topic: Topic) -> bool {
-    matches!(
-        topic,
-        Topic::FreezeInstead
-            | Topic::Returning
-            | Topic::RevocationUnopposed
-            | Topic::RevocationLapsed
-            | Topic::ReviewFailed
-            | Topic::ReviewDue
-    )
+/// Whether the subject's lists of grants, freezes, processes and votes show what an alert says.
+const fn is_in_lists(alert: Alert<'_>) -> bool {
+    match alert {
+        Alert::StillRunning(_) | Alert::LostLease(_) => true,
+        Alert::Notice(notice) => !matches!(
+            notice.topic,
+            Topic::FreezeInstead
+                | Topic::Returning
+                | Topic::RevocationUnopposed
+                | Topic::RevocationLapsed
+                | Topic::ReviewFailed
+                | Topic::ReviewDue
+        ),
+        _ => false,
+    }
 }

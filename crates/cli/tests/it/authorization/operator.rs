@@ -71,7 +71,7 @@ fn a_block_works_when_no_file_can_grow() {
         .json();
     assert_eq!(report["recorded"], false);
     host.run("check plain --kind model").exits(3);
-    assert!(host.ok("status").stdout.contains("BLOCKED: plain"));
+    assert!(host.ok("status").stdout.contains("plain is blocked here"));
 }
 
 #[test]

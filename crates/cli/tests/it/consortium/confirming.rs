@@ -433,7 +433,7 @@ fn a_new_laptop_does_not_answer_for_a_server_that_went_down_before_a_rotation() 
     assert!(
         laptop("status")
             .stdout
-            .says("another machine of this member")
+            .says("Another machine of this member")
     );
     laptop(&format!("leases --clear {}", others()[0].as_str().unwrap()));
     // Nobody knows what the server ran until it was retired.

@@ -290,7 +290,7 @@ fn a_reinstalled_server_names_its_predecessor_while_retiring_it_still_helps() {
 }
 
 #[test]
-fn only_a_machine_that_has_run_a_model_is_told_about_replicas_and_confirmations() {
+fn only_a_machine_that_has_run_a_model_is_told_about_replicas_and_how_to_confirm() {
     let group = group();
     let join = format!("join {}", group.url("a"));
     let left = group.ok("b", "run urn:m:x -- true");
@@ -306,10 +306,8 @@ fn only_a_machine_that_has_run_a_model_is_told_about_replicas_and_confirmations(
     group.decide("revoke-model urn:m:x", &["a", "c"]);
     for line in [join.as_str(), "status"] {
         let text = group.ok("c", line).stdout.to_lowercase();
-        assert!(
-            !text.contains("confirm") && !text.contains("replica"),
-            "{text}"
-        );
+        assert!(!text.contains("replica"), "{text}");
+        assert!(!text.contains("confirm") || line == "status", "{text}");
     }
     assert!(
         group

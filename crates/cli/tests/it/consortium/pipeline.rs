@@ -419,7 +419,7 @@ fn a_wrong_token_or_server_is_named_as_the_cause() {
 }
 
 #[test]
-fn voters_see_which_files_a_release_follows_and_ends_and_get_no_warning() {
+fn voters_see_which_files_a_release_follows_and_are_warned_only_of_those_that_it_ends() {
     let ci = Pipeline::against("a");
     // The retired grant expires during the vote, which leaves no gap.
     let oldest = ci.release(&format!("{} {}", FIRST.replace("90d", "5d"), ci.build(1)));
@@ -441,10 +441,13 @@ fn voters_see_which_files_a_release_follows_and_ends_and_get_no_warning() {
     for text in [&plan, &shown, &page] {
         assert!(text.says(&format!("Compared with {}", files(2))), "{text}");
         assert!(text.says(&files(1)), "{text}");
-        assert!(
-            !text.contains("\n! ") && !text.says("running version"),
-            "{text}"
-        );
+        assert_eq!(text.times_said("stops at the deciding vote"), 1, "{text}");
+    }
+    for text in [&plan, &shown] {
+        let [_, warning] = text.split("\n! ").collect::<Vec<_>>()[..] else {
+            panic!("expected one warning: {text}");
+        };
+        assert!(warning.says(&files(1)), "{text}");
     }
 
     ci.vote(&id, "approve");

@@ -190,10 +190,10 @@ fn a_killed_wrapper_without_a_term_has_lost_contact_until_the_operator_clears_it
             .says("Lost contact with a process at ada")
     );
     group.run("leases --clear 00000000").exits(2);
-    assert!(!group.run("status").stdout.says("NO CONTACT:"));
+    assert!(!group.run("status").stdout.says("has gone silent"));
     group.remove_terms();
     group.age_leases(3_600);
-    assert!(group.run("status").stdout.says("NO CONTACT:"));
+    assert!(group.run("status").stdout.says("has gone silent"));
     group.run(&format!("leases --clear {id}")).exits(0);
     assert_eq!(
         group.status()["confirmations"][0]["sentence"],

@@ -362,7 +362,7 @@ fn a_refused_address_shows_everywhere_and_is_retried_alone_after_a_restart() {
     let get =
         |server: &Server, path: &str| server.request_text(&format!("GET {path}"), &token, "").1;
     let status = run_now(&place, "status").stdout;
-    assert!(status.says(&format!("MAIL: mail to {OPS} has failed")));
+    assert!(status.says(&format!("Mail to {OPS} has failed")));
     assert!(get(&server, "/").contains("no such &lt;b&gt;user"));
     assert!(get(&server, "/metrics").contains("\nalthing_mail_failures 1\n"));
     let (_, served) = server.request("GET /v1/status", &token, "");

@@ -75,7 +75,7 @@ fn kept_ballots_and_the_reason_for_a_pending_stop_reach_every_status() {
     assert!(status["kept"].to_string().contains(": reject"), "{status}");
     let (_, today) = server.request_text("GET /", &token, "");
     assert!(
-        today.contains("Kept:") && today.contains(": reject"),
+        today.contains("This installation keeps") && today.contains(": reject"),
         "{today}"
     );
 

@@ -107,7 +107,7 @@ fn an_overtaken_vote_needs_attention_and_has_its_name_only_while_it_can_pass() {
 }
 
 #[test]
-fn the_status_warns_of_the_older_release_and_invites_approval_of_the_newer() {
+fn the_status_advises_rejecting_only_the_older_release() {
     let (place, _) = released();
     let [older, passed, newer] = [2, 3, 4]
         .map(|version| place.propose(&format!("renew fraud --where env=prod --version {version}")));
@@ -126,7 +126,9 @@ fn the_status_warns_of_the_older_release_and_invites_approval_of_the_newer() {
 
     let text = place.ok("status --as bea").stdout;
     assert!(!text.says(&format!("vote {older:.8} approve")), "{text}");
-    assert!(text.says(&format!("vote {newer:.8} approve")), "{text}");
+    assert!(text.says(&format!("vote {older:.8} reject")), "{text}");
+    assert!(!text.says(&format!("vote {newer:.8} reject")), "{text}");
+    assert!(text.says(&format!("proposal show {newer:.8}")), "{text}");
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn lint_finds_the_vetoes_that_a_requirement_creates_and_the_conditions_without_e
         (json!({"weight": ">1/2"}), Some("has no effect")),
         (
             json!({"weight": "1/2", "early": false}),
-            Some("have no effect: weight."),
+            Some("have no effect: the share of the votes."),
         ),
     ] {
         let mut requirement = conditions;

@@ -153,10 +153,10 @@ fn a_plan_knows_that_an_identical_stop_completes_the_revocation() {
 }
 
 #[test]
-fn a_deciding_vote_is_warned_without_an_if() {
+fn an_early_and_a_deciding_vote_are_both_warned_of_a_veto() {
     let place = Place::founded();
     let id = place.propose("change-node ada --weight 3 --approve");
-    let veto = "ada alone can veto every grant";
+    let veto = "ada alone can veto every model";
     let early = place
         .ok(&format!("vote {id} approve --as bea --dry-run"))
         .stdout;
@@ -171,7 +171,7 @@ fn a_deciding_vote_is_warned_without_an_if() {
         .stdout;
     assert!(deciding.contains("Your vote decides it."), "{deciding}");
     assert!(
-        deciding.contains(&format!("From now on: {veto}")) && !deciding.contains("If this passes"),
+        deciding.contains(&format!("If this passes: {veto}")),
         "{deciding}"
     );
 }

@@ -1,25 +1,10 @@
-//! Builds the subject and text of a message from the news that one recipient has not received yet.
+//! One email: its items under their headings, and a subject line that sums them up.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::PublicUrl;
-use crate::board::drafts::Draft;
-use crate::pages::drafts;
-use althing::{NodeId, ProposalKind};
-use althing_app::status::{Alert, Status};
-use althing_views::SettledState;
-use althing_views::model::notices::{NEWS, Notice, SPARE, Topic, known, unsent};
-use althing_views::model::switch_off::{Ending, StoppedUse};
-use althing_views::pages::LinkStyle;
-use althing_views::pages::board::switch_off;
-use althing_views::pages::card::Card;
-use althing_views::status::StatusSection;
-use althing_views::text::{escaped, escaped_lines};
-use althing_views::wording::mail_subjects;
-use althing_views::wording::names::Names;
-use althing_views::wording::owners::{self, OwnerNews};
-use althing_views::wording::words::{capitalized, day, moment, shortened};
-use althing_views::{feeds, layout};
+use althing_views::text::escaped_lines;
+use althing_views::wording::owners::OwnerNews;
+use althing_views::wording::words::shortened;
 
 /// The maximum number of items under one heading. The rest are on the *Today* page.
 const MOST: usize = 20;
@@ -27,40 +12,18 @@ const MOST: usize = 20;
 const IN_SUBJECT: usize = 3;
 const HEADLINE_CHARS: usize = 120;
 
-/// All current news, before it is filtered for a recipient.
-pub(super) struct News<'a> {
-    pub(super) state: &'a SettledState<'a>,
-    pub(super) names: &'a Names<'a>,
-    pub(super) url: &'a PublicUrl,
-    pub(super) notices: Vec<Notice>,
-    /// Conflicting signatures and unauthorized use.
-    pub(super) findings: Vec<StatusSection>,
-    pub(super) drafts: Vec<Draft>,
-    pub(super) unenforced: Vec<StoppedUse>,
-    pub(super) status: &'a Status<'a>,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Recipient {
-    /// The member whose vote is "your vote".
-    pub(super) member: Option<NodeId>,
-    /// Whether the recipient follows the whole group, rather than only what concerns the member.
-    pub(super) gets_everything: bool,
-    pub(super) gets_drafts: bool,
-    /// Whether the recipient looks after the server.
-    pub(super) gets_alerts: bool,
-}
-
 /// An item's priority, which determines its position in a letter and how the subject line mentions it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Rank {
+pub(super) enum Rank {
     Urgent,
     Ordinary,
     Review,
+    /// Left out of the subject line.
+    Footnote,
 }
 
 impl Rank {
-    const fn of(is_urgent: bool, is_review_due: bool) -> Self {
+    pub(super) const fn of(is_urgent: bool, is_review_due: bool) -> Self {
         match (is_urgent, is_review_due) {
             (true, _) => Self::Urgent,
             (_, true) => Self::Review,
@@ -74,10 +37,12 @@ pub(super) struct Letter {
     /// The keys of all items that the recipient will have received once this letter is sent.
     pub(super) keys: BTreeSet<String>,
     /// The keys of the items that the recipient has already received.
-    sent: BTreeSet<String>,
+    pub(super) sent: BTreeSet<String>,
     pub(super) is_for_owner: bool,
     sections: Vec<(&'static str, Vec<(Rank, String)>)>,
-    /// Each item's system and news, except for reviews.
+    /// Where each of an owner's items is, by its key and headline.
+    positions: BTreeMap<(String, String), (usize, usize)>,
+    /// Each ordinary item's system and news.
     headlines: Vec<String>,
     /// The headlines of reviews. After an import, many fall due on one day, so the subject line only counts them.
     reviews: Vec<String>,
@@ -104,6 +69,14 @@ impl Letter {
         }
     }
 
+    /// An empty letter for a recipient who has received the items with the keys `sent`.
+    pub(super) fn after(sent: BTreeSet<String>) -> Self {
+        Self {
+            sent,
+            ..Self::default()
+        }
+    }
+
     /// Adds the news about one use that its owner has not received yet. Returns the keys of all current news about that
     /// use.
     pub(super) fn add_use(
@@ -116,40 +89,55 @@ impl Letter {
         for item in news.into_iter().filter(|item| !sent.contains(&item.key)) {
             // A freeze has the same key for every use that it stops, so the contact's id is added to tell them apart.
             self.keys.insert(format!("{contact} {}", item.key));
-            if item.is_stop {
-                self.alarms.push(item.headline.clone());
-            }
             // Indent continuation lines, so that user-supplied text can't pose as lines of the letter itself.
             let text = escaped_lines(&item.text).join("\n    ") + "\n";
+
+            // The contact for two proposals about one use gets its news twice. Keep the item that says more.
+            let identity = (item.key, item.headline.clone());
+            if let Some((section, position)) = self.positions.get(&identity) {
+                let (_, known) = &mut self.sections[*section].1[*position];
+                if text.len() > known.len() {
+                    *known = text;
+                }
+                continue;
+            }
             let rank = Rank::of(item.is_stop, item.is_review_due);
-            self.add(rank, item.heading, item.headline, text);
+            let position = self.add(rank, item.heading, item.headline, text);
+            self.positions.insert(identity, position);
         }
         keys
     }
 
-    fn add(&mut self, rank: Rank, heading: &'static str, headline: String, text: String) {
-        if rank == Rank::Review {
-            self.reviews.push(headline);
-        } else {
-            self.headlines.push(headline);
+    /// Notes that the recipient will have an item once this letter is sent. Returns whether it is new to them.
+    pub(super) fn note(&mut self, key: String) -> bool {
+        let is_new = !self.sent.contains(&key);
+        self.keys.insert(key);
+        is_new
+    }
+
+    /// Adds an item, and returns the indexes of its section and of the item there.
+    pub(super) fn add(
+        &mut self,
+        rank: Rank,
+        heading: &'static str,
+        headline: String,
+        text: String,
+    ) -> (usize, usize) {
+        match rank {
+            Rank::Urgent => self.alarms.push(headline),
+            Rank::Ordinary => self.headlines.push(headline),
+            Rank::Review => self.reviews.push(headline),
+            Rank::Footnote => {}
         }
 
-        let is_for_owner = self.is_for_owner;
-        match self
-            .sections
-            .iter_mut()
-            .find(|(known, _)| *known == heading)
-        {
-            // The contact for two proposals about one use gets its news twice. Keep the item that says more.
-            Some((_, items)) if is_for_owner => {
-                if !items.iter().any(|(_, it)| it.starts_with(text.trim_end())) {
-                    items.retain(|(_, it)| !text.starts_with(it.trim_end()));
-                    items.push((rank, text));
-                }
-            }
-            Some((_, items)) => items.push((rank, text)),
-            None => self.sections.push((heading, vec![(rank, text)])),
-        }
+        let known = self.sections.iter().position(|(it, _)| *it == heading);
+        let section = known.unwrap_or_else(|| {
+            self.sections.push((heading, Vec::new()));
+            self.sections.len() - 1
+        });
+        let (_, items) = &mut self.sections[section];
+        items.push((rank, text));
+        (section, items.len() - 1)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -205,247 +193,6 @@ impl Letter {
     }
 }
 
-impl News<'_> {
-    /// Builds the letter for one recipient. `sent` has the keys of the previous letter, if there was one.
-    pub(super) fn letter(&self, recipient: Recipient, sent: Option<&BTreeSet<String>>) -> Letter {
-        let is_own = |notice: &Notice| {
-            recipient
-                .member
-                .is_some_and(|member| notice.concerns(member))
-        };
-        let notices = self.notices.iter().filter(|notice| !notice.is_early);
-        let notices = notices.filter(|notice| recipient.gets_everything || is_own(notice));
-        let (spare, notices): (Vec<_>, Vec<_>) = notices.partition(|notice| notice.is_spare);
-
-        let mut letter = Letter {
-            keys: known(self.state, &notices, sent),
-            sent: sent.cloned().unwrap_or_default(),
-            ..Letter::default()
-        };
-
-        let mut shown = BTreeSet::new();
-        for notice in unsent(&notices, sent) {
-            if recipient.gets_alerts && self.status.repeats(Alert::Notice(notice)) {
-                continue;
-            }
-            let heading = match notice.topic {
-                Topic::Vote if is_own(notice) => StatusSection::YOURS,
-                Topic::Objection if is_own(notice) => "A colleague objects to what you approved",
-                topic => topic.heading(),
-            };
-            // Add one item per topic and proposal. For example, the text for one objection lists all of that vote's
-            // objections.
-            if shown.insert((notice.topic, notice.proposal_id)) {
-                let alarm = self.alarm(notice);
-                let rank = Rank::of(alarm.is_some(), notice.topic == Topic::ReviewDue);
-                letter.alarms.extend(alarm);
-                let headline = mail_subjects::of_notice(self.state, self.names, notice);
-                letter.add(rank, heading, headline, self.describe(notice));
-            }
-        }
-
-        let is_new = |key: &String| sent.is_none_or(|sent| !sent.contains(key));
-        for stop in self.unenforced.iter().filter(|stop| stop.needs_attention()) {
-            let key = format!("switch-off:{} {}", stop.decision, stop.stopped.id);
-            // After an upgrade, a board may have years of expired uses. The pages list those, so they are not mailed.
-            let is_old = matches!(stop.cause, Ending::Expiry | Ending::Parent)
-                && stop.decided_at.saturating_add(NEWS) < self.state.at;
-            if is_new(&key) && !is_old {
-                let page = if stop.cause.is_stop() {
-                    LinkStyle::Paths.proposal(stop.decision)
-                } else {
-                    switch_off::link(stop)
-                };
-                let link = self.link("When it is off, record that: ", &page);
-                let headline =
-                    format!("{} may still be running", self.names.grant(stop.stopped.id));
-                letter.alarms.push(headline.clone());
-                letter.add(
-                    Rank::Urgent,
-                    "Somebody has to switch it off",
-                    headline,
-                    escaped(&owners::unenforced(self.names, stop)) + "\n" + &link,
-                );
-            }
-            letter.keys.insert(key);
-        }
-
-        if recipient.gets_alerts {
-            self.add_alerts(&mut letter);
-        }
-
-        for draft in self.drafts.iter().filter(|_| recipient.gets_drafts) {
-            // Identify a team's draft by its request. Each correction makes a new draft with a new page, and should not
-            // cause another mail.
-            let (id, path) = match &draft.applicant {
-                Some(applicant) => (&applicant.request, "/requests".to_owned()),
-                None => (&draft.id, drafts::link(&draft.id)),
-            };
-            let key = format!("draft:{id}");
-            if is_new(&key) {
-                let line = format!("“{}”, prepared by {}", draft.title, draft.prepared_by);
-                letter.add(
-                    Rank::Ordinary,
-                    "Prepared for a member to sign",
-                    format!("Ready to sign: {}", draft.title),
-                    escaped(&line) + "\n" + &self.link("", &path),
-                );
-            }
-            letter.keys.insert(key);
-        }
-
-        for section in self.findings.iter().filter(|_| recipient.gets_everything) {
-            for item in &section.items {
-                let key = feeds::id_of(item);
-                if sent.is_some() && is_new(&key) {
-                    let sentence = escaped(&item.sentence);
-                    let link = self.link("", &item.subject.link(LinkStyle::Paths));
-                    letter.add(
-                        Rank::Ordinary,
-                        section.title,
-                        item.sentence.clone(),
-                        format!("{sentence}\n{}\n{link}", escaped(&item.lasting_note())),
-                    );
-                }
-                letter.keys.insert(key);
-            }
-        }
-
-        self.add_spare(&mut letter, &spare);
-        letter
-    }
-
-    /// Lists each spare grant once, at the foot of a letter. Only its last call starts a letter.
-    fn add_spare(&self, letter: &mut Letter, spare: &[&Notice]) {
-        let key = |notice: &Notice| format!("spare:{}", notice.proposal_id);
-        let mut new = Vec::new();
-        for notice in spare.iter().filter(|it| it.topic == Topic::Expiring) {
-            if letter.sent.contains(&key(notice)) {
-                letter.keys.insert(key(notice));
-            } else {
-                new.push(*notice);
-            }
-        }
-        if letter.is_empty() {
-            if !new.iter().any(|notice| notice.is_last_call) {
-                return;
-            }
-            letter.headlines.push("unused versions expire".to_owned());
-        }
-
-        let mut items = Vec::new();
-        for notice in new {
-            letter.keys.insert(key(notice));
-            if let Some(grant) = self.state.grants.get(notice.proposal_id) {
-                let text = format!(
-                    "{} ends on {}.\nIf it still runs elsewhere: althing propose renew {}\n",
-                    layout::grant(self.state, &grant.terms),
-                    moment(notice.at),
-                    layout::id(self.state, notice.proposal_id)
-                );
-                items.push((Rank::Ordinary, text));
-            }
-        }
-        if !items.is_empty() {
-            letter.sections.push((SPARE, items));
-        }
-    }
-
-    fn add_alerts(&self, letter: &mut Letter) {
-        for alert in self.status.alerts() {
-            let Some(key) = alert.mail_key(self.state.at) else {
-                continue;
-            };
-            if !letter.sent.contains(&key) {
-                let sentence = alert.sentence(self.state, self.names, None);
-                let label = capitalized(&alert.label().to_lowercase());
-                let text = format!("{label} {sentence}");
-                let link = self.link("", "/");
-                let headline = alert.headline(self.state).unwrap_or_else(|| text.clone());
-                let is_outage = matches!(alert, Alert::Outage(_) | Alert::RefusedToken(_));
-                if is_outage {
-                    letter.alarms.push(headline.clone());
-                }
-                let rank = Rank::of(is_outage, false);
-                letter.add(
-                    rank,
-                    "Needs attention",
-                    headline,
-                    escaped(&text) + "\n" + &link,
-                );
-            }
-            letter.keys.insert(key);
-        }
-    }
-
-    /// The text for the subject line, if the notice is urgent.
-    fn alarm(&self, notice: &Notice) -> Option<String> {
-        let vote = self.state.proposals.get(notice.proposal_id)?;
-        let name = match &notice.subject {
-            Some(_) => self.names.vote(vote),
-            None => "everything".to_owned(),
-        };
-        let action = &vote.content.action;
-        match notice.topic {
-            Topic::FreezeEnding => Some(format!("the freeze of {name} ends soon")),
-            Topic::Vote | Topic::Reminder if action.kind() == ProposalKind::EmergencyFreeze => {
-                Some(format!("vote on freezing {name}"))
-            }
-            Topic::Vote | Topic::Reminder if action.revokes().is_some() => {
-                let limits = mail_subjects::limits(self.state, action);
-                Some(format!("vote on revoking {name}{limits}"))
-            }
-            topic => topic.is_alarm().then(|| notice.headline.clone()),
-        }
-    }
-
-    fn describe(&self, notice: &Notice) -> String {
-        let is_card_alone = matches!(
-            notice.topic,
-            Topic::Objection | Topic::Vote | Topic::Decided
-        );
-
-        let mut text = String::new();
-        if notice.topic == Topic::Reminder {
-            text += &(escaped(&notice.detail) + "\n");
-        } else if !is_card_alone {
-            let when = match notice.topic {
-                Topic::ReviewDue => day(notice.at),
-                _ => moment(notice.at),
-            };
-            let headline = &notice.headline;
-            text += &(escaped(&format!(
-                "{} ({}: {when}).",
-                headline.trim_end_matches('.'),
-                notice.label
-            )) + "\n");
-            if !notice.detail.is_empty() {
-                text += &(escaped(&notice.detail) + "\n");
-            }
-        }
-
-        if !notice.topic.is_about_grant()
-            && let Some(proposal) = self.state.proposals.get(notice.proposal_id)
-        {
-            text += &Card::of(self.state, self.names, proposal).text();
-        }
-
-        text += &self.link("", &notice.link());
-        for remedy in &notice.remedies {
-            text += &self.link(&format!("{}: ", remedy.label), &remedy.link);
-        }
-        text
-    }
-
-    /// A line with a link, or nothing if the server does not know its own address.
-    fn link(&self, label: &str, path: &str) -> String {
-        self.url
-            .of(path)
-            .map(|link| format!("{label}{link}\n"))
-            .unwrap_or_default()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -456,9 +203,16 @@ mod tests {
         let long = "It has lapsed. Scribe is approved.\n";
         for texts in [[short, long], [long, short], [long, long]] {
             let mut letter = Letter::to_owner();
-            let rank = Rank::of(false, false);
-            for text in texts {
-                letter.add(rank, "The decision", String::new(), text.to_owned());
+            for (contact, text) in ["first", "second"].into_iter().zip(texts) {
+                let news = OwnerNews {
+                    key: "decided:1".to_owned(),
+                    headline: "Scribe".to_owned(),
+                    heading: "The decision",
+                    text: text.to_owned(),
+                    is_stop: false,
+                    is_review_due: false,
+                };
+                letter.add_use(contact, vec![news], &BTreeSet::new());
             }
             assert_eq!(letter.text().matches("lapsed").count(), 1);
             assert!(letter.text().contains("Scribe is approved"));

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use super::letter::{Letter, News};
+use super::letter::Letter;
+use super::news::News;
 use super::{MailAddress, MailSettings};
 use crate::board::drafts::Drafts;
 use crate::board::drafts::addresses::Contact;
@@ -29,6 +30,7 @@ impl MailSettings {
             uses.or_default().push(contact);
         }
 
+        let notices = Vec::from_iter(news.agenda.for_programs().cloned());
         let mut sent = BTreeMap::new();
         let mut outcome = Ok(());
         for contacts in by_address.into_values() {
@@ -39,7 +41,7 @@ impl MailSettings {
             let mut letter = Letter::to_owner();
             let mut told = BTreeMap::new();
             for contact in contacts {
-                let own = Ownership::of(state, names, contact.vote).news(&news.notices);
+                let own = Ownership::of(state, names, contact.vote).news(&notices);
                 let keys = letter.add_use(&contact.id, own, &contact.sent);
                 if keys != contact.sent {
                     told.insert(contact.id, keys);

@@ -12,7 +12,7 @@ use crate::proposals::ProposalSummary;
 use crate::text::{distance, escaped, plural};
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
-use crate::wording::{progress, words};
+use crate::wording::{thresholds, words};
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalStatus};
 
@@ -113,7 +113,7 @@ impl Decisions<'_> {
         let effect = Effect::of(self.state, self.names, proposal);
         let outcome = Outcome::of(proposal);
         let mut summary = ProposalSummary::of(self.state, proposal);
-        let (approving, needed, _) = progress::shown_count(
+        let (approving, needed, _) = thresholds::shown_count(
             self.state,
             proposal,
             summary.approve_weight,

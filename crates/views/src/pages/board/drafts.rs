@@ -9,7 +9,6 @@ use crate::pages::signing::Signing;
 use crate::pages::{parts, propose};
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
-use crate::wording::warnings::similar_name;
 use crate::wording::words::{self, shortened};
 use althing::NodeId;
 use althing::Timestamp;
@@ -102,12 +101,7 @@ fn card(
     is_in_full: bool,
 ) -> Markup {
     let proposal = &ready.proposal;
-    let (mut preview, case) = propose::describe(state, names, proposal);
-    if proposal.action.grants().is_some() {
-        preview
-            .warnings
-            .extend(similar_name(state, names, &proposal.action));
-    }
+    let (preview, case) = propose::describe(state, names, proposal);
 
     html! {
         article {

@@ -2,11 +2,12 @@
 
 use maud::{Markup, html};
 
+use crate::pages::card::Emphasis;
 use crate::pages::card::warnings::ranked;
-use crate::pages::card::{Concern, Emphasis, Warning};
 use crate::pages::parts;
 use crate::text::escaped;
 use crate::wording::plan::WordedPlan;
+use crate::wording::warnings::{Concern, Warnings};
 
 /// The collapsed list of what holds if the proposal passes.
 pub fn changes(plan: &WordedPlan) -> Markup {
@@ -21,24 +22,31 @@ pub fn changes(plan: &WordedPlan) -> Markup {
 }
 
 /// What else the reader's approval would do.
-pub fn warnings(plan: &WordedPlan) -> Vec<Warning> {
-    let extras = plan
-        .also_signs
-        .iter()
-        .map(|extra| format!("If you approve: {extra}"));
-    let mut found = Concern::ExtraSignature.warnings(extras);
-    for (id, text) in &plan.other_votes {
-        found.push(Concern::OtherVote.warning(text).about_vote(*id));
+pub fn warnings(plan: &WordedPlan) -> Warnings {
+    let mut found = Warnings::default();
+    for extra in &plan.also_signs {
+        found.add(
+            Concern::ExtraSignature,
+            [format!("If you approve: {extra}")],
+        );
+    }
+    for warning in plan.warnings.iter().filter(|it| it.vote.is_some()) {
+        found.insert(warning.clone());
     }
     found
 }
 
 /// The [`warnings`], for a form that has no card.
 pub fn if_approved(plan: &WordedPlan) -> Markup {
-    ranked(warnings(plan), Emphasis::Box)
+    ranked(&warnings(plan), Emphasis::Box)
 }
 
 /// Why the reader can't approve.
-pub fn refused(cause: &str, hint: &str) -> Warning {
-    Concern::Refusal.warning(format!("You can't approve this: {cause}; {hint}."))
+pub fn refused(cause: &str, hint: &str) -> Warnings {
+    let mut found = Warnings::default();
+    found.add(
+        Concern::Refusal,
+        [format!("You can't approve this: {cause}; {hint}.")],
+    );
+    found
 }

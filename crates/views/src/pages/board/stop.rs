@@ -14,6 +14,7 @@ use crate::wording::offers;
 use crate::wording::progress;
 use crate::wording::warnings;
 use crate::wording::words;
+use althing::ProposalId;
 use althing::authorization::Block;
 use althing::rules::state::ProposalState;
 use althing::{Action, State, Subject};
@@ -27,6 +28,7 @@ pub fn link(path: &str, subject: &Subject) -> String {
 
 /// A freeze or revocation with signed statements that the ledger has not recorded.
 pub struct PendingStop {
+    pub vote: ProposalId,
     /// `None` for a freeze of everything.
     pub subject: Option<Subject>,
     pub is_freeze: bool,
@@ -44,11 +46,11 @@ pub fn pending_notices(names: &Names<'_>, stops: &[PendingStop]) -> Markup {
                     "."
                 }
                 " " (escaped(&stop.progress))
-                @if !stop.is_freeze && stop.is_collecting { " Members approve it with " code { "althing stop --revoke" } "." }
             }
         };
         let button = match &stop.subject {
             Some(subject) if stop.is_freeze && stop.is_collecting => html! { a.button href=(link("/stop", subject)) { "Open" } },
+            _ if stop.is_collecting => html! { a.button href=(LinkStyle::Paths.proposal(stop.vote)) { "Go to the vote" } },
             _ => html! {},
         };
         parts::alert(&text, &button)
@@ -83,7 +85,7 @@ pub fn open_freeze(
         @if let Some(open) = open {
             p.notice.bad {
                 a href=(LinkStyle::Paths.proposal(open.id)) {
-                    (progress::freeze_status(state, open, state.at, names).unwrap_or_default())
+                    (progress::needs(state, names, open))
                 }
             }
         }
@@ -142,7 +144,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             }
 
             (plan)
-            @for rule in warnings::of_terms(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
+            @for rule in warnings::background(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
             (signing.form(&link("/stop", subject), &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", subject)) {

@@ -10,6 +10,7 @@ use crate::model::inventory::{Status, System, short_name};
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::Timeline;
+use crate::model::vote_state::VoteState;
 use crate::pages::story::{Story, is_proposal_for};
 use crate::pages::{LinkStyle, agenda, parts, table};
 use crate::stops::StopReport;
@@ -119,7 +120,8 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     });
     let defeat = open
         .last()
-        .and_then(|vote| progress::defeat(state, names, vote));
+        .filter(|vote| VoteState::of(state, vote).is_rejected())
+        .map(|vote| progress::needs(state, names, vote));
     let mut switch_offs = page.switch_offs.clone();
     switch_offs.retain(|record| {
         record

@@ -7,17 +7,17 @@ use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::forms::{ProposalForm, review};
 use crate::model::timeline::system_of;
+use crate::model::vote_state::VoteState;
 use crate::pages::ballot::{self};
-use crate::pages::card::{Card, Concern, Warning};
+use crate::pages::card::Card;
 use crate::pages::decision::{self};
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, model_files, parts};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
-use crate::wording::progress;
 use crate::wording::vocabulary::Vocabulary;
-use crate::wording::warnings::of_terms;
+use crate::wording::warnings::{Concern, Warnings};
 use althing::Timestamp;
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
@@ -42,7 +42,7 @@ pub fn after_failure(
 ) -> Markup {
     let revocation = match proposal.ended {
         None => revocation_after_defeat(state, names, proposal),
-        Some(_) if card.consequences.is_empty() => None,
+        Some(_) if card.aftermath.is_none() => None,
         Some(_) => review::revocation_after(state, names, proposal, state.at),
     };
 
@@ -60,8 +60,8 @@ fn revocation_after_defeat(
     names: &Names<'_>,
     proposal: &ProposalState,
 ) -> Option<ProposalForm> {
-    let is_approval = proposal.ended.is_none() && proposal.content.action.grants().is_some();
-    if !is_approval || !althing::guards::is_defeated(state, proposal) {
+    proposal.content.action.grants()?;
+    if !VoteState::of(state, proposal).is_rejected() {
         return None;
     }
     review::revocation_after(state, names, proposal, state.at)
@@ -96,55 +96,35 @@ pub fn propose_again(mut signing: Signing, proposal: &ProposalState) -> Markup {
 
 /// Facts about a vote that this installation knows, but that are not in the ledger.
 pub struct LocalFacts {
-    pub unrecorded: Option<String>,
     pub cluster_warning: Option<String>,
     pub is_blocked: bool,
 }
 
-/// The warnings that a ballot shows in addition to those on the vote's card in a list.
-pub fn warnings(
+/// What a ballot says of the system's present state, and of this installation.
+pub fn local_warnings(
     state: &SettledState<'_>,
     names: &Names<'_>,
     proposal: &ProposalState,
     local: LocalFacts,
-) -> Vec<Warning> {
-    let action = &proposal.content.action;
-    let mut found = Concern::Refusal.warnings(progress::refusal(state, proposal));
-    if outgrown::is_outgrown(state, proposal) {
-        found.push(Concern::Refusal.warning(progress::OUTGROWN));
-    }
-    if proposal.ended.is_none() && names.is_cancelled(action) {
-        found.push(Concern::Refusal.warning(progress::CANCELLED));
-    }
-
-    found.extend(Concern::NotInEffect.warnings(local.unrecorded));
+) -> Warnings {
+    let mut found = Warnings::default();
+    found.add(Concern::Consequence, local.cluster_warning);
     if revocation_after_defeat(state, names, proposal).is_some() {
-        found.push(Concern::NotInEffect.warning(
-            "Too many have rejected this for it to pass. That stops nothing: the system stays approved.",
-        ));
+        let text = "Too many have rejected this for it to pass. That stops nothing: the system stays approved.";
+        found.add(Concern::NotInEffect, [text.to_owned()]);
     }
 
-    if let Action::EmergencyFreeze { target, .. } = action {
+    if let Action::EmergencyFreeze { target, .. } = &proposal.content.action {
         let freezes = FreezeView::all(state, None);
         if let Some(freeze) = freezes.iter().find(|freeze| freeze.target == *target) {
             let frozen = frozen_until(Vocabulary::Board(names), target, freeze.until);
-            found.push(Concern::AlreadyStopped.warning(frozen));
+            found.add(Concern::AlreadyStopped, [frozen]);
         }
         if local.is_blocked {
-            found.push(Concern::AlreadyStopped.warning(
-                "It is blocked here, by an operator of this server. That does not stop it for other members.",
-            ));
+            let text = "It is blocked here, by an operator of this server. That does not stop it for other members.";
+            found.add(Concern::AlreadyStopped, [text.to_owned()]);
         }
     }
-
-    if proposal.ended.is_none() {
-        let concern = match action.grants() {
-            Some(_) => Concern::Reach,
-            None => Concern::Background,
-        };
-        found.extend(concern.warnings(of_terms(state, names, action, proposal.opened_at)));
-    }
-    found.extend(Concern::Consequence.warnings(local.cluster_warning));
     found
 }
 

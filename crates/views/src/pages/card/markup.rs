@@ -13,6 +13,7 @@ use crate::pages::parts::{self, said};
 use crate::pages::tally::Tally;
 use crate::text::{distance, escaped, plural};
 use crate::wording::owners::is_question;
+use crate::wording::warnings::Concern;
 use crate::wording::words::{self, shortened};
 use althing::Decision;
 use althing::values::time::Seconds;
@@ -62,8 +63,10 @@ impl Card {
                 }
 
                 (self.fact_lines())
-                @for effect in self.effects() { p.notice.open.consequence { (escaped(effect)) } }
-                (self.obstacle())
+                @for note in &self.outline.notes { p { (escaped(note)) } }
+                @for sentence in self.consequences() { p.notice.open.consequence { (escaped(sentence)) } }
+                @if let Some(obstacle) = self.obstacle() { p.notice { strong { (escaped(obstacle)) } } }
+                @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
                 @if let Some(cause) = self.cause_of_stop() { p.soft { (parts::prose(&cause)) } }
                 (self.objections())
                 (more)
@@ -90,7 +93,7 @@ impl Card {
                     small { (escaped(&words::capitalized(&self.outline.term))) }
                     small { span { (words::capitalized(self.outcome().name())) } @if let Some(end) = ended_at { " " (parts::day(end)) } }
                 }
-                @for consequence in &self.consequences { small.spread { (escaped(consequence)) } }
+                @if let Some(aftermath) = &self.aftermath { small.spread { (escaped(aftermath)) } }
             }
         }
     }
@@ -119,7 +122,7 @@ impl Card {
                     // On its own, the term of a proposal that has not passed would read as a fact.
                     @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
                     (effect::sentence(&self.outline))
-                    @if self.has_notes_in_head() { @for note in &self.outline.notes { " " (escaped(note)) } }
+                    @for note in &self.outline.notes { " " (escaped(note)) }
                 }
                 @if let Some(conditions) = self.conditions() { p.conditions { (parts::prose(&shortened(&conditions, BRIEF_CHARS))) } }
                 @if !facts.is_empty() {
@@ -155,7 +158,10 @@ impl Card {
     /// The warnings, `changes` and the objections. With [`Emphasis::Box`], the ballot's only coloured box holds the
     /// first warning, or the objections if there is no warning.
     pub(crate) fn cautions(&self, emphasis: Emphasis, changes: &Markup) -> Markup {
-        let warnings = ranked(self.all_warnings(), emphasis);
+        let mut warnings = self.warnings.clone();
+        warnings.add(Concern::NotInEffect, self.obstacle().cloned());
+        warnings.add(Concern::Consequence, self.aftermath.clone());
+        let warnings = ranked(&warnings, emphasis);
         let objections = self.objections();
         let are_boxed = emphasis == Emphasis::Box && warnings.0.is_empty();
 
@@ -188,7 +194,7 @@ impl Card {
             p {
                 @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
                 (effect::sentence(&self.outline))
-                @for effect in self.effects() { " " (escaped(effect)) }
+                @for sentence in self.outline.notes.iter().chain(self.consequences()) { " " (escaped(sentence)) }
                 @for (label, value) in [("Owner", &facts.owner), ("Risk class", &facts.risk)] {
                     @if !value.is_empty() { " " (label) ": " (said(value)) "." }
                 }
@@ -236,23 +242,10 @@ impl Card {
         html! { @for change in &self.changes { p.soft { (change.label) ": " (value(&change.old)) " → " (value(&change.new)) } } }
     }
 
-    /// The proposal's effects on other uses, and what stops if it passes or keeps running if it has failed.
-    fn effects(&self) -> impl Iterator<Item = &String> {
-        self.outline
-            .notes
-            .iter()
-            .chain(&self.overlaps)
-            .chain(&self.consequences)
-    }
-
-    /// What is holding up the vote, or why it is still open although it has enough approvals.
-    fn obstacle(&self) -> Markup {
-        html! {
-            @if let Some(status) = &self.status {
-                @if !self.is_up_to_reader { p.notice { strong { (escaped(status)) } } }
-            }
-            @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
-        }
+    /// The warnings that must be read, and what keeps running if the proposal has failed.
+    fn consequences(&self) -> impl Iterator<Item = &String> {
+        let warnings = self.warnings.important().map(|warning| &warning.text);
+        warnings.chain(&self.aftermath)
     }
 
     /// Whether the description is one short paragraph, which reads the same without Markdown.

@@ -191,7 +191,10 @@ impl Findings {
                 );
             }
 
-            let is_named = worded.warnings.iter().any(|it| it.contains(&id.short()));
+            let is_named = worded
+                .warnings
+                .iter()
+                .any(|it| it.text.contains(&id.short()));
             match &step.action {
                 Action::LiftFreeze { .. } => self.require(
                     is_named || !vote.content.action.is_stop(),
@@ -241,7 +244,9 @@ impl Findings {
             Ok(plan) => {
                 let warnings = worded(story, &plan).warnings;
                 self.require(
-                    warnings.iter().any(|warning| warning.contains("lifted")),
+                    warnings
+                        .iter()
+                        .any(|warning| warning.text.contains("lifted")),
                     "4. The plan of a stop from before a lift warns of the lift.",
                     vote.id,
                     &format!("its warnings are {warnings:?}"),
@@ -375,7 +380,7 @@ fn status_item(
         return String::new();
     }
     let reader = Some(story.group.id(member));
-    let item = terminal::open_vote(state, names, vote, reader, notices).to_string();
+    let item = terminal::open_vote(state, names, vote, reader).to_string();
     Vec::from_iter(item.split_whitespace()).join(" ")
 }
 

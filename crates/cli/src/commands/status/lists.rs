@@ -1,0 +1,164 @@
+//! Lays out the agenda's lists for a terminal.
+
+use super::items::{self, SHOWN_ITEMS, Stops};
+use althing::{GrantId, NodeId};
+use althing_app::situation::Situation;
+use althing_app::status::{AgendaItem, Alert};
+use althing_views::SettledState;
+use althing_views::layout::{self, Column, Table, Text, dim};
+use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::outcome::Outcome;
+use althing_views::model::sections::{List, Section};
+use althing_views::status::{StatusItem, ended_since};
+use althing_views::terminal::{self, Detail};
+use althing_views::wording::advice::Advice;
+
+/// Decisions need no action, so fewer of them are printed.
+const SHOWN_DECISIONS: usize = 5;
+
+/// The body of one list. A freeze takes its confirmations from `stops`.
+pub(super) fn body(
+    situation: &Situation<'_>,
+    list: &List<AgendaItem<'_>>,
+    reader: Option<NodeId>,
+    stops: &mut Stops<'_>,
+) -> Text {
+    let state = &situation.state;
+    let mut text = Text::new();
+    let mut ends = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
+
+    for item in list.items.iter().take(SHOWN_ITEMS) {
+        match (list.section, item.alert) {
+            (Section::Tasks(Topic::Expiring), Alert::Notice(notice)) => {
+                add_end(&mut ends, situation, notice);
+                ends.below(renewal_advice(state, notice.proposal_id));
+            }
+            (Section::OtherVersions, Alert::Notice(notice)) => {
+                add_end(&mut ends, situation, notice)
+            }
+            (_, alert) => {
+                text.append(entry(situation, alert, reader, stops));
+            }
+        }
+    }
+
+    text.table(ends);
+    if list.section == Section::OtherVersions {
+        text.line("If one still runs elsewhere: althing propose renew ID");
+    }
+    if let more @ 1.. = list.items.len().saturating_sub(SHOWN_ITEMS) {
+        text.line(format!("and {more} more; --json lists all"));
+    }
+    text
+}
+
+fn entry(
+    situation: &Situation<'_>,
+    alert: Alert<'_>,
+    reader: Option<NodeId>,
+    stops: &mut Stops<'_>,
+) -> Text {
+    let item = match alert {
+        Alert::Notice(found) => return notice(situation, found, reader, stops),
+        Alert::Conflict(found) => StatusItem::from(found),
+        Alert::Unauthorized(found) => StatusItem::from(found),
+        Alert::Unjudged(found) => found.item(),
+        _ => return items::alert(alert, &situation.state, &situation.names, reader),
+    };
+    items::plain(&situation.state, &item, Text::new())
+}
+
+fn notice(
+    situation: &Situation<'_>,
+    notice: &Notice,
+    reader: Option<NodeId>,
+    stops: &mut Stops<'_>,
+) -> Text {
+    let Situation { state, names, .. } = situation;
+    let id = notice.proposal_id;
+    let lines = match (notice.topic, state.proposals.get(id)) {
+        (Topic::Vote, Some(vote)) => terminal::open_vote(state, names, vote, reader),
+        (Topic::Frozen | Topic::FreezeEnding, Some(vote)) => {
+            let mut lines = items::freeze(names, vote, notice.at, &notice.detail);
+            if let (Topic::FreezeEnding, Some(subject)) =
+                (notice.topic, vote.content.action.subject())
+            {
+                let subject = layout::argument(state, &subject);
+                lines.line(format!(
+                    "To keep it stopped: althing stop {subject} --reason TEXT"
+                ));
+            }
+            lines.append(stops.take(id));
+            lines
+        }
+        (Topic::Expired | Topic::Orphaned, _) => {
+            return items::plain(state, &notice.item(), renewal_advice(state, id));
+        }
+        _ => {
+            return items::plain(
+                state,
+                &notice.with_warnings(state, names).item(),
+                Text::new(),
+            );
+        }
+    };
+
+    let mut text = Text::new();
+    text.hanging(items::id_label(state, id), lines);
+    text
+}
+
+/// Adds a row for a grant that ends.
+fn add_end(table: &mut Table, situation: &Situation<'_>, notice: &Notice) {
+    let Situation { state, names, .. } = situation;
+    let id = notice.proposal_id;
+    let Some(grant) = state.grants.get(id) else {
+        return;
+    };
+
+    let when = if notice.at > state.at {
+        layout::distance(state.at, notice.at)
+    } else {
+        "ended".to_owned()
+    };
+    table.row([
+        dim(&layout::id(state, id)),
+        when,
+        layout::grant(state, &grant.terms),
+    ]);
+
+    if let Some(found) = names.use_of_grant(id)
+        && !found.facts.name.is_empty()
+    {
+        let mut name = Text::new();
+        name.quote("Use", &found.facts.name);
+        table.below(name);
+    }
+}
+
+fn renewal_advice(state: &SettledState<'_>, grant: GrantId) -> Text {
+    let advice = Advice::to_continue(state, grant, state.at);
+    advice.map_or_else(Text::new, |advice| Text::of(advice.to_string()))
+}
+
+/// The votes that have ended after the entry `since`, or recently.
+pub(super) fn decisions(state: &SettledState<'_>, since: Option<u64>) -> Text {
+    let mut ended = ended_since(state, since);
+    let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
+    for vote in ended.by_ref().take(SHOWN_DECISIONS) {
+        table.row([
+            dim(&layout::id(state, vote.id)),
+            Outcome::of(vote).name().to_owned(),
+            terminal::effect_of(state, vote, Detail::Brief),
+        ]);
+    }
+
+    let mut text = Text::new();
+    text.table(table);
+    if let more @ 1.. = ended.count() {
+        text.line(format!(
+            "and {more} more; `althing proposal list` lists all"
+        ));
+    }
+    text
+}

@@ -1,0 +1,323 @@
+//! The one list of a proposal's warnings, ranked. Plans, lists, ballots, mail and the webhook only lay it out.
+
+use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
+
+use crate::SettledState;
+use crate::model::register::keeps_terms;
+use crate::model::voters::would_pass;
+use crate::wording::effect::verb_of_approval;
+use crate::wording::names::Names;
+use crate::wording::{changes, consequences, model_files, reversals, shared_model};
+use althing::ledger::signing::ProposalDraft;
+use althing::plan::stale::{lift_since, opposing_vote};
+use althing::plan::{Consequences, check_approval, crossing, past_of, wider_votes};
+use althing::rules::state::ProposalState;
+use althing::{Action, ProposalId, State, Timestamp};
+
+/// What a warning is about. The order of the variants is their rank, and the first matters most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Concern {
+    /// The proposal can't pass, or the reader can't approve it.
+    Refusal,
+    /// Something that the reader may assume is in effect is not, such as a freeze that still needs votes.
+    NotInEffect,
+    /// An approving vote signs something else as well.
+    ExtraSignature,
+    /// The proposal ends an approval without taking over all that it allows.
+    Outage,
+    /// The proposal allows or ends more than its heading suggests.
+    Reach,
+    /// What stops or keeps running as a result.
+    Consequence,
+    /// A likely mistake in the terms, or a veto that they give someone.
+    Mistake,
+    /// Another vote may undo this proposal, or be undone by it.
+    OtherVote,
+    /// The group has rejected, frozen or revoked the system before.
+    History,
+    /// Software can't tell the proposed use from another use.
+    Overlap,
+    /// The system is frozen or blocked already.
+    AlreadyStopped,
+    /// The group has stopped the system before, which does not speak against another stop.
+    Precedent,
+    /// A rule or a risk that applies to every proposal of this kind.
+    Background,
+}
+
+#[derive(Debug, Clone)]
+pub struct Warning {
+    pub concern: Concern,
+    pub text: String,
+    /// The other vote that it is about.
+    pub vote: Option<ProposalId>,
+}
+
+impl Warning {
+    /// Whether it is a reason not to approve unread. Lists show only these.
+    pub fn must_be_read(&self) -> bool {
+        self.concern < Concern::AlreadyStopped
+    }
+}
+
+/// What is proposed, whether or not the ledger has it.
+#[derive(Clone, Copy)]
+pub(crate) struct ProposedTerms<'a> {
+    pub(crate) action: &'a Action,
+    pub(crate) parameters: &'a Map<String, Value>,
+    pub(crate) vote: Option<&'a ProposalState>,
+}
+
+impl<'a> ProposedTerms<'a> {
+    pub(crate) const fn of(vote: &'a ProposalState) -> Self {
+        Self {
+            action: &vote.content.action,
+            parameters: &vote.content.parameters,
+            vote: Some(vote),
+        }
+    }
+}
+
+/// Warnings, the most important first. In JSON, an array of sentences.
+#[derive(Debug, Clone, Default)]
+pub struct Warnings(Vec<Warning>);
+
+impl Warnings {
+    /// The warnings about a vote, with a forecast that is cheap enough for each row of a list.
+    pub fn of_vote(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) -> Self {
+        if vote.ended.is_some() {
+            return Self::of_ended(state, names, vote);
+        }
+        let found = Consequences::direct(state, vote, state.denials.as_ref(), state.at);
+        Self::of_forecast(state, names, vote, &found)
+    }
+
+    /// The warnings about an open vote, given what follows if it passes.
+    pub fn of_forecast(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        vote: &ProposalState,
+        found: &Consequences,
+    ) -> Self {
+        let terms = ProposedTerms::of(vote);
+        let mut list = Self::of_terms(state, names, terms, found, state.at);
+        list.add_context(state, names, terms);
+        list.add_conflicts(state, names, vote);
+
+        if names.is_cancelled(terms.action) {
+            let text = "Its invitation was cancelled, so this key may be lost or someone else's. Reject it.";
+            list.add(Concern::Refusal, [text.to_owned()]);
+        }
+        // If the vote lacks approvals, its state says this.
+        if let Err(hazard) = check_approval(state, vote)
+            && would_pass(state, vote)
+        {
+            let text = format!("Further approving votes are refused: {hazard}.");
+            list.add(Concern::Refusal, [text]);
+        }
+        list
+    }
+
+    /// The warnings about a proposal that nobody has signed yet.
+    pub fn of_draft(state: &SettledState<'_>, names: &Names<'_>, draft: &ProposalDraft) -> Self {
+        let terms = ProposedTerms {
+            action: &draft.action,
+            parameters: &draft.parameters,
+            vote: None,
+        };
+        let local = state.denials.as_ref();
+        let Some(found) = Consequences::of_draft(state, draft, local, state.at) else {
+            return Self::default();
+        };
+
+        let mut list = Self::of_terms(state, names, terms, &found, state.at);
+        list.add_context(state, names, terms);
+        if draft.action.grants().is_some() {
+            let similar = super::similar_name(state, names, &draft.action);
+            list.add(Concern::Mistake, similar);
+        }
+        list
+    }
+
+    /// What follows from the terms themselves. A plan adds the planner's cautions to this.
+    pub(crate) fn of_terms(
+        state: &State,
+        names: &Names<'_>,
+        terms: ProposedTerms<'_>,
+        found: &Consequences,
+        now: Timestamp,
+    ) -> Self {
+        let ProposedTerms {
+            action, parameters, ..
+        } = terms;
+        let mut list = Self::default();
+
+        list.add(Concern::Outage, changes::interruptions(names, found));
+        list.add(Concern::Reach, super::reach(state, names, action, now));
+        let surprises = changes::warnings(state, names, action, parameters, found);
+        list.add(Concern::Consequence, surprises);
+        if let Some((_, granted)) = action.grants() {
+            let revoked = super::revoked_weights(state, names, granted);
+            list.add(Concern::Consequence, revoked);
+            let review = super::failed_review(state, names, action, now);
+            list.add(Concern::Consequence, review);
+        }
+        let machines = super::stopped_machines(state, names, action);
+        list.add(Concern::Consequence, machines);
+
+        // A stop's only likely mistake is a subject without grants, which is deliberate if a grant is proposed.
+        let subject = action.subject().unwrap_or_default();
+        if !(action.is_stop() && state.proposals.has_grant_proposal(&subject)) {
+            list.add(Concern::Mistake, state.likely_mistakes(action));
+        }
+
+        list.add_overlaps(state, names, terms);
+        list.add(Concern::Background, state.standing_notes(action));
+        let rules = super::background(state, names, action, now);
+        list.add(Concern::Background, rules);
+        list
+    }
+
+    /// What the record of a decision keeps of its warnings.
+    fn of_ended(state: &State, names: &Names<'_>, vote: &ProposalState) -> Self {
+        let mut list = Self::default();
+        list.add_overlaps(state, names, ProposedTerms::of(vote));
+        list.add(Concern::Background, state.preview_of(vote).warnings);
+        list
+    }
+
+    fn add_overlaps(&mut self, state: &State, names: &Names<'_>, terms: ProposedTerms<'_>) {
+        let ProposedTerms {
+            action,
+            parameters,
+            vote,
+        } = terms;
+        // A vote that changes only facts, such as the owner, adds no overlap.
+        let changes_nothing = match (vote, action.grants()) {
+            (Some(vote), Some((_, granted))) => {
+                verb_of_approval(state, vote, granted).keeps_terms()
+            }
+            _ => keeps_terms(state, action, None),
+        };
+        if changes_nothing {
+            return;
+        }
+        let approved = shared_model::overlap(state, names, action, parameters, vote);
+        let proposed =
+            shared_model::overlap_with_open_votes(state, names, action, parameters, vote);
+        self.add(Concern::Overlap, approved.into_iter().chain(proposed));
+    }
+
+    /// Adds what the planner tells a signer in its own way: doubts about the files, wider votes and the past.
+    fn add_context(
+        &mut self,
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        terms: ProposedTerms<'_>,
+    ) {
+        let doubts = model_files::doubts(state, terms.action, terms.parameters);
+        self.add(Concern::Mistake, doubts);
+        for wider in wider_votes(state, terms.action, None, state.at) {
+            self.add_about(wider.proposal, super::wider_vote(state, names, &wider));
+        }
+        self.add_history(state, names, terms.action);
+    }
+
+    /// Adds the group's earlier decisions against an action's subject.
+    pub(crate) fn add_history(&mut self, state: &State, names: &Names<'_>, action: &Action) {
+        let concern = if action.is_stop() {
+            Concern::Precedent
+        } else {
+            Concern::History
+        };
+        for earlier in past_of(state, action) {
+            if !consequences::is_corrected(names, &earlier) {
+                self.insert(Warning {
+                    concern,
+                    text: consequences::past_decision(names, action, &earlier),
+                    vote: Some(earlier.proposal),
+                });
+            }
+        }
+    }
+
+    /// Adds the decisions and votes that an open vote would undo, or that speak against it.
+    fn add_conflicts(&mut self, state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) {
+        if let Some(decision) = lift_since(state, vote).or_else(|| opposing_vote(state, vote)) {
+            self.add_about(decision.id, super::opposed(names, decision));
+        }
+
+        for revocation in crossing::undone_by(state, vote) {
+            self.add_about(revocation.id, reversals::would_undo(revocation));
+        }
+        for (undoing, decision) in state.reversals() {
+            if undoing.id == vote.id && state.will_pass(decision) {
+                self.add_about(decision.id, reversals::would_undo(decision));
+            } else if decision.id == vote.id
+                && undoing.ended.is_some()
+                && let Some(text) = reversals::undone_by(state, names, undoing)
+            {
+                self.add_about(undoing.id, text);
+            }
+        }
+    }
+
+    pub fn add(&mut self, concern: Concern, texts: impl IntoIterator<Item = String>) {
+        for text in texts {
+            self.insert(Warning {
+                concern,
+                text,
+                vote: None,
+            });
+        }
+    }
+
+    pub(crate) fn add_about(&mut self, vote: ProposalId, text: String) {
+        self.insert(Warning {
+            concern: Concern::OtherVote,
+            text,
+            vote: Some(vote),
+        });
+    }
+
+    pub fn append(&mut self, others: Self) {
+        for warning in others.0 {
+            self.insert(warning);
+        }
+    }
+
+    /// One warning about another vote is enough, so a later one takes the earlier one's place.
+    pub(crate) fn insert(&mut self, new: Warning) {
+        if new.vote.is_some() {
+            self.0
+                .retain(|old| old.concern != new.concern || old.vote != new.vote);
+        }
+        let position = self.0.partition_point(|old| old.concern <= new.concern);
+        self.0.insert(position, new);
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Warning> {
+        self.0.iter()
+    }
+
+    /// Those that [must be read](Warning::must_be_read).
+    pub fn important(&self) -> impl Iterator<Item = &Warning> {
+        self.iter().filter(|warning| warning.must_be_read())
+    }
+
+    /// Whether nobody should approve without reading them.
+    pub fn must_be_read(&self) -> bool {
+        self.important().next().is_some()
+    }
+
+    pub fn texts(&self) -> Vec<String> {
+        self.iter().map(|warning| warning.text.clone()).collect()
+    }
+}
+
+impl Serialize for Warnings {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.texts().serialize(serializer)
+    }
+}
