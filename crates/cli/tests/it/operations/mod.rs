@@ -3,6 +3,7 @@
 mod agreement;
 mod attention;
 mod backups;
+mod channels;
 mod containers;
 mod copies;
 mod damage;

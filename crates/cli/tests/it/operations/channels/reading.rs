@@ -1,0 +1,313 @@
+//! Reads each channel as its users do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, Permissions};
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::sync::{Arc, Mutex};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use scraper::{ElementRef, Html, Selector};
+use serde_json::{Value, json};
+
+use super::{Items, Kind};
+use crate::harness::Place;
+use crate::operations::run_now;
+use crate::server::Server;
+use crate::support::http::{mock, response};
+use crate::support::waiting::wait_for;
+
+const YOURS: &str = "Waiting for your vote";
+
+#[derive(Default)]
+pub struct Reading {
+    pub items: Items,
+    /// Each vote's warnings, or the text that has to contain them.
+    pub warnings: BTreeMap<String, Vec<String>>,
+    pub own_votes: BTreeSet<String>,
+    /// The votes that the reader's approval would pass at once.
+    pub decides: BTreeSet<String>,
+}
+
+impl Reading {
+    fn add(&mut self, id: &str, kind: Kind, texts: Vec<String>) {
+        self.items.insert(id[..8].to_owned(), kind);
+        if matches!(kind, Kind::Vote | Kind::Leftover) {
+            self.warnings.insert(id[..8].to_owned(), texts);
+        }
+    }
+
+    fn add_notice(&mut self, notice: &Value) {
+        let kind = match notice["topic"].as_str().unwrap() {
+            "vote_open" => Kind::Vote,
+            "grant_expiring" | "grant_expired" if notice["is_spare"] == true => Kind::SpareEnd,
+            "grant_expiring" | "grant_expired" => Kind::End,
+            _ => return,
+        };
+        let detail = notice["detail"].as_str().unwrap().to_owned();
+        self.add(notice["proposal_id"].as_str().unwrap(), kind, vec![detail]);
+    }
+}
+
+/// What a list has, by its heading. An unknown heading fails, so that a rewording can't turn a comparison off.
+fn kind_under(heading: &str) -> Option<Kind> {
+    match heading {
+        YOURS | "Open votes" | "Other open votes" | "A colleague objects to what you approved" => {
+            Some(Kind::Vote)
+        }
+        "Still open after a lift" => Some(Kind::Leftover),
+        "Expiring soon" | "Expired" | "To prepare" => Some(Kind::End),
+        "Other versions, not seen running here" => Some(Kind::SpareEnd),
+        "Needs attention"
+        | "Frozen"
+        | "Revoked"
+        | "To propose again"
+        | "Stops across the group"
+        | "Waiting"
+        | "Recently decided"
+        | "Since you last looked"
+        | "One vote undoes another" => None,
+        other => panic!("unknown heading {other:?}"),
+    }
+}
+
+fn select<'a>(element: ElementRef<'a>, selector: &str) -> Vec<ElementRef<'a>> {
+    element
+        .select(&Selector::parse(selector).unwrap())
+        .collect()
+}
+
+fn texts(element: ElementRef<'_>, selector: &str) -> Vec<String> {
+    let found = select(element, selector).into_iter();
+    found.map(|it| it.text().collect()).collect()
+}
+
+/// The short id in a row's first link.
+fn id_of(row: ElementRef<'_>) -> String {
+    let link = select(row, "a.name")[0].attr("href").unwrap();
+    link.rsplit('/').next().unwrap()[..8].to_owned()
+}
+
+pub struct Reader {
+    server: Server,
+    place: Place,
+    posts: Arc<Mutex<Vec<Value>>>,
+}
+
+impl Reader {
+    pub fn start(place: Place) -> Self {
+        let posts = Arc::<Mutex<Vec<Value>>>::default();
+        let received = Arc::clone(&posts);
+        let url = mock(move |request, client| {
+            let (_, body) = request.split_once("\r\n\r\n").unwrap();
+            received
+                .lock()
+                .unwrap()
+                .push(serde_json::from_str(body).unwrap());
+            client.write_all(&response(200, "")).unwrap();
+        });
+
+        // A new receiver would get only the notices that arise later. The made-up key is dropped after the first round.
+        let entries = run_now(&place, "verify --json").exits(0).json()["entries"].clone();
+        let cursor = json!({"url": url, "entry": entries, "notices": ["none"]});
+        place.file("althing-ledger/webhook.json", cursor.to_string());
+
+        place.file(
+            "sendmail",
+            "#!/bin/sh\n/bin/cat > letter.new && /bin/mv letter.new letter\n",
+        );
+        fs::set_permissions(place.path("sendmail"), Permissions::from_mode(0o755)).unwrap();
+        let options = format!(
+            "--sign-as member-0 --webhook {url} --webhook-notices --mail board@example.org --sendmail {}",
+            place.path("sendmail").display()
+        );
+        Self {
+            server: Server::start(&place, &options),
+            place,
+            posts,
+        }
+    }
+
+    fn get(&self, path: &str) -> String {
+        let (status, body) = self.server.get(path);
+        assert_eq!(status, 200, "{path}: {body}");
+        body
+    }
+
+    fn side_file(&self, name: &str) -> Option<Value> {
+        let text = fs::read_to_string(self.place.path("althing-ledger").join(name)).ok()?;
+        serde_json::from_str(&text).ok()
+    }
+
+    pub fn terminal(&self) -> Reading {
+        let screen = run_now(&self.place, "status --as member-0").exits(0).stdout;
+        let mut found = Reading::default();
+        for list in screen.split("\n\n").skip(1) {
+            let (heading, body) = list.split_once('\n').unwrap();
+            let Some(kind) = kind_under(heading) else {
+                continue;
+            };
+
+            let mut id = "";
+            for line in body.lines() {
+                if line[2..].chars().take(8).all(|c| c.is_ascii_hexdigit()) {
+                    id = &line[2..10];
+                    found.add(id, kind, Vec::new());
+                    found
+                        .own_votes
+                        .extend((heading == YOURS).then(|| id.to_owned()));
+                } else if line.trim_start().starts_with("! ") {
+                    found.warnings.get_mut(id).unwrap().push(line.to_owned());
+                }
+            }
+        }
+
+        for id in found.own_votes.clone() {
+            let plan = run_now(&self.place, &format!("vote {id} approve --dry-run --json"));
+            if plan.code == 0 && plan.json()["steps"][0]["prospect"]["outcome"] == "decides-now" {
+                found.decides.insert(id);
+            }
+        }
+        found
+    }
+
+    pub fn today(&self) -> Reading {
+        let page = Html::parse_document(&self.get("/"));
+        let mut found = Reading::default();
+        let mut kind = None;
+        for part in select(page.root_element(), ".today > div > *") {
+            if let [heading] = &texts(part, ":scope > h3")[..] {
+                kind = kind_under(heading);
+            }
+            for row in select(part, "article.decision, li.row") {
+                if let Some(kind) = kind {
+                    found.add(&id_of(row), kind, texts(row, ".consequence"));
+                }
+            }
+        }
+        found
+    }
+
+    pub fn decides_on_today(&self) -> BTreeSet<String> {
+        let page = Html::parse_document(&self.get("/"));
+        let rows = select(page.root_element(), "article.decision").into_iter();
+        let rows = rows.filter(|row| !select(*row, ".standing small strong").is_empty());
+        rows.map(id_of).collect()
+    }
+
+    /// Whether *Review all* would approve each of its votes in bulk.
+    pub fn review(&self) -> BTreeMap<String, bool> {
+        let page = Html::parse_document(&self.get("/review"));
+        let cards = select(page.root_element(), "article.waiting").into_iter();
+        cards
+            .map(|card| (id_of(card), card.attr("data-bulk").is_some()))
+            .collect()
+    }
+
+    pub fn feed(&self) -> Reading {
+        // An HTML parser reads this XML well enough, apart from the element `title`.
+        let feed = Html::parse_document(&self.get("/feed.atom").replace("title>", "h1>"));
+        let mut found = Reading::default();
+        for entry in select(feed.root_element(), "entry") {
+            let title = texts(entry, "h1").concat();
+            if let Some(kind) = kind_under(title.split(": ").next().unwrap()) {
+                let id = texts(entry, "id").concat();
+                found.add(
+                    id.rsplit(':').next().unwrap(),
+                    kind,
+                    texts(entry, "summary"),
+                );
+            }
+        }
+        found
+    }
+
+    fn status(&self) -> Value {
+        run_now(&self.place, "status --as member-0 --json")
+            .exits(0)
+            .json()
+    }
+
+    pub fn json(&self) -> Reading {
+        let mut found = Reading::default();
+        for notice in self.status()["notices"].as_array().unwrap() {
+            found.add_notice(notice);
+        }
+        found
+    }
+
+    /// The items of `attention`. It has no ids, so the ends come from their gauge, and the votes by their headlines.
+    pub fn attention(&self) -> Items {
+        let status = self.status();
+        let attention = status["attention"].as_array().unwrap();
+        let mut sentences =
+            Vec::from_iter(attention.iter().map(|it| it["sentence"].as_str().unwrap()));
+        let metrics = self.get("/metrics");
+
+        let mut found = Reading::default();
+        for notice in status["notices"].as_array().unwrap() {
+            let headline = notice["headline"].as_str().unwrap().trim_end_matches('.');
+            let position = sentences
+                .iter()
+                .position(|it| it.trim_end_matches('.') == headline);
+            let id = &notice["proposal_id"].as_str().unwrap()[..8];
+            if notice["topic"] == "grant_expiring" {
+                assert_eq!(
+                    position.is_some(),
+                    metrics.contains(&format!("grant=\"{id}\""))
+                );
+            }
+            if let Some(position) = position {
+                sentences.remove(position);
+                found.add_notice(notice);
+            }
+        }
+        found.items
+    }
+
+    pub fn webhook(&self) -> Reading {
+        wait_for("the webhook's first round", || {
+            let keys = self.side_file("webhook.json")?["notices"].take();
+            (!keys.as_array()?.contains(&json!("none"))).then_some(())
+        });
+        let mut found = Reading::default();
+        for post in self.posts.lock().unwrap().iter() {
+            if let Some(notice) = post["data"].get("notice") {
+                found.add_notice(notice);
+            }
+        }
+        found
+    }
+
+    /// An email names no ids, so they come from the keys under which the server remembers its items.
+    pub fn mail(&self) -> Reading {
+        let keys: Vec<String> = wait_for("the first round of mail", || {
+            serde_json::from_value(self.side_file("mail.json")?).ok()
+        });
+        let letter = fs::read_to_string(self.place.path("letter")).unwrap_or_default();
+        let letter = letter.replace('\r', "");
+        let body = letter.split_once("\n\n").unwrap_or_default().1;
+        let text = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
+
+        let mut found = Reading::default();
+        for key in keys {
+            match key.split_once(':').unwrap() {
+                ("until", id) => found.add(id, Kind::Vote, vec![text.clone()]),
+                ("ends" | "expired", id) if self.is_grant(id) => {
+                    found.add(id, Kind::End, Vec::new())
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    /// A freeze's key has the same form as a grant's.
+    fn is_grant(&self, id: &str) -> bool {
+        self.server
+            .get(&format!("/v1/authorizations/{}", &id[..36]))
+            .0
+            == 200
+    }
+}
