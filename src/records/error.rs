@@ -32,7 +32,10 @@ pub enum RecordsError {
     #[error("the record writer has stopped")]
     Closed,
     /// The chain can't be opened.
-    #[error(transparent)]
+    #[error("{}", match .0 {
+        OpenError::Refused { path, refusal } => format!("the records in {} are {refusal}", path.display()),
+        other => other.to_string(),
+    })]
     Open(#[from] OpenError),
     /// The write failed, so the records were not acknowledged.
     #[error(transparent)]

@@ -314,6 +314,11 @@ impl<'a> OwnFacts<'a> {
             }
             Ok(None) | Err(_) => {}
         }
+
+        // The counts of damaged records would mislead, and they can't be anchored.
+        if RecordLog::at(situation.dir()).is_damaged() {
+            facts.record_gaps = vec![RecordGap::Damaged];
+        }
         facts
     }
 }

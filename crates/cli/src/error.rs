@@ -20,6 +20,7 @@ use althing::storage::files;
 use althing::storage::{AppendError, OpenError, UpstreamError};
 use althing_hosting::internal::codes;
 use althing_views::layout::Text;
+use althing_views::wording::completeness::AFTER_DAMAGE;
 
 /// A command's error. Boxed, to keep `Result` small.
 #[derive(Debug)]
@@ -327,16 +328,14 @@ impl From<RecordsError> for CliError {
     fn from(error: RecordsError) -> Self {
         let (code, text) = (error.code(), error.to_string());
         match error {
-            RecordsError::Open(OpenError::Refused { refusal, .. }) => Self::new(
-                ExitReason::ChainBroken,
-                code,
-                format!("the records are {refusal}"),
-            ),
+            RecordsError::Open(OpenError::Refused { .. })
+            | RecordsError::Chain(_)
+            | RecordsError::Missing { .. }
+            | RecordsError::Malformed { .. } => {
+                Self::new(ExitReason::ChainBroken, code, text).hint(AFTER_DAMAGE)
+            }
             RecordsError::Open(error) => error.into(),
             RecordsError::Append(error) => LedgerError::from(error).into(),
-            RecordsError::Chain(_)
-            | RecordsError::Missing { .. }
-            | RecordsError::Malformed { .. } => Self::new(ExitReason::ChainBroken, code, text),
             RecordsError::None(_) => Self::new(ExitReason::Failure, code, text)
                 .hint("create them with `althing record prediction`"),
             RecordsError::Person(_) => Self::new(ExitReason::Failure, code, text)

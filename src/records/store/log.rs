@@ -211,6 +211,14 @@ impl RecordLog {
         Ok(audit)
     }
 
+    /// Returns whether the current file is damaged, so that nothing can be recorded or erased. It reads what a writer
+    /// would, which is at most 16 MiB. Only [`verify`](Self::verify) reads the older files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
+        super::search::reader(&self.ledger).is_ok_and(|files| files.refusal().is_some())
+    }
+
     /// Returns the members that were named, or else the only member that the group has ever had.
     #[doc(hidden)]
     #[must_use]

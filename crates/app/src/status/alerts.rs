@@ -318,6 +318,7 @@ impl Alert<'_> {
             }
             Self::Unconfirmed(overdue) => overdue.stop.proposal.to_string(),
             Self::OriginalNotRetired(id) | Self::DatabaseNotRetired(id) => id.to_string(),
+            Self::RecordGap(RecordGap::Damaged) => "damaged".to_owned(),
             Self::AbandonedDatabase(database) => database.name.clone(),
             Self::WebhookFailing(StuckWebhook { failure, .. })
                 if !failure.is_retried || has_lasted(failure.since, now) =>

@@ -11,6 +11,7 @@ use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
 use althing_views::layout::{argument, shell_word, time};
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
+use althing_views::wording::completeness::RecordGap;
 use althing_views::wording::names::Names;
 use althing_views::wording::{answers, members, owners, words};
 
@@ -20,6 +21,7 @@ impl Alert<'_> {
         match self {
             Self::Outage(work) => Some(work.outage_headline(state)),
             Self::WorkEnding(work) => Some(work.ending_headline(state)),
+            Self::RecordGap(RecordGap::Damaged) => Some("a record is damaged".to_owned()),
             Self::RefusedToken(token) => Some(format!(
                 "the clients of the token {} are refused",
                 token.name

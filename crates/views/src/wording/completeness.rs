@@ -8,6 +8,8 @@ use althing::{Seconds, Timestamp};
 /// Calls that should be in the records and are not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordGap {
+    /// A damaged record keeps all later ones out.
+    Damaged,
     Missing(u64),
     Waiting(u64),
     Refused(u64),
@@ -21,6 +23,10 @@ pub enum RecordGap {
         since: Timestamp,
     },
 }
+
+/// The ways to go on with damaged records. The persons' keys stay in place, so an erasure still reaches the old records.
+pub const AFTER_DAMAGE: &str = "restore a backup, or start a new log: move `ledger` and `anchor.json` out of the folder \
+    `records`, and after the next record run `althing records anchor --log NEW-NAME`";
 
 /// How long records may wait for an anchor. A server signs one every day by default.
 pub const ANCHOR_DUE: Seconds = Seconds::days(7);
@@ -48,9 +54,14 @@ impl RecordGap {
 
     pub fn sentence(self) -> String {
         match self {
+            Self::Damaged => format!(
+                "A record is damaged, so nothing can be recorded, backed up or erased here. `althing records verify` \
+                 names it. To go on, {AFTER_DAMAGE}."
+            ),
             Self::Missing(count) => format!(
                 "The records are damaged: {} missing or replaced. Run `althing records verify` for \
-                 the cause, and restore them from a backup.",
+                 the cause. To go on, restore a backup, or anchor a new log with \
+                 `althing records anchor --log NEW-NAME`.",
                 counted(count, "record")
             ),
             Self::Waiting(count) => format!(

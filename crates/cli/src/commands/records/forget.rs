@@ -13,6 +13,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
 use althing_views::layout::{Text, plural};
+use althing_views::wording::completeness::AFTER_DAMAGE;
 
 /// Arguments of `records forget`.
 #[derive(Debug, Args)]
@@ -105,10 +106,13 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
     for dir in &dirs {
         let forgotten = RecordLog::at(dir).forget(person, session.wait(), session.now());
         forgotten.map_err(|error| {
-            CliError::from(error).hint(format!(
-                "the key in {} may still exist; run this again",
-                dir.display()
-            ))
+            let mut error = CliError::from(error);
+            let warning = format!("the key in {} may still exist", dir.display());
+            if error.exit != ExitReason::ChainBroken {
+                return error.hint(format!("{warning}; run this again"));
+            }
+            error.causes.push(warning);
+            error.hint(format!("{AFTER_DAMAGE}; then run this again"))
         })?;
     }
 

@@ -190,3 +190,54 @@ fn a_server_that_is_down_and_the_stop_that_it_misses_need_attention() {
     decide(&host, "revoke-model menu");
     wait_until("the host knows that", || !is_overdue(6));
 }
+
+#[test]
+fn a_damaged_record_reaches_the_operator_who_can_go_on_without_a_backup() {
+    let place = recent_group();
+    place.file("row.json", r#"{"person": "Anna", "risk": 1}"#);
+    decide(&place, "authorize-model chat");
+    let record = "record prediction row.json --subject chat";
+    run_now(&place, record).exits(0);
+    run_now(&place, "records anchor --as ada").exits(0);
+    let kinds = || {
+        let status = run_now(&place, "status --json").json();
+        let attention = status["attention"].as_array().unwrap().iter();
+        Vec::from_iter(attention.map(|it| it["kind"].as_str().unwrap().to_owned()))
+    };
+    assert_eq!(kinds(), [""; 0]);
+
+    let records = place.path("althing-ledger/records");
+    let file = records.join("ledger/00000000000000000001.jsonl");
+    let lines = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, lines.replace("risk", "rusk")).unwrap();
+    assert_eq!(kinds(), ["record_gap"]);
+    for line in [
+        "backup all.tar",
+        "records forget Anna --no-input",
+        "records verify",
+    ] {
+        let error = run_now(&place, line).exits(10).stderr;
+        assert!(
+            error.says("start a new log") && !error.says("the ledger at"),
+            "{error}"
+        );
+    }
+
+    let server = Server::start(&place, "--mail ops@example.org --sendmail /bin/true");
+    assert_eq!(server.gauge("attention_items"), 1);
+    assert!(server.get("/").1.contains("A record is damaged"));
+    wait_until("the operator has been mailed", || {
+        let sent = std::fs::read_to_string(place.path("althing-ledger/mail.json"));
+        sent.is_ok_and(|keys| keys.contains("record_gap:damaged"))
+    });
+    server.shut_down();
+
+    // The person's key stays in place, so the erasure finds it.
+    for name in ["ledger", "anchor.json"] {
+        std::fs::rename(records.join(name), place.path(name)).unwrap();
+    }
+    run_now(&place, "records forget Anna --no-input").exits(0);
+    run_now(&place, "records anchor --as ada --log records-2").exits(0);
+    run_now(&place, "backup all.tar").exits(0);
+    assert_eq!(kinds(), [""; 0]);
+}
