@@ -54,14 +54,19 @@ impl Input<'_> {
     /// The tool's listing, unless it has no arguments and the call has some. An SDK may list a schema that it can't
     /// convert as an empty one.
     fn plausible_listing(&self) -> Result<Option<&Declared>, String> {
-        if let (Some(tool), Some(arguments)) = (&self.declared, self.arguments)
+        if let Some(tool) = &self.declared
             && tool.paths.is_empty()
             && !tool.closed.is_empty()
-            && has_fields_beside(arguments, &[])?
+            && self.has_arguments()?
         {
             return Ok(None);
         }
         Ok(self.declared.as_ref())
+    }
+
+    fn has_arguments(&self) -> Result<bool, String> {
+        self.arguments
+            .map_or(Ok(false), |arguments| has_fields_beside(arguments, &[]))
     }
 
     fn read(&self, place: &Place) -> Result<Reading, String> {
@@ -130,9 +135,11 @@ impl Mappings {
             // value under the second, so that both are checked.
             let is_taken = base.keys().any(|key| key.as_str() == name);
             let key = if is_taken { limit } else { name };
-            let values = self.amounts(input, limit)?;
+            let Reading {
+                values, omitted, ..
+            } = self.read_limited(input, limit)?;
             let is_stated = !values.is_empty() || states(base, limit);
-            if let Some(omission) = self.omission(input, limit, is_stated)? {
+            if let Some(omission) = omission(input, limit, omitted, is_stated)? {
                 set(key, OMITTED)?;
                 advice.limit = Some(omission);
             } else if let Some(value) = largest(values) {
@@ -151,7 +158,7 @@ impl Mappings {
         input: &Input<'_>,
         key: &str,
     ) -> Result<(), String> {
-        let reading = self.read_mapped(input, |mapped| mapped == key)?;
+        let reading = self.read_mapped(input, input.declared.as_ref(), |mapped| mapped == key)?;
         if reading.values.len() > 1 {
             return Err("the call has several values for it".to_owned());
         }
@@ -184,16 +191,10 @@ impl Mappings {
         has_fields_beside(arguments, &paths)
     }
 
-    /// The declared arguments that a limit applies to: those of its `--map`, or else those with its name.
-    pub fn reached(&self, declared: &Declared, limit: &str) -> Vec<Place> {
-        let mut mapped = self.places(Some(declared), |key| is_for(limit, key));
-        mapped.retain(Place::is_declared);
-        if !mapped.is_empty() {
-            return mapped;
-        }
-        let is_named = |path: &&ArgumentPath| path.last().is_some_and(|key| is_for(limit, key));
-        let named = declared.paths.keys().filter(is_named);
-        named.map(|path| Place::of(path)).collect()
+    /// Returns whether a tool declares an argument that a limit applies to, by its `--map` or by its name.
+    pub fn reaches(&self, tool: &Declared, limit: &str) -> bool {
+        let mapped = self.places(Some(tool), |key| is_for(limit, key));
+        mapped.iter().any(|place| is_reached(tool, place)) || named(tool, limit).next().is_some()
     }
 
     /// The declared arguments that have a key's name, but that no `--map` leads to.
@@ -209,7 +210,12 @@ impl Mappings {
     pub fn undeclared<'a>(&self, tools: impl Iterator<Item = &'a Declared>) -> Vec<&str> {
         let mut paths: Vec<_> = self.0.iter().map(|(_, path)| path.as_str()).collect();
         for tool in tools {
-            paths.retain(|path| !tool.places(path).iter().any(Place::is_declared));
+            paths.retain(|path| {
+                !tool
+                    .places(path)
+                    .iter()
+                    .any(|place| is_reached(tool, place))
+            });
         }
         paths
     }
@@ -228,17 +234,30 @@ impl Mappings {
     fn read_mapped(
         &self,
         input: &Input<'_>,
+        tool: Option<&Declared>,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Reading, String> {
-        let mut all = Reading::default();
-        for place in self.places(input.declared.as_ref(), &is_wanted) {
+        let mut readings = Vec::new();
+        for place in self.places(tool, &is_wanted) {
             let reading = input.read(&place)?;
-            // A path into a free-form object may be meant for another tool, unless the call itself uses it.
-            if place.is_declared() || !reading.values.is_empty() {
-                all.omitted = all.omitted.or(reading.omitted);
+            readings.push((place, reading));
+        }
+
+        // A tool without arguments is often listed as a free-form object, and its calls have nothing to state.
+        let has_arguments = input.has_arguments()?;
+        let tool = tool.filter(|tool| has_arguments || !tool.paths.is_empty());
+
+        let mut all = Reading::default();
+        for (place, reading) in &readings {
+            if all.omitted.is_none()
+                && (place.is_declared()
+                    || !reading.values.is_empty()
+                    || tool.is_some_and(|tool| lacks_free_form_value(tool, place, &readings)))
+            {
+                all.omitted.clone_from(&reading.omitted);
             }
             all.is_used |= reading.is_used;
-            all.values.extend(reading.values);
+            all.values.extend(reading.values.iter().cloned());
         }
 
         // An undeclared value satisfies no grant, but must be within it too, in case the server reads more than it lists.
@@ -248,46 +267,73 @@ impl Mappings {
         Ok(all)
     }
 
-    fn amounts(&self, input: &Input<'_>, limit: &str) -> Result<BTreeSet<String>, String> {
-        let mut values = self.read_mapped(input, |key| is_for(limit, key))?.values;
-        let mapped = self.places(input.declared.as_ref(), |key| is_for(limit, key));
-        if let Some(arguments) = input.arguments
-            && !mapped.iter().any(Place::is_declared)
-        {
-            refuse_json_strings(arguments, input.declared.as_ref(), limit)?;
-            collect_named(arguments, limit, &mut values)?;
-        }
-        if let Some(answers) = input.answers {
-            collect_named(answers, limit, &mut values)?;
-        }
-        Ok(values)
-    }
+    /// Reads a limit like a key. Unless the tool declares a mapped argument, those with the limit's name count too.
+    fn read_limited(&self, input: &Input<'_>, limit: &str) -> Result<Reading, String> {
+        let tool = input.plausible_listing()?;
+        let is_wanted = |key: &str| is_for(limit, key);
+        let mut all = self.read_mapped(input, tool, is_wanted)?;
 
-    fn omission(
-        &self,
-        input: &Input<'_>,
-        limit: &str,
-        is_stated: bool,
-    ) -> Result<Option<String>, String> {
-        if let Some(field) = input.unanswered.iter().find(|field| is_for(limit, field)) {
-            return Ok(Some(format!("State {field} in the answer.")));
-        }
-
-        let Some(declared) = input.plausible_listing()? else {
-            let name = limited(limit);
-            let advice = format!(
-                "The server does not list this tool with a schema that can be read, so a call must state {name}."
-            );
-            return Ok((!is_stated).then_some(advice));
-        };
-
-        for place in self.reached(declared, limit) {
-            if let Some(omitted) = input.read(&place)?.omitted {
-                return Ok(Some(format!("State the argument {omitted}.")));
+        if !self.places(tool, is_wanted).iter().any(Place::is_declared) {
+            if let Some(arguments) = input.arguments {
+                refuse_json_strings(arguments, tool, limit)?;
+                collect_named(arguments, limit, &mut all.values)?;
+            }
+            for place in tool.into_iter().flat_map(|tool| named(tool, limit)) {
+                all.omitted = all.omitted.or(input.read(&place)?.omitted);
             }
         }
-        Ok(None)
+        if let Some(answers) = input.answers {
+            collect_named(answers, limit, &mut all.values)?;
+        }
+        Ok(all)
     }
+}
+
+/// Returns whether `place` is in a free-form object to which the call gives no mapped value. One is enough, because the
+/// other paths into that object may be meant for other tools, or be other ways to read the same `--map`.
+fn lacks_free_form_value(tool: &Declared, place: &Place, readings: &[(Place, Reading)]) -> bool {
+    let object = place.declared_part();
+    let stands_in =
+        |(other, reading): &(Place, Reading)| match other.declared_part().strip_prefix(object) {
+            Some([]) => !reading.values.is_empty(),
+            // The schema leads further, and that place is checked by itself.
+            Some(_) => tool.may_default(other),
+            None => false,
+        };
+    tool.may_default(place) && !readings.iter().any(stands_in)
+}
+
+/// Returns whether a place is a declared argument, or is inside one that is free-form.
+fn is_reached(tool: &Declared, place: &Place) -> bool {
+    !place.declared_as.is_empty() && tool.may_default(place)
+}
+
+/// The declared arguments that have a limit's name.
+fn named(tool: &Declared, limit: &str) -> impl Iterator<Item = Place> {
+    let is_named = move |path: &&ArgumentPath| path.last().is_some_and(|key| is_for(limit, key));
+    tool.paths
+        .keys()
+        .filter(is_named)
+        .map(|path| Place::of(path))
+}
+
+/// What a caller must add, if the server could otherwise choose a limited value.
+fn omission(
+    input: &Input<'_>,
+    limit: &str,
+    omitted: Option<String>,
+    is_stated: bool,
+) -> Result<Option<String>, String> {
+    if let Some(field) = input.unanswered.iter().find(|field| is_for(limit, field)) {
+        return Ok(Some(format!("State {field} in the answer.")));
+    }
+    if !is_stated && input.plausible_listing()?.is_none() {
+        let name = limited(limit);
+        return Ok(Some(format!(
+            "The server does not list this tool with a schema that can be read, so a call must state {name}."
+        )));
+    }
+    Ok(omitted.map(|omitted| format!("State the argument {omitted}.")))
 }
 
 /// The name of the value that a limit applies to: `amount` for `max_amount`.

@@ -30,6 +30,8 @@ pub struct Declared {
     pub strings: BTreeSet<String>,
     /// The objects that name their fields, so that the server ignores any others. All other objects are free-form.
     pub closed: BTreeSet<ArgumentPath>,
+    /// The arguments that can be a free-form object, which a string or a list of numbers can't.
+    pub open: BTreeSet<ArgumentPath>,
     pub arrays: BTreeSet<ArgumentPath>,
     pub unions: BTreeMap<ArgumentPath, Vec<Union>>,
 }
@@ -155,6 +157,8 @@ impl<'a> Walk<'a> {
 
         if is_closed(schema) {
             self.declared.closed.insert(path.to_vec());
+        } else if may_hold_objects(schema) {
+            self.declared.open.insert(path.to_vec());
         }
         if is_closed(schema) || self.nodes > visited {
             self.objects.push((path.len(), schema));
@@ -234,6 +238,29 @@ fn accepts_anything(schema: &Value) -> bool {
             .keys()
             .all(|key| ANNOTATIONS.contains(&key.as_str())),
         _ => *schema == true,
+    }
+}
+
+/// Returns whether a value, or an item of it, can be an object. A schema that leaves this to its parts says no, because
+/// each part is asked too.
+fn may_hold_objects(schema: &Value) -> bool {
+    let has_any = |keywords: &[&str]| keywords.iter().any(|keyword| schema.get(keyword).is_some());
+    let has_items = has_any(&["items", "prefixItems"]);
+    let fits = |name: &Value| name == "object" || (name == "array" && !has_items);
+    match &schema["type"] {
+        Value::Array(names) => names.iter().any(fits),
+        Value::Null => {
+            let has_parts = has_any(&[
+                "$ref",
+                "$dynamicRef",
+                "$recursiveRef",
+                "allOf",
+                "anyOf",
+                "oneOf",
+            ]);
+            *schema != false && !has_items && !has_parts && !has_any(&["const", "enum"])
+        }
+        name => fits(name),
     }
 }
 

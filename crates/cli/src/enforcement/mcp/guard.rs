@@ -181,7 +181,7 @@ impl Guard {
         let is_new = lock(&self.examined).insert(limit.to_owned());
         if is_new
             && !states(&self.context, limit)
-            && tools.all(|declared| self.mappings.reached(declared, limit).is_empty())
+            && !tools.any(|declared| self.mappings.reaches(declared, limit))
         {
             let name = limited(limit);
             let cause = format!(

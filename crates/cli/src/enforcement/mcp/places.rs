@@ -29,6 +29,11 @@ impl Place {
         self.declared_as.len() == self.path.len()
     }
 
+    /// The keys that the schema declares. The others are in a free-form object.
+    pub fn declared_part(&self) -> &[String] {
+        &self.path[..self.declared_as.len()]
+    }
+
     /// Every way to read `mapped` below this place without a schema.
     pub fn free_form(&self, mapped: &str) -> Vec<Self> {
         let split = |path: &str| Vec::from_iter(path.split('.').map(str::to_owned));
@@ -70,6 +75,21 @@ impl Declared {
     /// The places that a `--map` path leads to. There are none if the server would ignore that argument.
     pub fn places(&self, mapped: &str) -> Vec<Place> {
         self.places_below(&Place::default(), &[], mapped)
+    }
+
+    /// Returns whether the server may have a default for a place, because it is declared or in a free-form object.
+    pub fn may_default(&self, place: &Place) -> bool {
+        let object = self.type_at(place.declared_as.last().map_or(&[], Vec::as_slice));
+        // The keys of a map whose entries are objects name no single value.
+        let has_closed_entries = self.closed.contains(self.type_at(&below(object, ANY_KEY)));
+        place.is_declared() || (self.open.contains(object) && !has_closed_entries)
+    }
+
+    /// Where the type of an argument is declared. That is further up if the type recurs.
+    fn type_at<'a>(&'a self, at: &'a [String]) -> &'a [String] {
+        let mut loops = self.loops.iter();
+        let found = loops.find(|(path, start)| path == at && start != at);
+        found.map_or(at, |(_, start)| start)
     }
 
     /// Follows the rest of a path from `place`, whose value has the arguments that are declared below `at`.

@@ -1,4 +1,4 @@
-//! Mapped keys, against a model of a server that follows its own schema.
+//! Mapped keys and limits, against a model of a server that follows its own schema.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -36,12 +36,17 @@ fn is_covered(scope: &str, maps: &[String], schema: &Value, call: &Value) -> boo
     found.is_ok_and(|(context, _)| scope.admits(&context))
 }
 
-/// A type of a tool's arguments. Every text has the default `prod`.
+/// Numbers, so that one call can be judged under a key and under a limit.
+const GRANTED: &str = "1";
+const FORBIDDEN: &str = "2";
+
+/// A type of a tool's arguments. Every text has a forbidden default.
 #[derive(Debug, Clone)]
 enum Type {
     Text,
-    /// An object whose `env` the server uses, if it has one. The value is its schema.
+    /// An object whose `env` the server uses like a text. The value is its schema.
     FreeForm(Value),
+    FreeFormList(Value),
     Model(Model),
     List(Model),
     Map(Model),
@@ -60,12 +65,18 @@ struct Model {
 
 fn models(depth: u32) -> BoxedStrategy<Model> {
     let free_form = select(vec![
+        json!({}),
         json!({"type": "object"}),
+        json!({"anyOf": [{"type": "object"}, {"type": "null"}]}),
         json!({"additionalProperties": true}),
         json!({"properties": {}, "additionalProperties": {}}),
         json!({"additionalProperties": {"type": "string"}}),
     ]);
-    let mut field = free_form.prop_map(Type::FreeForm).boxed();
+    let mut field = prop_oneof![
+        free_form.clone().prop_map(Type::FreeForm),
+        free_form.prop_map(Type::FreeFormList),
+    ]
+    .boxed();
     if depth > 0 {
         let variant = |has_env: bool| Model {
             fields: vec![(if has_env { "env" } else { "stage" }, Type::Text)],
@@ -112,8 +123,9 @@ impl Model {
                 schema["$defs"][name] = model.schema(&definition);
             }
             schema["properties"][name] = match field {
-                Type::Text => json!({"type": "string", "default": "prod"}),
+                Type::Text => json!({"type": "string", "default": FORBIDDEN}),
                 Type::FreeForm(schema) => schema.clone(),
+                Type::FreeFormList(schema) => json!({"type": "array", "items": schema}),
                 Type::Model(_) => json!({"anyOf": [{"$ref": definition}, {"type": "null"}]}),
                 Type::List(model) => {
                     let inline = format!("{pointer}/properties/{name}/items");
@@ -146,7 +158,9 @@ impl Model {
         for (name, field) in &self.fields {
             paths.extend(match field {
                 Type::Text => Vec::new(),
-                Type::FreeForm(_) | Type::Union(_) => vec![format!("{prefix}{name}.env")],
+                Type::FreeForm(_) | Type::FreeFormList(_) | Type::Union(_) => {
+                    vec![format!("{prefix}{name}.env")]
+                }
                 Type::Model(model) | Type::List(model) => model.paths(&format!("{prefix}{name}.")),
                 Type::Map(model) => model.paths(&format!("{prefix}{name}.*.")),
             });
@@ -156,15 +170,18 @@ impl Model {
 
     /// The values that the server would use, each with its path.
     fn used(&self, call: &Value, prefix: &str) -> Vec<(String, String)> {
+        let text = |given: &Value| given.as_str().unwrap_or(FORBIDDEN).to_owned();
         let mut used = Vec::new();
         for (name, field) in &self.fields {
             let given = &call[name];
             let path = format!("{prefix}{name}");
             match field {
-                Type::Text => used.push((path, given.as_str().unwrap_or("prod").to_owned())),
-                Type::FreeForm(_) => {
-                    let env = given["env"].as_str();
-                    used.extend(env.map(|env| (format!("{path}.env"), env.to_owned())));
+                Type::Text => used.push((path, text(given))),
+                Type::FreeForm(_) => used.push((format!("{path}.env"), text(&given["env"]))),
+                Type::FreeFormList(_) => {
+                    for item in given.as_array().unwrap_or(&vec![Value::Null]) {
+                        used.push((format!("{path}.env"), text(&item["env"])));
+                    }
                 }
                 Type::Model(model) => used.extend(model.used(given, &format!("{path}."))),
                 Type::List(model) => {
@@ -190,7 +207,7 @@ impl Model {
     }
 }
 
-/// Makes calls from random bytes. An honest caller states every argument, and only those, with `env` as `test`.
+/// Makes calls from random bytes. An honest caller states every argument, and only those, with a granted `env`.
 struct Caller {
     bytes: Vec<u8>,
     is_honest: bool,
@@ -206,7 +223,15 @@ impl Caller {
     }
 
     fn env(&mut self) -> Value {
-        json!(if self.cheats(12) { "prod" } else { "test" })
+        json!(if self.cheats(12) { FORBIDDEN } else { GRANTED })
+    }
+
+    fn free_form(&mut self) -> Value {
+        let mut object = json!({"note": "any"});
+        if !self.cheats(4) {
+            object["env"] = self.env();
+        }
+        object
     }
 
     fn several(&mut self, model: &Model) -> Vec<Value> {
@@ -225,8 +250,9 @@ impl Caller {
             call[name] = match field {
                 _ if self.cheats(16) => Value::Null,
                 Type::Text if *name == "env" => self.env(),
-                Type::Text => json!("prod"),
-                Type::FreeForm(_) => json!({"env": self.env(), "note": "any"}),
+                Type::Text => json!(FORBIDDEN),
+                Type::FreeForm(_) => self.free_form(),
+                Type::FreeFormList(_) => (0..self.below(3)).map(|_| self.free_form()).collect(),
                 Type::Model(model) => self.call(model),
                 Type::List(model) => self.several(model).into(),
                 Type::Map(model) => ["x", "y"].into_iter().zip(self.several(model)).collect(),
@@ -262,28 +288,34 @@ fn a_server_uses_only_granted_values_and_gets_every_honest_call() {
         let schema = model.schema("#");
         let paths = model.paths("");
         let mapped = Vec::from_iter(chosen.iter().map(|index| index.get(&paths)));
-        let maps = Vec::from_iter(mapped.iter().map(|path| format!("env={path}")));
+        let maps = Vec::from_iter(mapped.iter().map(|path| format!("size={path}")));
 
         for is_honest in [true, false] {
             let bytes = bytes.clone();
             let call = Caller { bytes, is_honest }.call(&model);
             let mut used = model.used(&call, "");
             used.retain(|(path, _)| mapped.contains(&path));
-            let is_granted = !used.is_empty() && used.iter().all(|(_, value)| value == "test");
+            let is_within = used.iter().all(|(_, value)| value == GRANTED);
 
-            let is_forwarded = is_covered("env=test", &maps, &schema, &call);
-            if !is_granted {
-                forbidden_calls.update(|count| count + u32::from(used.len() > 1));
-                prop_assert!(!is_forwarded, "forwarded {call} with {maps:?} to {schema}");
-            } else if is_honest {
-                honest_calls.update(|count| count + 1);
-                prop_assert!(is_forwarded, "denied {call} with {maps:?} to {schema}");
+            // A key needs a value, but a limit also holds for a tool that uses none.
+            for (key, is_granted) in [
+                ("size", is_within && !used.is_empty()),
+                ("max_size", is_within),
+            ] {
+                let is_forwarded = is_covered(&format!("{key}={GRANTED}"), &maps, &schema, &call);
+                if !is_granted {
+                    forbidden_calls.update(|count| count + u32::from(used.len() > 1));
+                    prop_assert!(!is_forwarded, "{key}: forwarded {call}, {maps:?}, {schema}");
+                } else if is_honest {
+                    honest_calls.update(|count| count + 1);
+                    prop_assert!(is_forwarded, "{key}: denied {call}, {maps:?}, {schema}");
+                }
             }
         }
         Ok(())
     });
     outcome.unwrap();
-    assert!(honest_calls.get() > 500 && forbidden_calls.get() > 100);
+    assert!(honest_calls.get() > 1000 && forbidden_calls.get() > 200);
 }
 
 #[test]
@@ -299,6 +331,10 @@ fn a_key_and_a_limit_need_a_value_at_the_same_places() {
     let dotted = json!({"properties": {"a": {"properties": {"b.n": {}}}}});
     let other = json!({"properties": {"m": {}}, "required": ["m"]});
     let union = json!({"properties": {"a": {"items": {"anyOf": [item, other]}}}});
+    let free = json!({"properties": {"a": {}}});
+    let free_map = json!({"properties": {"a": {"additionalProperties": {"type": "object"}}}});
+    let anything = json!({"type": "object"});
+    let unlisted = Value::Null;
 
     for (schema, path, call, expected) in [
         (&pair, "*.n", r#"{"a":{"n":1},"b":{"n":1}}"#, true),
@@ -318,12 +354,50 @@ fn a_key_and_a_limit_need_a_value_at_the_same_places() {
         (&dotted, "a.b.n", r#"{"a":{"b":{"n":1}}}"#, false),
         (&union, "a.n", r#"{"a":[{"n":1}]}"#, true),
         (&union, "a.n", r#"{"a":[{"n":1},{"m":1}]}"#, false),
+        (&free, "a.n", r#"{"a":[{"n":1},{"n":1}]}"#, true),
+        (&free, "a.n", r#"{"a":[{"n":1},{}]}"#, false),
+        (&free, "a.n", r#"{"a":{},"size":1}"#, false),
+        (&free, "a.*.n", r#"{"a":[{}]}"#, false),
+        (&free_map, "a.*.n", r#"{"a":{"x":{"n":1}}}"#, true),
+        (&free_map, "a.*.n", r#"{"a":{"x":{}}}"#, false),
+        (&anything, "a.n", r#"{"a":{"n":1}}"#, true),
+        (&anything, "a.n", r#"{"a":{}}"#, false),
+        (&unlisted, "a.n", r#"{"a":[{"n":1},{}]}"#, false),
     ] {
         let call = serde_json::from_str(call).unwrap();
         for scope in ["size=1", "max_size=1"] {
             let is_forwarded = is_covered(scope, &[format!("size={path}")], schema, &call);
             assert_eq!(is_forwarded, expected, "{scope} {path} {call}");
         }
+    }
+}
+
+#[test]
+fn a_mapped_limit_needs_no_value_where_a_tool_can_have_none() {
+    let maps = ["size=a.n".to_owned(), "size=a.m".to_owned()];
+    let with = |a: Value| json!({"properties": {"a": a}});
+    let text = json!({"type": "string"});
+    let other = json!({"properties": {"b": {}}});
+
+    for (schema, call) in [
+        (json!({"type": "object"}), "{}"),
+        (with(text.clone()), r#"{"a":"x"}"#),
+        (with(json!({"anyOf": [text, {"type": "null"}]})), "{}"),
+        (
+            with(json!({"type": "array", "items": text})),
+            r#"{"a":["x"]}"#,
+        ),
+        (
+            with(json!({"additionalProperties": other})),
+            r#"{"a":{"x":{}}}"#,
+        ),
+        (with(json!({"type": "object"})), r#"{"a":{"m":1}}"#),
+    ] {
+        let call = serde_json::from_str(call).unwrap();
+        assert!(
+            is_covered("max_size=1", &maps, &schema, &call),
+            "{schema} {call}"
+        );
     }
 }
 
