@@ -1,5 +1,8 @@
 //! Installs the files of an unpacked archive. Existing files are kept, except that a journal may be extended.
 
+#[cfg(test)]
+mod tests;
+
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
@@ -16,6 +19,10 @@ use althing_hosting::internal::codes;
 
 const STAGING: &str = "restore.tmp";
 
+/// In [`STAGING`], the names that are being moved into place, with slashes between them. Only this tells the files of an
+/// interrupted restore from somebody else's.
+const MOVING: &str = "moving";
+
 /// Where an archive is unpacked and verified. It is inside the ledger directory, which may be a volume of its own.
 pub struct Staging {
     dir: PathBuf,
@@ -27,7 +34,8 @@ pub struct Staging {
 }
 
 impl Staging {
-    /// Prepares to fill the ledger directory `target`, which must be empty except for the directories in `others`.
+    /// Prepares to fill the ledger directory `target`, which must be empty except for the directories in `others`, and
+    /// for what an interrupted restore has left.
     pub fn begin(target: &Path, others: &[&Path]) -> Result<Self, CliError> {
         let is_new = !target.exists();
         files::create_state_dirs(target).map_err(at(target))?;
@@ -36,24 +44,30 @@ impl Staging {
         lock.lock().map_err(at(&target))?;
 
         let others: Vec<_> = others.iter().flat_map(fs::canonicalize).collect();
+        let moved = moved_so_far(&target)?;
         let is_in_the_way = |name: &&String| {
             let path = target.join(name);
             ![STAGING, "lost+found"].contains(&name.as_str())
+                && !moved.contains(name)
                 && !others.iter().any(|other| other.starts_with(&path))
         };
         if let Some(name) = list(&target)?.iter().find(is_in_the_way) {
             let message = format!("{} is not empty: it has {name}", target.display());
+            let mut hint =
+                "stop its server and move the directory aside, or name another with --ledger"
+                    .to_owned();
+            if target.join(LEDGER).exists() {
+                hint = format!(
+                    "if an earlier restore has finished, start `althing serve`; otherwise {hint}"
+                );
+            }
             return Err(
-                CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(
-                    "stop its server and move the directory aside, or name another with --ledger",
-                ),
+                CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(hint),
             );
         }
 
+        clean_up(&target)?;
         let dir = target.join(STAGING);
-        if dir.exists() {
-            fs::remove_dir_all(&dir).map_err(at(&dir))?;
-        }
         files::create_state_dirs(&dir).map_err(at(&dir))?;
 
         Ok(Self {
@@ -128,7 +142,7 @@ impl Staging {
 
     /// Moves the ledger directory's contents into place. The history is moved last, so that an interrupted restore does
     /// not leave a usable ledger.
-    pub fn finish(self) -> Result<(), CliError> {
+    pub fn finish(&self) -> Result<(), CliError> {
         let from = self.ledger();
         if self.is_new {
             // Other users' programs may read the ledger.
@@ -138,6 +152,9 @@ impl Staging {
 
         let mut names = list(&from)?;
         names.sort_by_key(|name| name == LEDGER);
+        let moving = self.dir.join(MOVING);
+        files::replace(&moving, 0o600, names.join("/").as_bytes()).map_err(at(&moving))?;
+
         for name in names {
             let to = self.target.join(&name);
             if name == LEDGER {
@@ -152,12 +169,48 @@ impl Staging {
 impl Drop for Staging {
     fn drop(&mut self) {
         // If this fails, the next restore removes the leftovers.
-        let _ = fs::remove_dir_all(&self.dir);
+        let _ = clean_up(&self.target);
         if self.is_new {
             // This removes only an empty directory, so it has no effect after a successful restore.
             let _ = fs::remove_dir(&self.target);
         }
     }
+}
+
+/// The names that an unfinished restore has moved into `target`. Once the history is there, they are an installation's,
+/// and none is returned.
+fn moved_so_far(target: &Path) -> Result<Vec<String>, CliError> {
+    let dir = target.join(STAGING);
+    let (staged, moving) = (dir.join(LEDGER), dir.join(MOVING));
+    if target.join(LEDGER).exists() || !staged.join(LEDGER).exists() {
+        return Ok(Vec::new());
+    }
+
+    let names = files::read_if_there(&moving, u64::MAX).map_err(at(&moving))?;
+    let names = names.unwrap_or_default();
+    let waiting = list(&staged)?;
+    let mut moved = list(target)?;
+    moved.retain(|name| names.split('/').any(|listed| listed == name) && !waiting.contains(name));
+    Ok(moved)
+}
+
+/// Takes back what an unfinished restore has moved into `target`, and removes the staging directory. If this is
+/// interrupted too, it can be repeated.
+fn clean_up(target: &Path) -> Result<(), CliError> {
+    let dir = target.join(STAGING);
+    if !dir.exists() {
+        return Ok(());
+    }
+
+    for name in moved_so_far(target)? {
+        let from = target.join(&name);
+        files::rename(&from, &dir.join(LEDGER).join(&name)).map_err(at(&from))?;
+    }
+    files::sync_dir(target).map_err(at(target))?;
+
+    // The list goes first, or a name that has only been deleted would count as moved.
+    files::remove_if_there(&dir.join(MOVING)).map_err(at(&dir))?;
+    fs::remove_dir_all(&dir).map_err(at(&dir))
 }
 
 fn is_same_key(one: &Path, other: &Path) -> bool {
