@@ -88,7 +88,8 @@ impl Staging {
         self.dir.join(LEDGER)
     }
 
-    /// Adds the keys that are missing. An existing key is kept, because it may have a newer passphrase.
+    /// Adds the keys that are missing, and removes the unpacked copies. An existing key is kept, because it may have a
+    /// newer passphrase.
     pub fn install_keys(&self, keys: &KeyStore) -> Result<(), CliError> {
         let archived = self.dir.join(KEYS);
         let mut missing = Vec::new();
@@ -114,6 +115,11 @@ impl Staging {
             let content = Zeroizing::new(fs::read(&from).map_err(at(&from))?);
             let to = private_place(&to).map_err(at(&to))?;
             files::replace(&to, 0o600, &content).map_err(at(&to))?;
+        }
+
+        // This can't wait for the end. After a kill just past the last step, no later restore would clean up.
+        if archived.exists() {
+            fs::remove_dir_all(&archived).map_err(at(&archived))?;
         }
         Ok(())
     }

@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use super::{Staging, list};
+use super::{KEYS, Staging, list};
+use althing::KeyStore;
 
 /// A ledger directory's names, in the order in which they are moved.
 const NAMES: [&str; 4] = ["LOCK", "records", "tokens.json", "ledger"];
@@ -78,4 +79,17 @@ fn a_restore_that_was_killed_after_its_last_rename_is_not_taken_back() {
     fs::remove_file(target.join("ledger")).unwrap();
     assert!(is_refused(target));
     assert!(target.join("records").exists());
+}
+
+#[test]
+fn no_copy_of_a_key_is_left_once_it_is_installed() {
+    let (target, keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let staging = unpacked(target.path(), "first");
+    let copies = staging.dir().join(KEYS);
+    fs::create_dir(&copies).unwrap();
+    fs::write(copies.join("ada.pem"), "secret").unwrap();
+
+    staging.install_keys(&KeyStore::new(keys.path())).unwrap();
+    assert_eq!(fs::read(keys.path().join("ada.pem")).unwrap(), b"secret");
+    assert!(!copies.exists());
 }
