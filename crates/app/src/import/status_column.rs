@@ -15,12 +15,16 @@ struct Candidate {
     column: usize,
     /// It has recognized values, under a heading such as "System Status".
     is_about_system: bool,
+    is_empty: bool,
+    /// True if a value means that a system is in use. An empty cell does not count.
+    says_in_use: bool,
     out_of_use: usize,
     /// Whether it would have each row proposed.
     proposes: Vec<bool>,
 }
 
-/// Leaves the choice to the user if several columns disagree about a row, and none is clearly the system's.
+/// Leaves the choice to the user if none of several columns is clearly the system's, and they disagree about a row or
+/// none says that a system is in use.
 pub(super) fn likely_status(header: &Header, rows: &Rows, in_use: &[String]) -> Option<Match> {
     let columns = 0..header.headings.len().min(SEARCHED_COLUMNS);
     let unread = columns.filter(|column| !header.is_read(*column));
@@ -30,11 +34,19 @@ pub(super) fn likely_status(header: &Header, rows: &Rows, in_use: &[String]) -> 
         found.retain(|it| it.is_about_system);
     }
 
+    let unclear = |found: &[Candidate]| Match::Unclear(found.iter().map(|it| it.column).collect());
+    let has_values = found.iter().any(|it| !it.is_empty);
+    // Columns that would all propose nothing agree only by chance.
+    if found.len() > 1 && has_values && !found.iter().any(|it| it.says_in_use) {
+        return Some(unclear(&found));
+    }
+
+    found.retain(|it| !it.is_empty);
     let best = found.iter().min_by_key(|it| Reverse(it.out_of_use))?;
     if found.iter().all(|it| it.proposes == best.proposes) {
         return Some(Match::Column(best.column));
     }
-    Some(Match::Unclear(found.iter().map(|it| it.column).collect()))
+    Some(unclear(&found))
 }
 
 fn candidate(header: &Header, column: usize, rows: &Rows, in_use: &[String]) -> Option<Candidate> {
@@ -45,19 +57,18 @@ fn candidate(header: &Header, column: usize, rows: &Rows, in_use: &[String]) -> 
         .iter()
         .filter(|stage| **stage != Stage::InUse)
         .count();
-    let is_empty = cells.iter().all(|cell| cell.is_empty());
-    if is_empty || (out_of_use == 0 && !heading.contains("status")) {
+    if out_of_use == 0 && !heading.contains("status") {
         return None;
     }
 
+    let proposes = |cell: &&str| Stage::of(cell, in_use) == Stage::InUse;
     let names_system = SYSTEM_HEADINGS.split(' ').any(|name| name == heading);
     Some(Candidate {
         column,
         is_about_system: names_system && !recognized.is_empty(),
+        is_empty: cells.iter().all(|cell| cell.is_empty()),
+        says_in_use: cells.iter().any(|cell| !cell.is_empty() && proposes(cell)),
         out_of_use,
-        proposes: cells
-            .iter()
-            .map(|cell| Stage::of(cell, in_use) == Stage::InUse)
-            .collect(),
+        proposes: cells.iter().map(proposes).collect(),
     })
 }

@@ -131,13 +131,16 @@ fn ordinary_headings_are_recognized() {
 }
 
 #[test]
-fn status_columns_that_disagree_are_asked_for_unless_one_is_the_systems() {
+fn status_columns_that_disagree_or_have_nothing_in_use_are_asked_for_unless_one_is_the_systems() {
     let cases = "\
         DPIA Status,Done,Open | System Status,Active,Active | second
         DPIA Status,Planned,Active | Tool status,Approved,On hold | second
         DPIA Status,Approved,Open | Phase,Live,Planned | second
         DPIA Status,, | Phase,Live,Planned | second
         Environment,production,production | Rollout Status,In service,Sunset | second
+        DPIA Status,Done,Open | System Status,Planned,Retired | second
+        DPIA Status,In progress,Completed | System Status,Live - all sites,Live - pilot ward | ask
+        DPIA Status,In progress,Completed | System Status,, | ask
         Licence status,Active,Active | Deployment status,Rolled out,Switched off | ask
         Operating system status,Active,Active | Phase,Testing,Planned | ask
         Tool Status,Green,Amber | Phase,Live,Planned | ask
