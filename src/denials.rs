@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::records::{DeniedRequest, EventKind, RecordEvent, Records, RecordsError};
 use crate::rules::grants::CheckReason;
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, Subject};
 use crate::values::time::Timestamp;
 
 const MAX_INTERVAL_SECONDS: u32 = 60;
@@ -38,6 +38,7 @@ type Tallies = BTreeMap<(Option<Subject>, String), Vec<Tally>>;
 
 #[derive(Debug)]
 struct Tally {
+    ended_grant: Option<GrantId>,
     request: Option<DeniedRequest>,
     count: u64,
     last_at: Timestamp,
@@ -81,20 +82,22 @@ impl DenialLog {
 
     /// Counts one attempt, without waiting for the disk. `reason` is that of the answer, such as `revoked`.
     pub fn count(&self, subject: &Subject, reason: &str, at: Timestamp) {
-        self.count_request(subject, None, reason, at);
+        self.count_request(subject, None, None, reason, at);
     }
 
-    /// As [`count`](Self::count), and also records what was asked for.
+    /// As [`count`](Self::count), and also records what was asked for, and the grant that would have allowed it.
     #[doc(hidden)]
     pub fn count_request(
         &self,
         subject: &Subject,
         request: Option<DeniedRequest>,
+        ended_grant: Option<GrantId>,
         reason: &str,
         at: Timestamp,
     ) {
         let tally = Tally {
             request,
+            ended_grant,
             count: 1,
             last_at: at,
         };
@@ -137,7 +140,10 @@ impl Shared {
         if is_full && !same_key.iter().any(|it| it.request == new.request) {
             new.request = None;
         }
-        match same_key.iter_mut().find(|it| it.request == new.request) {
+        match same_key
+            .iter_mut()
+            .find(|it| it.request == new.request && it.ended_grant == new.ended_grant)
+        {
             Some(tally) => {
                 tally.count = tally.count.saturating_add(new.count);
                 tally.last_at = tally.last_at.max(new.last_at);
@@ -157,7 +163,8 @@ impl Shared {
                 let event = RecordEvent::new(EventKind::Denied, tally.last_at)
                     .with_count(tally.count)
                     .with_detail(reason)
-                    .with_request(tally.request.clone());
+                    .with_request(tally.request.clone())
+                    .with_ended_grant(tally.ended_grant);
                 events.push(match subject {
                     Some(subject) => event.with_subject(subject.clone()),
                     None => event,

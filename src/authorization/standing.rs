@@ -12,8 +12,11 @@ use serde::Serialize;
 
 use super::{Authorizer, DroppedDecision};
 use crate::rules::action::FreezeTarget;
+use crate::rules::ended_grant::EndedGrant;
+use crate::rules::grants::Grant;
 use crate::rules::kind::GrantKind;
-use crate::values::id::{ProposalId, Subject};
+use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
 pub use grant::{DenialCause, GrantStanding, Period, Permission};
@@ -76,6 +79,39 @@ pub struct NextChange {
 }
 
 impl Authorizer {
+    /// The grant that allowed a question last, if it has ended and no other allows it. A version that was replaced
+    /// by a later one is found too, which the reason of a denial does not name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ended_grant(
+        &self,
+        kind: GrantKind,
+        subject: &Subject,
+        context: &Context,
+    ) -> Option<GrantId> {
+        let grants = &self.state().grants;
+        let mut latest = None;
+        for id in kinds_of(kind)
+            .iter()
+            .flat_map(|kind| grants.of(*kind, subject))
+        {
+            let has_begun = |grant: &Grant| {
+                grant
+                    .terms
+                    .not_before
+                    .is_none_or(|start| start <= self.now())
+            };
+            if grants
+                .lineage(*id)
+                .all(|it| has_begun(it) && it.terms.scope.admits(context))
+            {
+                let end = EndedGrant::of(grants, *id).filter(|end| end.at <= self.now())?;
+                latest = latest.max(Some((end.at, *id)));
+            }
+        }
+        latest.map(|(_, id)| id)
+    }
+
     /// A subject's standing at this installation, with its next change. An agent's delegations count as its grants.
     ///
     /// This is for telling people. To decide a request, call [`authorize`](Self::authorize) with its context.

@@ -163,7 +163,7 @@ impl<'a> Status<'a> {
             }
         };
 
-        own.work.mark_spare(&mut notices, state.at);
+        own.work.mark_spare(&mut notices, state);
         own.endings = own.work.endings(&timeline, &notices, &own.credentials);
 
         let health = authorizer.health();
@@ -321,6 +321,19 @@ impl<'a> OwnFacts<'a> {
         }
         facts
     }
+}
+
+/// Ends the outages that have a lease or grant whose id `is_meant` accepts, and returns whether there were any.
+pub fn dismiss_outages(
+    situation: &Situation<'_>,
+    is_meant: impl Fn(&str) -> bool,
+) -> Result<bool, NodeError> {
+    let mut outages = LocalWork::read(situation).outages(situation);
+    outages.retain(|outage| outage.has_id(&is_meant));
+    for outage in &outages {
+        outage.dismiss(situation)?;
+    }
+    Ok(!outages.is_empty())
 }
 
 fn waits_after(wrapper: &WaitingWrapper, revocation: ProposalId) -> bool {

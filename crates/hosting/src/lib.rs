@@ -85,8 +85,10 @@ pub mod internal {
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;
     pub use crate::protocol::exchange::Summary;
-    pub use crate::protocol::leases::{IN_USE, LeaseToken, OutageCause, Work};
     pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED, WaitingWrapper};
+    pub use crate::protocol::leases::{
+        LeaseToken, OutageCause, Runs, Seen, Sighting, Usage, Work, unwanted_end,
+    };
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
     pub use crate::store::confirmations::Holdings;

@@ -77,6 +77,9 @@ pub struct RecordEvent {
     decision: Option<ProposalId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     request: Option<DeniedRequest>,
+    /// The grant that would have allowed a denied request, had it not ended. A receipt would take `grant` as its basis.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ended_grant: Option<GrantId>,
 }
 
 impl RecordEvent {
@@ -97,6 +100,7 @@ impl RecordEvent {
             grant: None,
             decision: None,
             request: None,
+            ended_grant: None,
         }
     }
 
@@ -148,6 +152,18 @@ impl RecordEvent {
     pub fn with_request(mut self, request: Option<DeniedRequest>) -> Self {
         self.request = request;
         self
+    }
+
+    /// Adds the grant that would have allowed a denied request, had it not ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_ended_grant(mut self, grant: Option<GrantId>) -> Self {
+        self.ended_grant = grant;
+        self
+    }
+
+    pub(super) const fn ended_grant(&self) -> Option<GrantId> {
+        self.ended_grant
     }
 
     /// What was denied. An event that a client has posted may hold more than the limit.

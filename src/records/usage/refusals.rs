@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::event::RecordEvent;
 use super::uses::day_before;
 use crate::rules::kind::GrantKind;
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
@@ -46,6 +46,9 @@ pub struct DeniedAttempts {
     /// `None` if the records have only the subject.
     pub request: Option<DeniedRequest>,
     pub last_at: Timestamp,
+    /// The grants that would have allowed it, had they not ended, each with its last denial.
+    #[serde(default)]
+    pub ended_grants: BTreeMap<GrantId, Timestamp>,
     by_day: BTreeMap<Timestamp, u64>,
 }
 
@@ -58,6 +61,12 @@ impl DeniedAttempts {
     pub fn count(&self, at: Timestamp) -> u64 {
         let days = self.by_day.range(first_day(at)..=at);
         days.map(|(_, count)| *count).fold(0, u64::saturating_add)
+    }
+
+    /// Whether a denial at `at` still counts at `now`.
+    #[must_use]
+    pub fn is_recent(at: Timestamp, now: Timestamp) -> bool {
+        at >= first_day(now)
     }
 }
 
@@ -83,6 +92,13 @@ impl Refusals {
             *count = count.saturating_add(event.count());
             known.last_at = known.last_at.max(at);
             known.by_day = known.by_day.split_off(&first_day(known.last_at));
+            if let Some(grant) = event.ended_grant() {
+                let last = known.ended_grants.entry(grant).or_insert(at);
+                *last = at.max(*last);
+                known
+                    .ended_grants
+                    .retain(|_, last| DeniedAttempts::is_recent(*last, at));
+            }
             return;
         }
 
@@ -97,6 +113,11 @@ impl Refusals {
             subject: subject.clone(),
             request,
             last_at: at,
+            ended_grants: event
+                .ended_grant()
+                .map(|grant| (grant, at))
+                .into_iter()
+                .collect(),
             by_day: BTreeMap::from([(day, event.count())]),
         });
     }

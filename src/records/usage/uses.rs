@@ -6,7 +6,7 @@ mod cache;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,7 @@ pub struct UseCounts {
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
     omissions: Omissions,
     refusals: Refusals,
+    first_uses: BTreeMap<GrantId, Timestamp>,
     last_uses: BTreeMap<GrantId, Timestamp>,
 }
 
@@ -204,11 +205,13 @@ impl UseCounts {
         &self.refusals.0
     }
 
-    /// Returns when each grant last allowed a call, or a process started or ended under it.
+    /// Returns the first and the last use of each grant, however long ago.
     #[doc(hidden)]
-    #[must_use]
-    pub const fn last_uses(&self) -> &BTreeMap<GrantId, Timestamp> {
-        &self.last_uses
+    pub fn periods_of_use(&self) -> impl Iterator<Item = (GrantId, RangeInclusive<Timestamp>)> {
+        self.last_uses.iter().map(|(grant, last)| {
+            let first = self.first_uses.get(grant).unwrap_or(last);
+            (*grant, *first..=*last)
+        })
     }
 
     pub(crate) const fn omissions(&self) -> Omissions {
@@ -276,7 +279,6 @@ impl UseCounts {
             !days.is_empty()
         });
         self.refused_batches = self.refused_batches.split_off(&first_day);
-        self.last_uses.retain(|_, at| *at >= first_day);
 
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
@@ -409,6 +411,8 @@ impl UseCounts {
 
     fn note_use(&mut self, grant: Option<GrantId>, at: Timestamp) {
         if let Some(grant) = grant {
+            let first = self.first_uses.entry(grant).or_insert(at);
+            *first = at.min(*first);
             let last = self.last_uses.entry(grant).or_insert(at);
             *last = at.max(*last);
         }

@@ -8,23 +8,54 @@ use althing::authorization::{Question, kinds_of};
 use althing::plan::renewal::ends_at;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::state::ProposalState;
-use althing::{GrantId, State, Subject, Timestamp};
-use althing_hosting::internal::Work;
+use althing::{Grant, GrantId, Scope, State, Subject, Timestamp};
 use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::standing::covers;
+use althing_views::model::subjects::system_kind;
 use althing_views::model::timeline::Timeline;
 use althing_views::model::vote_state::VoteState;
 
-/// The grants whose scope admits a question, whether or not they have ended.
-pub(super) fn admitting<'a>(
-    state: &'a State,
-    question: Question<'a>,
-) -> impl Iterator<Item = GrantId> {
-    let kinds = kinds_of(question.kind).iter();
-    let grants = kinds.flat_map(move |kind| state.grants.of(*kind, question.subject));
-    grants.copied().filter(move |id| {
-        let mut lineage = state.grants.lineage(*id);
-        lineage.all(|grant| grant.terms.scope.admits(question.context))
-    })
+/// What a grant has to allow for some work to run.
+#[derive(Clone, Copy)]
+pub(super) enum Need<'a> {
+    Context(Question<'a>),
+    /// Calls leave no context, so they may need all that their grant allowed.
+    Scope(&'a Grant),
+}
+
+impl<'a> Need<'a> {
+    const fn subject(self) -> &'a Subject {
+        match self {
+            Self::Context(question) => question.subject,
+            Self::Scope(grant) => &grant.terms.subject,
+        }
+    }
+
+    fn is_met_by(self, scope: &Scope) -> bool {
+        match self {
+            Self::Context(question) => scope.admits(question.context),
+            Self::Scope(grant) => covers(scope, &grant.terms.scope),
+        }
+    }
+
+    /// The grants that meet it, and have not ended by `now`.
+    pub(super) fn grants(self, state: &State, now: Timestamp) -> Vec<GrantId> {
+        let kind = match self {
+            Self::Context(question) => question.kind,
+            Self::Scope(grant) => system_kind(grant.kind),
+        };
+        let kinds = kinds_of(kind).iter();
+        let mut grants = Vec::from_iter(
+            kinds
+                .flat_map(|kind| state.grants.of(*kind, self.subject()))
+                .copied(),
+        );
+        grants.retain(|id| {
+            let mut lineage = state.grants.lineage(*id);
+            ends_at(state, *id) > now && lineage.all(|it| self.is_met_by(&it.terms.scope))
+        });
+        grants
+    }
 }
 
 /// The ends that the ledger announces: the expiries that have a notice, and the open votes that replace a grant.
@@ -73,22 +104,19 @@ impl<'a> Forecast<'a> {
     }
 
     /// The grant that some work would lose, with when and why.
-    pub(super) fn ends_of(&self, work: &Work) -> Vec<(GrantId, Timestamp, Cause)> {
-        let holders = self.timeline.state.grants.holders(&work.lease.subject);
+    pub(super) fn ends_of(&self, need: Need<'_>) -> Vec<(GrantId, Timestamp, Cause)> {
+        let holders = self.timeline.state.grants.holders(need.subject());
         if !holders.iter().any(|it| self.subjects.contains(*it)) {
             return Vec::new();
         }
-        work.lease.ask(|question| {
-            let ends = [self.replacement(question), self.expiry(question)];
-            ends.into_iter().flatten().collect()
-        })
+        let ends = [self.replacement(need), self.expiry(need)];
+        ends.into_iter().flatten().collect()
     }
 
-    fn expiry(&self, question: Question<'_>) -> Option<(GrantId, Timestamp, Cause)> {
+    fn expiry(&self, need: Need<'_>) -> Option<(GrantId, Timestamp, Cause)> {
         let future = self.timeline.future();
         let now = self.timeline.now;
-        let mut grants = Vec::from_iter(admitting(future, question));
-        grants.retain(|id| ends_at(future, *id) > now);
+        let grants = need.grants(future, now);
 
         let change = self.timeline.standings().next_change(&grants, now)?;
         let ended = EndedGrant::of(&future.grants, change.grant)?;
@@ -99,11 +127,10 @@ impl<'a> Forecast<'a> {
     }
 
     /// An open vote that would end every grant that allows the work, and not allow it at once itself.
-    fn replacement(&self, question: Question<'_>) -> Option<(GrantId, Timestamp, Cause)> {
+    fn replacement(&self, need: Need<'_>) -> Option<(GrantId, Timestamp, Cause)> {
         let state = self.timeline.state;
         let now = self.timeline.now;
-        let mut grants = Vec::from_iter(admitting(state, question));
-        grants.retain(|id| ends_at(state, *id) > now);
+        let grants = need.grants(state, now);
         let grant = *grants.last()?;
 
         let vote = self.replacements.iter().find(|vote| {
@@ -116,8 +143,8 @@ impl<'a> Forecast<'a> {
                     .chain(parents)
                     .any(|id| terms.replaces.contains(&id))
             };
-            let takes_over = terms.subject == *question.subject
-                && terms.scope.admits(question.context)
+            let takes_over = terms.subject == *need.subject()
+                && need.is_met_by(&terms.scope)
                 && terms.not_before.is_none_or(|start| start <= now);
             grants.iter().all(is_replaced) && !takes_over
         })?;

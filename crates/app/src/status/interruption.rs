@@ -2,9 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use uuid::Uuid;
+
+use crate::situation::Situation;
+use althing::plan::renewal::{ends_at, successors};
+use althing::records::{EventKind, RecordEvent};
 use althing::rules::ended_grant::EndedGrant;
+use althing::rules::grants::CheckReason;
+use althing::storage::LockTimeout;
 use althing::{GrantId, GrantTerms, ProposalId, Scope, Seconds, State, Subject, Timestamp};
-use althing_hosting::internal::{Lease, LeaseToken, Point};
+use althing_hosting::NodeError;
+use althing_hosting::internal::{EnforcementPoints, Lease, LeaseToken, Point, Sighting};
 use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
 use althing_views::wording::advice::Advice;
@@ -37,22 +45,24 @@ pub struct Interruption {
     pub(super) may_start: bool,
     /// True if a wrapper waits to start it again.
     pub(super) has_wrapper: bool,
+    /// When it last ran, or `now` if it still does.
+    last_seen: Timestamp,
     is_running: bool,
     machines: BTreeSet<String>,
-    /// The start of its lease's id. The whole id would let a reader end the lease.
-    lease: Option<String>,
+    /// Only the start of an id may be shown, because the whole id would let a reader end the lease.
+    leases: Vec<Uuid>,
 }
 
 impl Interruption {
     pub(super) fn new(
-        subject: &Subject,
+        sighting: &Sighting,
         grant: GrantId,
         at: Timestamp,
         cause: Cause,
         now: Timestamp,
     ) -> Self {
         Self {
-            subject: subject.clone(),
+            subject: sighting.subject.clone(),
             grant,
             at,
             cause,
@@ -60,15 +70,16 @@ impl Interruption {
             is_last_call: at <= now.saturating_add(LAST_CALL),
             may_start: false,
             has_wrapper: false,
+            last_seen: sighting.until,
             is_running: false,
             machines: BTreeSet::new(),
-            lease: None,
+            leases: Vec::new(),
         }
     }
 
     pub(super) fn with_lease(mut self, lease: &Lease) -> Self {
         self.is_running = lease.end.is_none();
-        self.lease = Some(format!("{:.8}", lease.id.to_string()));
+        self.leases.push(lease.id);
         // A gate's lease names a client instead.
         if lease.point != Point::Gate {
             self.machines.insert(lease.machine.clone());
@@ -76,13 +87,16 @@ impl Interruption {
         self
     }
 
-    /// Adds it to a list, or only its machine if the list has the same grant and cause.
+    /// Adds it to a list, or merges it if the list has the same grant and cause.
     pub(super) fn add_to(self, list: &mut Vec<Self>) {
         let mut known = list.iter_mut();
         match known.find(|it| it.grant == self.grant && it.cause == self.cause) {
             Some(known) => {
                 known.is_running |= self.is_running;
+                known.has_wrapper |= self.has_wrapper;
+                known.last_seen = known.last_seen.max(self.last_seen);
                 known.machines.extend(self.machines);
+                known.leases.extend(self.leases);
             }
             None => list.push(self),
         }
@@ -158,7 +172,8 @@ impl Interruption {
         let sentence = if self.is_running {
             format!("{name} runs {}, and stops {end}.", self.place())
         } else {
-            format!("{name} has recently run here, and stops working {end}.")
+            let day = layout::time(self.last_seen);
+            format!("{name} last ran here on {day}, and stops working {end}.")
         };
         self.with_switch(sentence, state)
     }
@@ -201,19 +216,43 @@ impl Interruption {
         (terms.subject == self.subject && !self.may_start).then_some(terms)
     }
 
-    /// Names what the work has to switch to.
+    /// Names a version that the work can switch to at once, or else says when the one that replaces it begins.
     fn with_switch(&self, sentence: String, state: &State) -> String {
         let Some(terms) = self.replacement(state) else {
             return sentence;
         };
-        let allowed = layout::grant(state, terms);
-        match terms.not_before.filter(|start| *start > self.now) {
-            Some(start) => format!(
-                "{sentence} It can switch to {allowed}, but only on {}.",
+        let next = layout::grant(state, terms);
+        let start = terms.not_before.filter(|start| *start > self.now);
+        match (&self.cause, start) {
+            (Cause::Vote(_), None) => format!("{sentence} That vote would allow {next}, instead."),
+            (_, Some(start)) => format!(
+                "{sentence} The replacement, {next}, begins only on {}.",
                 time(start)
             ),
-            None => format!("{sentence} It can switch to {allowed}."),
+            _ => match self.allowed_version(state) {
+                Some(terms) => format!(
+                    "{sentence} It can switch to {}.",
+                    layout::grant(state, terms)
+                ),
+                None => sentence,
+            },
         }
+    }
+
+    /// The newest grant that is in force and has taken this one's place, or has its limits.
+    fn allowed_version<'a>(&self, state: &'a State) -> Option<&'a GrantTerms> {
+        let old = state.grants.get(self.grant)?;
+        let limits = old.terms.scope.without_version();
+        let successor = successors(state, self.grant).last();
+        let live = state.grants.standing(old.kind, &self.subject);
+        let versions = live.filter_map(|id| {
+            let grant = state.grants.get(id)?;
+            let is_alike = Some(id) == successor || grant.terms.scope.without_version() == limits;
+            let is_in_force =
+                grant.state(self.now) == CheckReason::Granted && ends_at(state, id) > self.now;
+            (is_alike && is_in_force).then_some(grant)
+        });
+        Some(&versions.max_by_key(|grant| grant.granted_at)?.terms)
     }
 
     /// What keeps the work running, or brings it back.
@@ -236,13 +275,50 @@ impl Interruption {
         }
     }
 
-    pub(super) fn dismissal(&self) -> Option<Advice> {
-        let command = format!("althing leases --clear {}", self.lease.as_ref()?);
+    pub(super) fn dismissal(&self, state: &State) -> Advice {
+        let id = match self.leases.first() {
+            Some(lease) => format!("{:.8}", lease.to_string()),
+            None => layout::id(state, self.grant),
+        };
         let lead = match self.has_wrapper {
             true => "If it is no longer needed, end its wrapper and run",
             false => "If it is no longer needed",
         };
-        Some(Advice::new(lead, command))
+        Advice::new(lead, format!("althing leases --clear {id}"))
+    }
+
+    /// Whether `is_meant` accepts the id of its grant, or of one of its leases.
+    pub(super) fn has_id(&self, is_meant: impl Fn(&str) -> bool) -> bool {
+        is_meant(&self.grant.to_string()) || self.leases.iter().any(|id| is_meant(&id.to_string()))
+    }
+
+    /// Ends the outage. Callers may go on asking for an ended grant, so the records say that it is no longer needed.
+    pub(super) fn dismiss(&self, situation: &Situation<'_>) -> Result<(), NodeError> {
+        if let Cause::Grant(_) = self.cause {
+            // Without a decision, no release takes this for the confirmation of a stop.
+            let version = self.name(&situation.state, layout::scope);
+            let now = situation.authorizer.now();
+            RecordEvent::new(EventKind::SwitchedOff, now)
+                .with_subject(self.subject.clone())
+                .with_grant(self.grant)
+                .with_detail(format!(
+                    "an operator no longer needs {version} under {}",
+                    self.grant.short()
+                ))
+                .record(situation.dir(), LockTimeout::default(), now)?;
+        }
+        for lease in &self.leases {
+            EnforcementPoints::of(situation.node).resolve_lease(*lease)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_dismissed(&self, situation: &Situation<'_>) -> bool {
+        let (Cause::Grant(_), Ok(records)) = (&self.cause, situation.records()) else {
+            return false;
+        };
+        let mut events = records.switch_offs(self.grant).iter();
+        events.any(|event| event.decision().is_none())
     }
 
     /// The outage for a webhook, whose receivers may be outside this installation. It names no machine or token.

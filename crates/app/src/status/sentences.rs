@@ -36,7 +36,7 @@ impl Alert<'_> {
             Self::Outage(work) => work
                 .remedy(state)
                 .into_iter()
-                .chain(work.dismissal())
+                .chain([work.dismissal(state)])
                 .collect(),
             Self::WorkEnding(work) => Vec::from_iter(work.remedy(state)),
             Self::Blocked(Block {

@@ -1,34 +1,50 @@
-//! What is in use at this installation, and so which ends matter here.
+//! What is in use at this installation, and what is down.
 //!
-//! The ledger says what ends, but only an installation knows what runs. Other members, a PostgreSQL client or a bare
-//! `check` leave no trace here, so this evidence only decides how loudly an end is announced, and hides none.
+//! The ledger says what ends, but only an installation knows what runs. This file gathers the evidence, and one rule,
+//! [`Runs::judge`], judges all of it. Other members, a PostgreSQL client or a bare `check` leave no trace here, so the
+//! evidence only decides how loudly an end is announced, and hides none.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::forecast::{Forecast, admitting};
+use super::forecast::{Forecast, Need};
 use super::interruption::{Cause, Interruption};
 use super::token::Credentials;
 use crate::situation::Situation;
-use althing::authorization::{Question, kinds_of};
-use althing::plan::renewal::ends_at;
-use althing::records::DeniedAttempts;
+use althing::authorization::kinds_of;
+use althing::plan::renewal::{ends_at, successors};
+use althing::records::{DeniedAttempts, UseCounts};
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
-use althing::{GrantId, State, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, IN_USE, OutageCause, WaitingWrapper, Work};
-use althing_views::SettledState;
+use althing::{Grant, GrantId, State, Timestamp};
+use althing_hosting::internal::{
+    EnforcementPoints, OutageCause, Runs, Seen, Sighting, Usage, WaitingWrapper, Work, unwanted_end,
+};
 use althing_views::model::notices::Notice;
 use althing_views::model::standing::has_block;
 use althing_views::model::timeline::Timeline;
+
+/// Where a sighting comes from.
+enum Source {
+    /// The index of the lease.
+    Lease(usize),
+    Calls,
+    Wait(EndedGrant),
+    Refusals(EndedGrant),
+}
+
+struct Evidence {
+    sighting: Sighting,
+    source: Source,
+    usage: Usage,
+}
 
 /// The leases, waiting wrappers and records of an installation. The default is for readers who may not see them.
 #[derive(Default)]
 pub(super) struct LocalWork {
     pub(super) leases: Vec<Work>,
     pub(super) waiting: Vec<WaitingWrapper>,
-    /// The ended grants that those wrappers wait for.
-    awaited: BTreeSet<GrantId>,
-    last_uses: BTreeMap<GrantId, Timestamp>,
+    /// The evidence of all work that is not idle.
+    evidence: Vec<Evidence>,
     /// False if any of it can't be read. Nothing is spare then.
     is_complete: bool,
 }
@@ -36,50 +52,75 @@ pub(super) struct LocalWork {
 impl LocalWork {
     /// Read errors are not returned, because `althing leases`, the records' alert and the server's log report them.
     pub(super) fn read(situation: &Situation<'_>) -> Self {
+        let state = &situation.state;
         let points = EnforcementPoints::of(situation.node);
-        let leases = points.work(situation.authorizer);
-        let records = situation.records();
         let waiting = points.waiting().unwrap_or_default();
-        let awaited = waiting
-            .iter()
-            .filter_map(|it| awaited_grant(&situation.state, it))
-            .collect();
-        let mut work = Self {
-            is_complete: leases.is_ok() && records.is_ok(),
-            leases: leases.unwrap_or_default(),
-            waiting,
-            awaited,
-            last_uses: records.map(|it| it.last_uses().clone()).unwrap_or_default(),
-        };
+        let records = situation.records().ok();
+        let leases = points.work(situation.authorizer);
+        let is_complete = leases.is_ok() && records.is_some();
+        let leases = leases.unwrap_or_default();
 
-        for Work {
-            lease, last_seen, ..
-        } in &work.leases
-        {
-            let seen = lease
-                .end
-                .as_ref()
-                .map_or(situation.state.at, |_| *last_seen);
-            if let Some(grant) = lease.grant {
-                let last = work.last_uses.entry(grant).or_insert(seen);
-                *last = seen.max(*last);
+        let mut runs = Vec::new();
+        for (index, work) in leases.iter().enumerate() {
+            runs.extend(work.sighting.clone().map(|it| (it, Source::Lease(index))));
+        }
+        let mut failures = Vec::from_iter(waiting.iter().filter_map(|it| wait(situation, it)));
+        if let Some(records) = records {
+            runs.extend(calls(state, records, &leases));
+            for attempts in records.denied_attempts() {
+                failures.extend(refusals(situation, attempts, &runs));
             }
         }
-        work
+
+        let judge = Runs::new(runs.iter().map(|(sighting, _)| sighting));
+        let all = runs.iter().chain(&failures);
+        let usages = Vec::from_iter(all.map(|(sighting, _)| judge.judge(sighting)));
+        let mut evidence = Vec::new();
+        for ((sighting, source), usage) in runs.into_iter().chain(failures).zip(usages) {
+            if usage != Usage::Idle {
+                evidence.push(Evidence {
+                    sighting,
+                    source,
+                    usage,
+                });
+            }
+        }
+
+        Self {
+            leases,
+            waiting,
+            evidence,
+            is_complete,
+        }
     }
 
-    fn is_in_use(&self, grant: GrantId, at: Timestamp) -> bool {
-        let last = self.last_uses.get(&grant);
-        last.is_some_and(|last| at < last.saturating_add(IN_USE))
+    fn with_usage(&self, usage: Usage) -> impl Iterator<Item = &Evidence> {
+        self.evidence.iter().filter(move |it| it.usage == usage)
     }
 
-    /// Demotes the notices of versions that nothing here uses, if a later one or one that is in use stays allowed.
-    pub(super) fn mark_spare(&self, notices: &mut [Notice], now: Timestamp) {
-        let is_needed =
-            |grant: &GrantId| self.is_in_use(*grant, now) || self.awaited.contains(grant);
+    /// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed.
+    pub(super) fn mark_spare(&self, notices: &mut [Notice], state: &State) {
+        if !self.is_complete {
+            return;
+        }
+
+        // A renewal has the terms of the grant under which a monthly job last ran, but no evidence of its own yet.
+        let mut scopes = BTreeMap::<_, Vec<_>>::new();
+        for Evidence { sighting, .. } in &self.evidence {
+            let known = scopes.entry(&sighting.subject).or_default();
+            let scope = state.grants.get(sighting.grant).map(|it| &it.terms.scope);
+            known.extend(scope.filter(|scope| !known.contains(scope)));
+        }
+        let is_needed = |id: &GrantId| {
+            state.grants.get(*id).is_some_and(|grant| {
+                let known = scopes.get(&grant.terms.subject);
+                known.is_some_and(|known| known.contains(&&grant.terms.scope))
+            })
+        };
+
         for notice in notices {
             let has_other = notice.is_older_version || notice.other_versions.iter().any(is_needed);
-            if self.is_complete && has_other && !is_needed(&notice.proposal_id) {
+            if has_other && !is_needed(&notice.proposal_id) {
                 notice.make_spare();
             }
         }
@@ -95,128 +136,128 @@ impl LocalWork {
         let forecast = Forecast::new(timeline, notices);
         let mut by_context = BTreeMap::new();
         let mut endings = Vec::new();
-        for work in &self.leases {
-            let lease = &work.lease;
-            let is_recent = timeline.now < work.last_seen.saturating_add(IN_USE);
-            if work.is_resolved || work.outage.is_some() || (lease.end.is_some() && !is_recent) {
-                continue;
+        for Evidence {
+            sighting, source, ..
+        } in self.with_usage(Usage::InUse)
+        {
+            let work = self.lease_of(source);
+            let mut ends = match work {
+                Some(Work { lease, .. }) => {
+                    let known = by_context.entry((&lease.subject, &lease.context));
+                    let ends = || lease.ask(|question| forecast.ends_of(Need::Context(question)));
+                    known.or_insert_with(ends).clone()
+                }
+                None => {
+                    let grant = timeline.state.grants.get(sighting.grant);
+                    grant.map_or_else(Vec::new, |it| forecast.ends_of(Need::Scope(it)))
+                }
+            };
+            if let Some(token) = work.and_then(|work| work.token.as_ref())
+                && let Some(expiring) = credentials.expiring.iter().find(|it| it.id == token.id)
+            {
+                ends.push((
+                    sighting.grant,
+                    expiring.expires_at,
+                    Cause::Token(token.clone()),
+                ));
             }
 
-            let known = by_context.entry((&lease.subject, &lease.context));
-            let mut ends = known.or_insert_with(|| forecast.ends_of(work)).clone();
-            if let (Some(token), Some(grant)) = (&work.token, lease.grant) {
-                let expiring = credentials.expiring.iter().find(|it| it.id == token.id);
-                ends.extend(expiring.map(|it| (grant, it.expires_at, Cause::Token(token.clone()))));
-            }
             for (grant, at, cause) in ends {
-                let mut ending = Interruption::new(&lease.subject, grant, at, cause, timeline.now);
+                let mut ending = Interruption::new(sighting, grant, at, cause, timeline.now);
                 ending.is_last_call |= forecast.last_calls.contains(&ending.ended_grant());
-                ending.with_lease(lease).add_to(&mut endings);
+                if let Some(work) = work {
+                    ending = ending.with_lease(&work.lease);
+                }
+                ending.add_to(&mut endings);
             }
         }
         endings.sort_by_key(|ending| ending.at);
         endings
     }
 
-    /// The work that is down although nobody has stopped or blocked it.
+    /// The work that is down although nobody has stopped, blocked or dismissed it.
     pub(super) fn outages(&self, situation: &Situation<'_>) -> Vec<Interruption> {
         let Situation {
             state, authorizer, ..
         } = situation;
         let mut outages = Vec::new();
-        for Work { lease, outage, .. } in &self.leases {
-            let (Some(cause), Some(end), Some(grant)) = (outage, &lease.end, lease.grant) else {
-                continue;
-            };
-            let cause = match cause {
-                OutageCause::Grant(ended) => Cause::Grant(*ended),
-                OutageCause::Token(token) => Cause::Token(token.clone()),
-            };
-            let mut outage = Interruption::new(&lease.subject, grant, end.at, cause, state.at);
-            outage.may_start = lease.is_allowed(authorizer);
-            outage.has_wrapper = self.awaited.contains(&grant);
-            outage.with_lease(lease).add_to(&mut outages);
-        }
-
-        // Other symptoms have no lease: a wrapper that was started after the end, and callers that are refused.
-        let waiting = self.waiting.iter();
-        let waiting = waiting.filter_map(|it| Some((awaited_grant(state, it)?, it.since)));
-        let records = situation.records().ok();
-        let attempts = records.into_iter().flat_map(|it| it.denied_attempts());
-        let refused = attempts.filter_map(|it| self.refused_grant(situation, it));
-        for (grant, since) in waiting.chain(refused) {
-            if let Some(outage) = self.outage_of(state, grant, since) {
+        for evidence in self.with_usage(Usage::Down) {
+            let subject = &evidence.sighting.subject;
+            let is_stopped = state.grants.is_frozen(subject, state.at)
+                || has_block(authorizer.blocks(), subject);
+            if !is_stopped
+                && let Some(outage) = self.outage(evidence, situation)
+                && !outage.is_dismissed(situation)
+            {
                 outage.add_to(&mut outages);
             }
         }
-
-        outages.retain(|Interruption { subject, .. }| {
-            !state.grants.is_frozen(subject, state.at) && !has_block(authorizer.blocks(), subject)
-        });
         outages
     }
 
-    /// The grant that would have allowed recent refusals, with its end, if it expired while it was in use.
-    fn refused_grant(
-        &self,
-        situation: &Situation<'_>,
-        attempts: &DeniedAttempts,
-    ) -> Option<(GrantId, Timestamp)> {
-        let state = &situation.state;
-        let request = attempts.request.as_ref()?;
-        let question =
-            Question::new(request.kind, &attempts.subject, &request.context).with_delegations();
-        if attempts.count(state.at) == 0
-            || situation.authorizer.authorize(question).ok()?.is_allowed()
-        {
-            return None;
-        }
-        let grant = admitting(state, question).last()?;
-        let ended = EndedGrant::of(&state.grants, grant)?;
-        let is_cause = ended.replaced_by.is_none() && ended.at <= attempts.last_at;
-        (is_cause && self.is_in_use(grant, ended.at)).then_some((grant, ended.at))
+    /// An outage never dates from its last refusal, or every refusal would be mailed as a new one.
+    fn outage(&self, evidence: &Evidence, situation: &Situation<'_>) -> Option<Interruption> {
+        let sighting = &evidence.sighting;
+        let since =
+            |at, cause| Interruption::new(sighting, sighting.grant, at, cause, situation.state.at);
+        Some(match &evidence.source {
+            Source::Refusals(ended) => since(ended.at, Cause::Grant(*ended)),
+            Source::Wait(ended) => {
+                let mut outage = since(sighting.until, Cause::Grant(*ended));
+                outage.has_wrapper = true;
+                outage
+            }
+            source => {
+                let Work { lease, cause, .. } = self.lease_of(source)?;
+                let cause = match cause.clone()? {
+                    OutageCause::Grant(ended) => Cause::Grant(ended),
+                    OutageCause::Token(token) => Cause::Token(token),
+                };
+                let mut outage = since(lease.end.as_ref()?.at, cause).with_lease(lease);
+                outage.may_start = lease.is_allowed(situation.authorizer);
+                outage
+            }
+        })
     }
 
-    /// The outage of a grant that has ended, unless the group has revoked it or another version has run `since`.
-    fn outage_of(
-        &self,
-        state: &SettledState<'_>,
-        id: GrantId,
-        since: Timestamp,
-    ) -> Option<Interruption> {
-        let now = state.at;
-        let grant = state.grants.get(id)?;
-        let ended = EndedGrant::of(&state.grants, id)?;
-        // After a rollback, the wrapper begins to wait long after the grant has ended.
-        let since = since.max(ended.at);
-        let is_revoked = state.grants.revoked_by(id).is_some();
-        let limits = grant.terms.scope.without_version();
-        let has_taken_over = |other: &GrantId| {
-            let scope = state
-                .grants
-                .get(*other)
-                .map(|it| it.terms.scope.without_version());
-            *other != id
-                && self.last_uses.get(other) > Some(&since)
-                && scope.as_ref() == Some(&limits)
-        };
-        let subject = &grant.terms.subject;
-        let others = state.grants.of(grant.kind, subject);
-        if is_revoked
-            || ended.revoked_by.is_some()
-            || ended.at > now
-            || others.iter().any(has_taken_over)
-        {
-            return None;
+    fn lease_of(&self, source: &Source) -> Option<&Work> {
+        match source {
+            Source::Lease(index) => self.leases.get(*index),
+            _ => None,
         }
-        Some(Interruption::new(
-            subject,
-            id,
-            since,
-            Cause::Grant(ended),
-            now,
-        ))
     }
+}
+
+/// Each grant's allowed calls. The records count a lease's start and end as uses too, and there the lease says more.
+fn calls(state: &State, records: &UseCounts, leases: &[Work]) -> Vec<(Sighting, Source)> {
+    let mut leased_until = BTreeMap::new();
+    for Work { lease, .. } in leases {
+        let end = lease.end.as_ref().map_or(Timestamp::MAX, |end| end.at);
+        let latest = leased_until.entry(lease.grant).or_insert(end);
+        *latest = end.max(*latest);
+    }
+
+    let mut found = Vec::new();
+    for (grant, period) in records.periods_of_use() {
+        let (first, last) = period.into_inner();
+        if leased_until.get(&Some(grant)).is_none_or(|end| *end < last)
+            && let Some(mut sighting) = Sighting::new(state, grant, last, Seen::Running)
+        {
+            sighting.since = first;
+            found.push((sighting, Source::Calls));
+        }
+    }
+    found
+}
+
+/// A wrapper that waits for a grant which has expired or was replaced.
+fn wait(situation: &Situation<'_>, wrapper: &WaitingWrapper) -> Option<(Sighting, Source)> {
+    let state = &situation.state;
+    let grant = awaited_grant(state, wrapper)?;
+    let ended = unwanted_end(state, grant).filter(|end| end.at <= state.at)?;
+    // After a rollback, the wrapper begins to wait long after the grant has ended.
+    let sighting = Sighting::new(state, grant, wrapper.since.max(ended.at), Seen::CutOff)?;
+    Some((sighting, Source::Wait(ended)))
 }
 
 /// The ended grant that a wrapper waits to get back.
@@ -231,4 +272,72 @@ fn awaited_grant(state: &State, wrapper: &WaitingWrapper) -> Option<GrantId> {
     let kinds = kinds_of(wrapper.kind).iter();
     let grants = kinds.flat_map(|kind| state.grants.of(*kind, &wrapper.subject));
     grants.copied().max_by_key(|id| ends_at(state, *id))
+}
+
+/// The last week's refusals of a request that an expired or replaced grant would have allowed, and none allows now.
+fn refusals(
+    situation: &Situation<'_>,
+    attempts: &DeniedAttempts,
+    runs: &[(Sighting, Source)],
+) -> Vec<(Sighting, Source)> {
+    let Situation {
+        state, authorizer, ..
+    } = situation;
+    let subject = &attempts.subject;
+
+    // With `--erasable`, the records have only the grant. Those of earlier releases have only the request.
+    let mut denials = attempts.ended_grants.clone();
+    let mut context = Vec::new();
+    if let Some(request) = &attempts.request {
+        let grant = authorizer.ended_grant(request.kind, subject, &request.context);
+        denials = BTreeMap::from_iter(grant.map(|id| (id, attempts.last_at)));
+        for key in request.context.keys() {
+            context.extend(
+                request
+                    .context
+                    .get(key)
+                    .map(|value| (key.to_string(), value.to_owned())),
+            );
+        }
+    }
+
+    let mut found = Vec::new();
+    for (id, at) in denials {
+        if DeniedAttempts::is_recent(at, state.at)
+            && let Some(grant) = state
+                .grants
+                .get(id)
+                .filter(|it| it.terms.subject == *subject)
+            && let Some(ended) = unwanted_end(state, id).filter(|end| end.at <= at)
+            && !is_allowed_again(state, grant, state.at)
+            && !has_run_with_other_limits(state, id, runs)
+            && let Some(sighting) = Sighting::new(state, id, at, Seen::Refused)
+        {
+            found.push((
+                sighting.in_context(context.clone()),
+                Source::Refusals(ended),
+            ));
+        }
+    }
+    found
+}
+
+/// Whether all that an ended grant allowed is allowed again, by a grant that has begun.
+fn is_allowed_again(state: &State, ended: &Grant, now: Timestamp) -> bool {
+    let others = Need::Scope(ended).grants(state, now).into_iter();
+    let mut others = others.filter_map(|id| state.grants.get(id));
+    others.any(|other| other.terms.not_before.is_none_or(|start| start <= now))
+}
+
+/// Whether a grant was replaced by one with other limits, which has been used here. The group meant its refusals.
+fn has_run_with_other_limits(state: &State, old: GrantId, runs: &[(Sighting, Source)]) -> bool {
+    let limits = |id| {
+        state
+            .grants
+            .get(id)
+            .map(|it| it.terms.scope.without_version())
+    };
+    let changed =
+        BTreeSet::from_iter(successors(state, old).filter(|id| limits(*id) != limits(old)));
+    runs.iter().any(|(run, _)| changed.contains(&run.grant))
 }

@@ -10,7 +10,9 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::{Context, Subject};
+use althing_app::situation::Situation;
 use althing_app::status::cause_of_wait;
+use althing_app::status::dismiss_outages;
 use althing_hosting::Node;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, OtherMachine, WaitingWrapper};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
@@ -296,7 +298,10 @@ pub fn run(
     let mut cleared = 0;
     if let Some(id) = &args.clear {
         session.expect_online()?;
-        if EnforcementPoints::of(node).clear_outage(|whole| is_meant(id, whole))? {
+        let authorizer = node.authorizer()?;
+        if dismiss_outages(&Situation::now(node, &authorizer), |whole| {
+            is_meant(id, whole)
+        })? {
             output.note("That work is no longer reported as down.");
         } else {
             // After a restore, the original installation is listed as another machine only once this one has confirmed
@@ -338,7 +343,8 @@ fn clear(node: &Node, wanted: &str) -> Result<usize, CliError> {
 
     match others.len() + EnforcementPoints::of(node).clear_leases(is_meant)? {
         0 => {
-            let message = format!("'{wanted}' is the id of no lost point and no other machine");
+            let message =
+                format!("'{wanted}' is the id of no lost point, no other machine and no outage");
             Err(CliError::usage("lease.unknown", message).hint(
                 "`althing leases` lists them; a point is lost 20 seconds after its last renewal",
             ))

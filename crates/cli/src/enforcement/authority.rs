@@ -14,6 +14,7 @@ use crate::artifact::FilesDenial;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
+use althing::GrantId;
 use althing::artifact::Artifact;
 use althing::authorization::{Authorizer, Question};
 use althing::ledger::clock::system_time;
@@ -190,11 +191,15 @@ impl Authority {
     pub fn count_denial(&self, decision: &Decision, context: &Context) {
         match self {
             Self::Local {
-                denials, records, ..
+                node,
+                denials,
+                records,
+                ..
             } => match denials.get_or_init(|| DenialLog::start(records.clone()).ok()) {
                 Some(denials) => denials.count_request(
                     &decision.subject,
                     DeniedRequest::new(decision.kind, context),
+                    ended_grant(node, decision, context),
                     decision.cause(),
                     decision.at,
                 ),
@@ -217,6 +222,7 @@ impl Authority {
                     .with_count(count)
                     .with_subject(decision.subject.clone())
                     .with_request(DeniedRequest::new(decision.kind, context))
+                    .with_ended_grant(ended_grant(node, decision, context))
                     .with_detail(decision.cause());
                 records
                     .append_events(vec![event])
@@ -293,4 +299,10 @@ impl Authority {
             Self::Remote(_) => system_time(),
         }
     }
+}
+
+/// The grant that would have allowed a denied request. Without a readable ledger, the denial is counted without it.
+fn ended_grant(node: &Node, denial: &Decision, context: &Context) -> Option<GrantId> {
+    let authorizer = node.authorizer().ok()?;
+    authorizer.ended_grant(denial.kind, &denial.subject, context)
 }

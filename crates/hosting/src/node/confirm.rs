@@ -578,25 +578,37 @@ impl Node {
         let lag = authorizer.health().host_age().map_or(0, Seconds::get);
         let retention = Seconds::new(lag.saturating_add(RETENTION)).unwrap_or(Seconds::DAY);
         let is_old = |end: &LeaseEnd| end.at.saturating_add(retention) < authorizer.now();
-        let mut old = Vec::from_iter(leases);
-        old.retain(|Stored { lease, .. }| {
-            lease.end.as_ref().is_some_and(is_old) && !kept.contains(&lease.id)
-        });
-        if old.is_empty() {
+        if leases.iter().all(|stored| stored.lease.end.is_none()) {
             return Ok(());
         }
 
-        let recent = Work::ended(leases, authorizer).into_iter();
-        let recent = BTreeMap::from_iter(recent.map(|work| (work.lease.id, work.is_resolved)));
-        for stored in old {
-            let notes = &stored.notes;
-            let cut_off = stored.cut_off(authorizer.now());
-            let lease = cut_off.as_ref().unwrap_or(&stored.lease);
-            match recent.get(&lease.id) {
-                None => leases::remove(self.dir(), lease.id)?,
-                Some(is_resolved) if notes.is_past && notes.is_resolved == *is_resolved => {}
-                Some(is_resolved) => leases::keep_as_past(self.dir(), lease, *is_resolved)?,
+        let evidence = Work::to_keep(leases, authorizer).into_iter();
+        let evidence = BTreeMap::from_iter(evidence.map(|found| (found.0.lease.id, found)));
+        let mut removed = Vec::new();
+        for Stored { lease, notes, .. } in leases {
+            let is_past = lease.end.as_ref().is_some_and(is_old) && !kept.contains(&lease.id);
+            match evidence.get(&lease.id) {
+                Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
+                Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
+                    leases::keep_as_past(self.dir(), &work.lease, *is_followed)?;
+                }
+                None if is_past => removed.push(lease),
+                _ => {}
             }
+        }
+
+        // The lease that stays has to know the first use before the earlier ones go.
+        let grants = BTreeSet::from_iter(removed.iter().map(|lease| lease.grant));
+        for (work, _) in evidence
+            .values()
+            .filter(|(it, _)| grants.contains(&it.lease.grant))
+        {
+            if let Some(sighting) = &work.sighting {
+                leases::note_first_use(self.dir(), work.lease.id, sighting.since)?;
+            }
+        }
+        for lease in removed {
+            leases::remove(self.dir(), lease.id)?;
         }
         Ok(())
     }

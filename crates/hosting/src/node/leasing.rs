@@ -175,21 +175,15 @@ impl EnforcementPoints<'_> {
         Ok(lost.len())
     }
 
-    /// The work that runs here, or has run recently.
+    /// The work that runs here, and the last lease of each grant and limits that is still kept.
     pub fn work(&self, authorizer: &Authorizer) -> Result<Vec<Work>, NodeError> {
         let stored = leases::load(self.node.dir(), self.node.ledger.now())?;
-        Ok(Work::among(stored, authorizer))
+        Ok(Work::among(&stored, authorizer))
     }
 
-    /// Ends the outage of the lease whose id `is_meant` accepts, and returns whether there was one.
-    pub fn clear_outage(&self, is_meant: impl Fn(&str) -> bool) -> Result<bool, NodeError> {
-        let all = self.work(&self.node.ledger.authorizer()?)?;
-        let mut down = all.iter().filter(|work| work.outage.is_some());
-        let Some(work) = down.find(|work| is_meant(&work.lease.id.to_string())) else {
-            return Ok(false);
-        };
-        leases::resolve(self.node.dir(), work.lease.id)?;
-        Ok(true)
+    /// Ends the outage of a lease, because the operator no longer needs its work.
+    pub fn resolve_lease(&self, id: Uuid) -> Result<(), NodeError> {
+        Ok(leases::resolve(self.node.dir(), id)?)
     }
 
     /// Stores the token with which a client has sent its own leases.

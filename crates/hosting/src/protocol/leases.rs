@@ -4,6 +4,7 @@
 mod count;
 mod lease;
 mod replica;
+mod sightings;
 mod waiting;
 mod work;
 
@@ -12,6 +13,7 @@ pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
 pub(crate) use replica::{ListedReplica, SILENT_REPLICA};
 pub use replica::{ReplicaReport, UNLISTED};
+pub use sightings::{Runs, Seen, Sighting, Usage};
 pub use waiting::WaitingWrapper;
 pub(crate) use work::LeaseNotes;
-pub use work::{IN_USE, LeaseToken, OutageCause, Work};
+pub use work::{LeaseToken, OutageCause, Work, unwanted_end};

@@ -170,17 +170,21 @@ fn amend(dir: &Path, id: Uuid, change: impl FnOnce(&mut LeaseFile)) -> io::Resul
 }
 
 /// Keeps an ended lease only as evidence. An expiry is now written too, so that a step of the clock can't undo it.
-pub(crate) fn keep_as_past(dir: &Path, lease: &Lease, is_resolved: bool) -> io::Result<()> {
+pub(crate) fn keep_as_past(dir: &Path, lease: &Lease, is_followed: bool) -> io::Result<()> {
     amend(dir, lease.id, |file| {
         file.lease.clone_from(lease);
         // An earlier release would record its start and end again.
         file.lease.is_recorded = false;
         file.notes.is_past = true;
-        file.notes.is_resolved = is_resolved;
+        file.notes.is_resolved |= is_followed;
     })
 }
 
-/// Ends the outage of a lease, because the operator no longer needs its work.
+pub(crate) fn note_first_use(dir: &Path, id: Uuid, at: Timestamp) -> io::Result<()> {
+    amend(dir, id, |file| file.notes.first_use = Some(at))
+}
+
+/// Ends the outage of a lease, because its work has started again or the operator no longer needs it.
 pub(crate) fn resolve(dir: &Path, id: Uuid) -> io::Result<()> {
     amend(dir, id, |file| file.notes.is_resolved = true)
 }

@@ -135,9 +135,10 @@ async fn decide(
     // Anonymous clients may query an open server, but must not add to the member's records.
     if client.is_own {
         let request = DeniedRequest::new(query.kind, &query.context);
+        let ended = authorizer.ended_grant(query.kind, &query.subject, &query.context);
         service
             .denials
-            .count_request(&query.subject, request, answer.reason(), answer.at());
+            .count_request(&query.subject, request, ended, answer.reason(), answer.at());
     }
 
     let view = AnswerView::check(&authorizer, question, &answer);

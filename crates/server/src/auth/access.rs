@@ -167,14 +167,31 @@ fn find(
     found.map_err(|error| HttpError::internal(error.code(), error))
 }
 
+fn expired(tokens: &TokenFile, secret: &str) -> Option<ApiToken> {
+    let hash = Digest::of(secret.trim().as_bytes());
+    tokens.list().ok()?.into_iter().find(|it| it.sha256 == hash)
+}
+
+/// As [`token_of`], and notes the use, even of an expired token. A person's login is not noted: no work depends on it.
+fn token_of_client(service: &Service, secret: &str) -> Result<ApiToken, HttpError> {
+    let found = token_of(service, secret);
+    let known = match &found {
+        Ok(token) => Some(token.clone()),
+        Err(_) => expired(&service.tokens, secret),
+    };
+    if let Some(token) = known {
+        service.token_uses.note(&token, system_time());
+    }
+    found
+}
+
 /// Looks up a valid token by its secret.
 pub(crate) fn token_of(service: &Service, secret: &str) -> Result<ApiToken, HttpError> {
     let tokens = &service.tokens;
     let hash = Digest::of(secret.trim().as_bytes());
     find(tokens, |it| it.sha256 == hash)?.ok_or_else(|| {
         let mut error = invalid();
-        if let Some(expired) = tokens.list().iter().flatten().find(|it| it.sha256 == hash) {
-            service.token_uses.note(expired, system_time());
+        if expired(tokens, secret).is_some() {
             error.detail = "the token has expired".to_owned();
         }
         error
@@ -244,7 +261,7 @@ pub(crate) fn client(
 
     let given = match headers.get(header::AUTHORIZATION) {
         Some(given) => Some((
-            token_of(service, &secret(given, is_reading)?)?,
+            token_of_client(service, &secret(given, is_reading)?)?,
             Timestamp::MAX,
         )),
         // A cookie counts for a write only if our own page sent it, which prevents cross-site request forgery. Where
@@ -259,7 +276,6 @@ pub(crate) fn client(
 
     if let Some((token, end)) = given {
         require(&token, scope)?;
-        service.token_uses.note(&token, system_time());
         let span = tracing::Span::current();
         // Recorded as strings, so that the log escapes them.
         span.record("client", token.name.as_str());

@@ -77,7 +77,7 @@ pub(crate) const ARTIFACT: &str = "artifact";
 
 /// Whether `wide` allows everything that `narrow` does. Both or neither must list model weights (`artifact`), because a
 /// scope that lists none denies any check that supplies a digest of weights.
-pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
+pub fn covers(wide: &Scope, narrow: &Scope) -> bool {
     let names_weights = |scope: &Scope| scope.dimensions().any(|(key, _)| key.as_str() == ARTIFACT);
     narrow.is_within(wide) && names_weights(wide) == names_weights(narrow)
 }

@@ -78,6 +78,17 @@ pub(crate) fn other_switch_offs(
                 .iter()
                 .all(|one| one.switched_off.as_ref() != Some(record))
         })
-        .filter_map(|record| Some(switched_off(names, &names.grant(record.grant()?), record)))
+        .filter_map(|record| {
+            let id = record.grant()?;
+            let mut name = names.grant(id);
+            // An operator has dismissed one version's outage, and another version may be running.
+            if record.decision().is_none() {
+                name += &format!(
+                    " {}",
+                    names.extent(id, &names.state().grants.get(id)?.terms.scope)
+                );
+            }
+            Some(switched_off(names, &name, record))
+        })
         .collect()
 }

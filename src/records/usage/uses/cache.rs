@@ -40,6 +40,8 @@ struct Saved {
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
     omissions: Omissions,
     refusals: Refusals,
+    /// A file without this field is ignored too, because it has dropped the last uses after 90 days.
+    first_uses: BTreeMap<GrantId, Timestamp>,
     last_uses: BTreeMap<GrantId, Timestamp>,
 }
 
@@ -71,6 +73,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
         refused_batches: saved.refused_batches,
         omissions: saved.omissions,
         refusals: saved.refusals,
+        first_uses: saved.first_uses,
         last_uses: saved.last_uses,
         next: saved.last + 1,
         saved: saved.last + 1,
@@ -94,6 +97,7 @@ pub(super) fn save(
         refused_batches,
         omissions,
         refusals,
+        first_uses,
         last_uses,
         next,
         ..
@@ -121,6 +125,7 @@ pub(super) fn save(
         refused_batches,
         omissions,
         refusals,
+        first_uses,
         last_uses,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()

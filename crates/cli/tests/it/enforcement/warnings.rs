@@ -64,10 +64,15 @@ fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
         panic!("expected one alert");
     };
     assert_eq!(commands(alert), [format!("propose renew {old:.8}")]);
-    assert!(!is_spare(group.status_after(Seconds::days(7))));
-    assert!(is_spare(
-        group.status_after(Seconds::new(8 * 86_400 + 60).unwrap())
-    ));
+
+    // Only other work retires it.
+    let later = Seconds::new(8 * 86_400 + 60).unwrap();
+    assert!(!is_spare(group.status_after(later)));
+    let at = system_time().saturating_add(later);
+    let call =
+        format!("record prediction --subject chat --context env=prod --artifact v2 --now {at}");
+    group.0.run_with(&call, b"{}").exits(0);
+    assert!(is_spare(group.status_after(later)));
 }
 
 #[test]

@@ -1,22 +1,17 @@
-//! What the leases say about the work at this installation: what runs, what ran lately, and what is down.
+//! What the leases say about the work at this installation: what runs, what ran last, and what was cut off.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::sightings::{Runs, Seen, Sighting, Usage};
 use super::{KILLED, LOST_AFTER, Lease, Point, Stored};
 use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::plan::renewal::successors;
 use althing::rules::ended_grant::EndedGrant;
-use althing::{Seconds, State, Subject, Timestamp};
-
-/// How long work counts as in use after it has ended, so that a weekly job does.
-pub const IN_USE: Seconds = Seconds::days(8);
-
-/// How long the last lease under an expired grant is kept, to tell a caller's outage from a stray request.
-const AFTER_EXPIRY: Seconds = Seconds::days(35);
+use althing::{GrantId, State, Timestamp};
 
 /// The most ended leases that are kept as evidence.
 const MOST_ENDED: usize = 2_000;
@@ -30,6 +25,9 @@ pub(crate) struct LeaseNotes {
     pub(crate) is_past: bool,
     /// True if its work has started again since, or the operator no longer needs it.
     pub(crate) is_resolved: bool,
+    /// The start of the first lease with the same grant and limits, if that lease has been removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) first_use: Option<Timestamp>,
 }
 
 impl LeaseNotes {
@@ -88,125 +86,144 @@ pub struct Work {
     pub lease: Lease,
     /// The token with which it asks a server.
     pub token: Option<LeaseToken>,
-    /// The last time at which it is known to have run.
-    pub last_seen: Timestamp,
     /// True if it has gone silent, and only an operator can end it.
     pub needs_operator: bool,
-    /// True if it has started again since, in any version, or the operator no longer needs it.
-    pub is_resolved: bool,
-    /// Why it is down, if it is.
-    pub outage: Option<OutageCause>,
+    /// What ended it against everyone's will, unless it has been resolved since.
+    pub cause: Option<OutageCause>,
+    /// `None` if it names no grant that the ledger has.
+    pub sighting: Option<Sighting>,
 }
 
 impl Work {
-    /// Every open lease, and then the ended ones that still matter.
-    pub(crate) fn among(mut leases: Vec<Stored>, authorizer: &Authorizer) -> Vec<Self> {
-        for stored in &mut leases {
-            if let Some(lease) = stored.cut_off(authorizer.now()) {
-                stored.lease = lease;
-            }
-        }
-
-        let open = leases.iter().filter(|stored| stored.lease.end.is_none());
-        let mut work = Vec::from_iter(open.map(Self::of));
-        work.extend(Self::ended(&leases, authorizer));
-        work
-    }
-
-    /// The last ended lease for each grant and limits, if it is recent or an outage.
-    pub(crate) fn ended(leases: &[Stored], authorizer: &Authorizer) -> Vec<Self> {
-        let state = authorizer.state();
-        let now = authorizer.now();
-        let mut by_subject = BTreeMap::<&Subject, Vec<&Lease>>::new();
-        let mut last = BTreeMap::<_, &Stored>::new();
+    /// Every open lease, and the last ended one for each grant and limits.
+    pub(crate) fn among(leases: &[Stored], authorizer: &Authorizer) -> Vec<Self> {
+        let mut open = Vec::new();
+        let mut first_uses = BTreeMap::new();
+        let mut last = BTreeMap::<_, Self>::new();
         for stored in leases {
-            let lease = &stored.lease;
-            by_subject.entry(&lease.subject).or_default().push(lease);
-            if let (Some(grant), Some(_)) = (lease.grant, &lease.end) {
-                let known = last.entry((grant, limits(lease, state))).or_insert(stored);
-                if known.lease.known_until() < lease.known_until() {
-                    *known = stored;
-                }
+            let work = Self::of(stored, authorizer);
+            let Some(sighting) = &work.sighting else {
+                open.extend(work.lease.end.is_none().then_some(work));
+                continue;
+            };
+
+            let limits = sighting
+                .limits()
+                .map(|(key, values)| (key.clone(), values.clone()));
+            let key = (sighting.grant, Vec::from_iter(limits));
+            let began = stored.notes.first_use.unwrap_or(work.lease.started_at);
+            let first = first_uses.entry(key.clone()).or_insert(began);
+            *first = began.min(*first);
+
+            let until = work.lease.known_until();
+            if work.lease.end.is_none() {
+                open.push(work);
+            } else if last
+                .get(&key)
+                .is_none_or(|it| it.lease.known_until() < until)
+            {
+                last.insert(key, work);
             }
         }
 
-        let mut ended = Vec::new();
-        for ((grant, limits), stored) in last {
-            let mut work = Self::of(stored);
-            let mut others = by_subject.get(&stored.lease.subject).into_iter().flatten();
-            work.is_resolved |= others.any(|other| follows(other, &stored.lease, &limits));
-            if !work.is_resolved {
-                work.outage = outage(stored, authorizer);
-            }
-
-            let expiry = state.grants.get(grant).and_then(|grant| grant.expires_at);
-            let has_expired = expiry.is_some_and(|at| at <= now);
-            let retention = if has_expired { AFTER_EXPIRY } else { IN_USE };
-            if work.outage.is_some() || now < work.last_seen.saturating_add(retention) {
-                ended.push(work);
+        for (key, work) in &mut last {
+            if let (Some(sighting), Some(first)) = (&mut work.sighting, first_uses.get(key)) {
+                sighting.since = *first;
             }
         }
-        ended.sort_by_key(|work| (work.outage.is_none(), Reverse(work.last_seen)));
-        ended.truncate(MOST_ENDED);
-        ended
+        open.extend(last.into_values());
+        open
     }
 
-    fn of(stored: &Stored) -> Self {
+    /// The ended leases that are still evidence, each with whether other work has ended its outage.
+    pub(crate) fn to_keep(leases: &[Stored], authorizer: &Authorizer) -> Vec<(Self, bool)> {
+        let all = Self::among(leases, authorizer);
+        let runs = Runs::new(all.iter().flat_map(|work| &work.sighting));
+        let mut kept = Vec::new();
+        for work in all.iter().filter(|work| work.lease.end.is_some()) {
+            let usage = work
+                .sighting
+                .as_ref()
+                .map_or(Usage::Idle, |it| runs.judge(it));
+            if usage != Usage::Idle {
+                kept.push((
+                    work.clone(),
+                    work.cause.is_some() && usage == Usage::Followed,
+                ));
+            }
+        }
+        kept.sort_by_key(|(work, _)| (work.cause.is_none(), Reverse(work.lease.known_until())));
+        kept.truncate(MOST_ENDED);
+        kept
+    }
+
+    fn of(stored: &Stored, authorizer: &Authorizer) -> Self {
+        let now = authorizer.now();
+        let lease = stored.cut_off(now).unwrap_or_else(|| stored.lease.clone());
+        let cause = match stored.notes.is_resolved {
+            true => None,
+            false => outage(&lease, stored.notes.token.as_ref(), authorizer),
+        };
+
+        let seen = match (&cause, lease.point) {
+            (None, _) => Seen::Running,
+            (Some(_), Point::Run) => Seen::CutOff,
+            (Some(_), _) => Seen::Refused,
+        };
+        let until = match lease.end {
+            Some(_) => lease.known_until(),
+            None => now,
+        };
+        let sighting = lease.grant.and_then(|grant| {
+            let mut sighting = Sighting::new(authorizer.state(), grant, until, seen)?;
+            sighting.since = lease.started_at;
+            Some(sighting.in_context(lease.context.clone()))
+        });
+
         Self {
-            lease: stored.lease.clone(),
             token: stored.notes.token.clone(),
-            last_seen: stored.lease.known_until(),
-            needs_operator: stored.is_lost && stored.lease.expires_at().is_none(),
-            is_resolved: stored.notes.is_resolved,
-            outage: None,
+            needs_operator: stored.is_lost && lease.end.is_none() && lease.expires_at().is_none(),
+            cause,
+            sighting,
+            lease,
         }
     }
 }
 
-/// The part of a lease's context that says where it runs: the values that its grant lists, except the version.
-fn limits<'a>(lease: &'a Lease, state: &State) -> Vec<(&'a String, &'a String)> {
-    let Some(grant) = lease.grant.and_then(|id| state.grants.get(id)) else {
-        return Vec::new();
-    };
-    let listed = grant.terms.scope.without_version();
-    let pairs = lease.context.iter();
-    pairs
-        .filter(|(key, _)| !listed.values_of(key).is_empty())
-        .collect()
+/// The expiry or replacement that ends a grant, now or later. `None` if the group has revoked the grant, a parent or
+/// what replaced it, because nobody expects that work to come back.
+#[must_use]
+pub fn unwanted_end(state: &State, grant: GrantId) -> Option<EndedGrant> {
+    let ended = EndedGrant::of(&state.grants, grant)?;
+    (ended.revoked_by.is_none() && !is_revoked(state, grant)).then_some(ended)
 }
 
-/// Whether `new` has taken the place of `old`, which has these limits. A short run beside `old` has not.
-fn follows(new: &Lease, old: &Lease, limits: &[(&String, &String)]) -> bool {
-    let has_limit = |(key, value): &(&String, &String)| new.context.get(*key) == Some(*value);
-    new.started_at > old.started_at
-        && (new.end.is_none() || new.known_until() > old.known_until())
-        && limits.iter().all(has_limit)
+fn is_revoked(state: &State, grant: GrantId) -> bool {
+    let latest = successors(state, grant).last();
+    latest.is_some_and(|id| state.grants.revoked_by(id).is_some())
 }
 
-fn outage(stored: &Stored, authorizer: &Authorizer) -> Option<OutageCause> {
+fn outage(
+    lease: &Lease,
+    token: Option<&LeaseToken>,
+    authorizer: &Authorizer,
+) -> Option<OutageCause> {
     let state = authorizer.state();
-    let lease = &stored.lease;
     let end = lease.end.as_ref()?;
     let grant = lease.grant?;
-
-    // Nobody expects work to come back once the group has revoked it.
-    let latest = successors(state, grant).last()?;
-    if state.grants.revoked_by(latest).is_some() {
-        return None;
-    }
 
     if !end.denied {
         // Without a valid token, a holder can't report its end, or does so only with its next token.
         let is_cut_off = end.cause == KILLED || end.cause == "unavailable";
-        let token = stored.notes.token.clone()?;
-        return (is_cut_off && token.end()? <= end.at).then_some(OutageCause::Token(token));
+        let token = token?;
+        let is_cause = is_cut_off && token.end()? <= end.at && !is_revoked(state, grant);
+        return is_cause.then(|| OutageCause::Token(token.clone()));
     }
 
     // The clocks of the holder and the host may differ a little.
-    let ended = EndedGrant::of(&state.grants, grant)?;
-    let is_cause = ended.at <= shifted(end.at, LOST_AFTER.as_micros() as i64)
-        && ended.revoked_by.is_none()
-        && end.decision.is_none();
+    let ended = unwanted_end(state, grant)?;
+    let is_cause =
+        ended.at <= shifted(end.at, LOST_AFTER.as_micros() as i64) && end.decision.is_none();
     // Only a process has to be started again. Other callers simply get their next request through.
     let has_recovered = lease.point != Point::Run && lease.is_allowed(authorizer);
     (is_cause && !has_recovered).then_some(OutageCause::Grant(ended))
