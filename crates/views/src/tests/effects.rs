@@ -201,6 +201,6 @@ fn a_board_with_only_passkeys_asks_no_member_for_a_confirmation() {
     assert!(lacks_confirmation(&two, true));
     assert_eq!(
         confirmations(&names, &two),
-        "no process was known at lab; no confirmation from member-0; member-1 can't confirm without a server"
+        "no process was known at lab; no confirmation from member-0; cannot confirm with only a passkey or voting key: member-1"
     );
 }

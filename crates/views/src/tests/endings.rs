@@ -78,7 +78,7 @@ fn a_running_use_ends_only_when_its_lost_vote_closes() {
     assert!(
         card(&group, running)
             .text()
-            .contains("It can't pass as it is")
+            .contains("Too many members reject it")
     );
     for days in [8, 400] {
         group.wait_days(days);

@@ -164,8 +164,8 @@ fn open_votes_on_overlapping_uses_name_each_other() {
 
         approve(&mut group, &[0, 1, 2], first);
         assert!(!names(&group, first, name) && !names(&group, second, "Scribe"));
-        let effect = card(&group, second).effect;
-        assert_eq!(effect.contains("can't tell this use from Scribe"), expected);
+        let text = card(&group, second).text();
+        assert_eq!(text.contains("can't tell this use from Scribe"), expected);
     }
 }
 

@@ -489,7 +489,11 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
         );
     }
     assert_eq!(told(&[two], &[]), "");
-    assert_eq!(told(&[one, two], &[running]), "");
+    let widened = told(&[one, two], &[running]);
+    assert!(
+        widened.contains("allows more") && !widened.contains("stops"),
+        "{widened}"
+    );
     for digest in ["bad", "BAD"] {
         assert!(told(&[("artifact", digest)], &[]).contains("under another name: unsafe"));
     }

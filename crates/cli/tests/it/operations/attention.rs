@@ -9,6 +9,7 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
+use super::channels::mail_options;
 use super::kept_ballots::member_token;
 use super::{decide, lasting_address, recent_group, replica_of, run_now, token};
 use crate::harness::{Place, Says as _};
@@ -208,8 +209,8 @@ fn a_damaged_record_reaches_the_operator_who_can_go_on_without_a_backup() {
 
     let records = place.path("althing-ledger/records");
     let file = records.join("ledger/00000000000000000001.jsonl");
-    let lines = std::fs::read_to_string(&file).unwrap();
-    std::fs::write(&file, lines.replace("risk", "rusk")).unwrap();
+    let lines = fs::read_to_string(&file).unwrap();
+    fs::write(&file, lines.replace("risk", "rusk")).unwrap();
     assert_eq!(kinds(), ["record_gap"]);
     for line in [
         "backup all.tar",
@@ -223,18 +224,18 @@ fn a_damaged_record_reaches_the_operator_who_can_go_on_without_a_backup() {
         );
     }
 
-    let server = Server::start(&place, "--mail ops@example.org --sendmail /bin/true");
+    let server = Server::start(&place, &mail_options(&place));
     assert_eq!(server.gauge("attention_items"), 1);
     assert!(server.get("/").1.contains("A record is damaged"));
     wait_until("the operator has been mailed", || {
-        let sent = std::fs::read_to_string(place.path("althing-ledger/mail.json"));
+        let sent = fs::read_to_string(place.path("althing-ledger/mail.json"));
         sent.is_ok_and(|keys| keys.contains("record_gap:damaged"))
     });
     server.shut_down();
 
     // The person's key stays in place, so the erasure finds it.
     for name in ["ledger", "anchor.json"] {
-        std::fs::rename(records.join(name), place.path(name)).unwrap();
+        fs::rename(records.join(name), place.path(name)).unwrap();
     }
     run_now(&place, "records forget Anna --no-input").exits(0);
     run_now(&place, "records anchor --as ada --log records-2").exits(0);

@@ -11,6 +11,7 @@ use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::TestRunner;
 
 use reading::Reader;
+pub use reading::mail_options;
 
 const STORIES: usize = 12;
 

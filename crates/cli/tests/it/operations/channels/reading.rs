@@ -11,11 +11,12 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use scraper::{ElementRef, Html, Selector};
 use serde_json::{Value, json};
 
+use super::stories::readers_key;
 use super::{Items, Kind};
 use crate::harness::Place;
 use crate::operations::run_now;
 use crate::server::Server;
-use crate::support::http::{mock, response};
+use crate::support::http::{Request, mock, response};
 use crate::support::waiting::wait_for;
 
 const YOURS: &str = "Waiting for your vote";
@@ -86,7 +87,19 @@ fn texts(element: ElementRef<'_>, selector: &str) -> Vec<String> {
 /// The short id in a row's first link.
 fn id_of(row: ElementRef<'_>) -> String {
     let link = select(row, "a.name")[0].attr("href").unwrap();
-    link.rsplit('/').next().unwrap()[..8].to_owned()
+    link.rsplit(['/', '=']).next().unwrap()[..8].to_owned()
+}
+
+/// The options of a server that saves its latest email in the file `letter`.
+pub fn mail_options(place: &Place) -> String {
+    let program = place.path("sendmail");
+    fs::write(
+        &program,
+        "#!/bin/sh\n/bin/cat > letter.new && /bin/mv letter.new letter\n",
+    )
+    .unwrap();
+    fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
+    format!("--mail board@example.org --sendmail {}", program.display())
 }
 
 pub struct Reader {
@@ -113,15 +126,8 @@ impl Reader {
         let cursor = json!({"url": url, "entry": entries, "notices": ["none"]});
         place.file("althing-ledger/webhook.json", cursor.to_string());
 
-        place.file(
-            "sendmail",
-            "#!/bin/sh\n/bin/cat > letter.new && /bin/mv letter.new letter\n",
-        );
-        fs::set_permissions(place.path("sendmail"), Permissions::from_mode(0o755)).unwrap();
-        let options = format!(
-            "--sign-as member-0 --webhook {url} --webhook-notices --mail board@example.org --sendmail {}",
-            place.path("sendmail").display()
-        );
+        let mail = mail_options(&place);
+        let options = format!("--sign-as member-0 --webhook {url} --webhook-notices {mail}");
         Self {
             server: Server::start(&place, &options),
             place,
@@ -133,6 +139,25 @@ impl Reader {
         let (status, body) = self.server.get(path);
         assert_eq!(status, 200, "{path}: {body}");
         body
+    }
+
+    /// Logs in with the reader's key, as a browser does, and returns the cookie.
+    fn log_in(&self) -> String {
+        let post = |path: &str, body: Value| {
+            self.server
+                .ask(&format!("POST {path}"), None, &body.to_string())
+                .is(200)
+        };
+        let challenge = post("/login/challenge", json!({})).json()["challenge"].take();
+        let message = format!("althing/browser-login/v1\n{}", challenge.as_str().unwrap());
+        let key = readers_key();
+        let signature = key.sign_message(message.as_bytes()).unwrap();
+        let login = post(
+            "/login/key",
+            json!({"challenge": challenge, "key": key.public_key(), "signature": signature}),
+        );
+        let cookie = login.header("set-cookie").unwrap();
+        cookie.split(';').next().unwrap().to_owned()
     }
 
     fn side_file(&self, name: &str) -> Option<Value> {
@@ -165,7 +190,9 @@ impl Reader {
 
         for id in found.own_votes.clone() {
             let plan = run_now(&self.place, &format!("vote {id} approve --dry-run --json"));
-            if plan.code == 0 && plan.json()["steps"][0]["prospect"]["outcome"] == "decides-now" {
+            if plan.code == 0
+                && plan.json()["plan"]["steps"][0]["prospect"]["outcome"] == "decides-now"
+            {
                 found.decides.insert(id);
             }
         }
@@ -198,7 +225,8 @@ impl Reader {
 
     /// Whether *Review all* would approve each of its votes in bulk.
     pub fn review(&self) -> BTreeMap<String, bool> {
-        let page = Html::parse_document(&self.get("/review"));
+        let request = Request::unchunked("GET /review").header("cookie", &self.log_in());
+        let page = Html::parse_document(&request.send(&self.server.address).is(200).text());
         let cards = select(page.root_element(), "article.waiting").into_iter();
         cards
             .map(|card| (id_of(card), card.attr("data-bulk").is_some()))
@@ -290,24 +318,18 @@ impl Reader {
         let body = letter.split_once("\n\n").unwrap_or_default().1;
         let text = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
 
+        // A freeze's key has the same form as a grant's.
+        let freezes = self.status()["freezes"].to_string();
         let mut found = Reading::default();
         for key in keys {
             match key.split_once(':').unwrap() {
                 ("until", id) => found.add(id, Kind::Vote, vec![text.clone()]),
-                ("ends" | "expired", id) if self.is_grant(id) => {
+                ("ends" | "expired", id) if !freezes.contains(&id[..8]) => {
                     found.add(id, Kind::End, Vec::new())
                 }
                 _ => {}
             }
         }
         found
-    }
-
-    /// A freeze's key has the same form as a grant's.
-    fn is_grant(&self, id: &str) -> bool {
-        self.server
-            .get(&format!("/v1/authorizations/{}", &id[..36]))
-            .0
-            == 200
     }
 }

@@ -112,7 +112,10 @@ impl Story {
 
         let mut young = BTreeSet::new();
         for release in &self.releases {
-            let terms = next_version(&group, release.model, release.lasts_days);
+            let mut terms = next_version(&group, release.model, release.lasts_days);
+            // Only files tell which version is the later one.
+            let files = Digest::of(&group.state.entries.to_be_bytes());
+            terms.scope.allow("artifact", &files.to_string()).unwrap();
             let grant = group.pass(&[1, 2, 0], Action::AuthorizeModel(terms));
             if release.lasts_days > 2 * AGE_DAYS {
                 young.insert(grant.short());
@@ -125,12 +128,15 @@ impl Story {
 
         let place = Place::empty();
         drop(group.writer_in(&place.path("althing-ledger")));
-        let seed = Digest::of(b"althing test key 0");
-        let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes()).unwrap();
         let keys = KeyStore::new(place.path(KEYS));
-        keys.import("member-0", &key, None).unwrap();
+        keys.import("member-0", &readers_key(), None).unwrap();
         (place, young)
     }
+}
+
+pub fn readers_key() -> SigningKey {
+    let seed = Digest::of(b"althing test key 0");
+    SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes()).unwrap()
 }
 
 impl Step {
