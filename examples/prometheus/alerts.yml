@@ -80,6 +80,7 @@ groups:
           summary: "Grant {{ $labels.grant }} of {{ $labels.subject }} ends by {{ $value | humanizeTimestamp }}. `althing status` says how to continue it."
       - alert: AlthingOutage
         expr: althing_outages > 0
+        for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ or $labels.subject \"A client\" }} is down under {{ $labels.instance }} ({{ $labels.cause }}). `althing status` says what to do."
