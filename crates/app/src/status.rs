@@ -163,7 +163,7 @@ impl<'a> Status<'a> {
             }
         };
 
-        own.work.mark_spare(&mut notices, state);
+        own.work.mark_spare(&mut notices, situation);
         own.endings = own.work.endings(&timeline, &notices, &own.credentials);
 
         let health = authorizer.health();

@@ -48,12 +48,16 @@ fn first_id(prefix: &str) -> Option<ProposalId> {
 impl Proposals {
     /// The proposals with this tag, oldest first.
     fn tagged(&self, tag: Tag) -> impl Iterator<Item = &ProposalState> + use<'_> {
-        let entries = self.tags.after((tag, 0));
-        let first = self.tags.contains(&(tag, 0)).then_some(0);
+        self.places_from(tag, 0).filter_map(|place| self.at(place))
+    }
+
+    /// The places of the proposals with a tag, from `start` on.
+    fn places_from(&self, tag: Tag, start: usize) -> impl Iterator<Item = usize> + use<'_> {
+        let entries = self.tags.after((tag, start));
+        let first = self.tags.contains(&(tag, start)).then_some(start);
         let later =
             entries.map_while(move |((other, place), ())| (*other == tag).then_some(*place));
-        let places = first.into_iter().chain(later);
-        places.filter_map(|place| self.at(place))
+        first.into_iter().chain(later)
     }
 
     /// The tags of a proposal that is about to be added.
@@ -146,11 +150,14 @@ impl Proposals {
     ) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tag = tag("subject", subject);
         let subject = subject.to_owned();
-        let places = self
-            .open
-            .keys()
-            .filter(move |place| self.tags.contains(&(tag, **place)));
-        let votes = places.filter_map(|place| self.at(*place));
+        // Thousands of votes can be open, and a subject can have a long history, so neither is read in full.
+        let oldest = self.open.keys().next().copied();
+        let places = oldest
+            .into_iter()
+            .flat_map(move |start| self.places_from(tag, start));
+        let votes = places
+            .filter(|place| self.open.contains(place))
+            .filter_map(|place| self.at(place));
         votes.filter(move |vote| subject_of(&vote.content.action) == subject)
     }
 

@@ -71,7 +71,7 @@ impl<'a> Agenda<'a> {
     /// What somebody has to act on.
     pub fn attention(&self) -> impl Iterator<Item = AgendaItem<'a>> {
         let items = self.items.iter().copied();
-        items.filter(|item| item.urgency >= Urgency::Task)
+        items.filter(|item| item.urgency >= Urgency::Task && is_listed(item.alert))
     }
 
     pub fn needs_attention(&self) -> bool {
@@ -80,10 +80,10 @@ impl<'a> Agenda<'a> {
 
     /// What a screen shows its reader.
     pub fn lists(&self) -> Vec<List<AgendaItem<'a>>> {
-        let shown = self.items.iter().filter(|item| match item.alert {
-            Alert::Notice(notice) => !item.is_repeat && notice.is_listed(),
-            _ => !item.is_repeat,
-        });
+        let shown = self
+            .items
+            .iter()
+            .filter(|item| !item.is_repeat && is_listed(item.alert));
         lists(shown.map(|item| (self.section(item.alert), *item)))
     }
 
@@ -156,6 +156,13 @@ const fn urgency(alert: Alert<'_>) -> Urgency {
         Alert::Notice(notice) => notice.urgency,
         Alert::Outage(_) | Alert::RefusedToken(_) | Alert::NotSwitchedOff(_) => Urgency::Alarm,
         _ => Urgency::Task,
+    }
+}
+
+fn is_listed(alert: Alert<'_>) -> bool {
+    match alert {
+        Alert::Notice(notice) => notice.is_listed(),
+        _ => true,
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use crate::situation::Situation;
-use althing::plan::renewal::{ends_at, successors};
+use althing::plan::renewal::ends_at;
 use althing::records::{EventKind, RecordEvent};
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
@@ -239,15 +239,14 @@ impl Interruption {
         }
     }
 
-    /// The newest grant that is in force and has taken this one's place, or has its limits.
+    /// The newest grant that is in force within this one's limits.
     fn allowed_version<'a>(&self, state: &'a State) -> Option<&'a GrantTerms> {
         let old = state.grants.get(self.grant)?;
         let limits = old.terms.scope.without_version();
-        let successor = successors(state, self.grant).last();
         let live = state.grants.standing(old.kind, &self.subject);
         let versions = live.filter_map(|id| {
             let grant = state.grants.get(id)?;
-            let is_alike = Some(id) == successor || grant.terms.scope.without_version() == limits;
+            let is_alike = grant.terms.scope.without_version().overlaps(&limits);
             let is_in_force =
                 grant.state(self.now) == CheckReason::Granted && ends_at(state, id) > self.now;
             (is_alike && is_in_force).then_some(grant)
@@ -259,7 +258,7 @@ impl Interruption {
     pub(super) fn remedy(&self, state: &State) -> Option<Advice> {
         match &self.cause {
             Cause::Token(token) => Some(Advice::new(
-                "Put a new token in its token file",
+                "Give it a new token",
                 new_token(&token.name, &token.scopes),
             )),
             _ if self.may_start => None,
@@ -313,14 +312,6 @@ impl Interruption {
         Ok(())
     }
 
-    pub(super) fn is_dismissed(&self, situation: &Situation<'_>) -> bool {
-        let (Cause::Grant(_), Ok(records)) = (&self.cause, situation.records()) else {
-            return false;
-        };
-        let mut events = records.switch_offs(self.grant).iter();
-        events.any(|event| event.decision().is_none())
-    }
-
     /// The outage for a webhook, whose receivers may be outside this installation. It names no machine or token.
     pub fn notice(&self, state: &State) -> Notice {
         let detail = format!("It has stopped because {}.", self.ledger_cause());
@@ -332,6 +323,14 @@ impl Interruption {
             detail,
         )
     }
+}
+
+/// Whether an operator has [dismissed](Interruption::dismiss) the outage of an ended grant.
+pub(super) fn is_dismissed(situation: &Situation<'_>, grant: GrantId) -> bool {
+    situation.records().is_ok_and(|records| {
+        let mut events = records.switch_offs(grant).iter();
+        events.any(|event| event.decision().is_none())
+    })
 }
 
 /// The command that creates a token in the place of another.

@@ -5,21 +5,22 @@
 //! evidence only decides how loudly an end is announced, and hides none.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use super::forecast::{Forecast, Need};
-use super::interruption::{Cause, Interruption};
+use super::interruption::{Cause, Interruption, is_dismissed};
 use super::token::Credentials;
 use crate::situation::Situation;
 use althing::authorization::kinds_of;
 use althing::plan::renewal::{ends_at, successors};
-use althing::records::{DeniedAttempts, UseCounts};
+use althing::records::DeniedAttempts;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::{Grant, GrantId, State, Timestamp};
 use althing_hosting::internal::{
     EnforcementPoints, OutageCause, Runs, Seen, Sighting, Usage, WaitingWrapper, Work, unwanted_end,
 };
-use althing_views::model::notices::Notice;
+use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::standing::has_block;
 use althing_views::model::timeline::Timeline;
 
@@ -60,16 +61,22 @@ impl LocalWork {
         let is_complete = leases.is_ok() && records.is_some();
         let leases = leases.unwrap_or_default();
 
-        let mut runs = Vec::new();
+        let periods = BTreeMap::from_iter(records.iter().flat_map(|it| it.periods_of_use()));
+        let mut runs = calls(state, &periods, &leases);
         for (index, work) in leases.iter().enumerate() {
-            runs.extend(work.sighting.clone().map(|it| (it, Source::Lease(index))));
-        }
-        let mut failures = Vec::from_iter(waiting.iter().filter_map(|it| wait(situation, it)));
-        if let Some(records) = records {
-            runs.extend(calls(state, records, &leases));
-            for attempts in records.denied_attempts() {
-                failures.extend(refusals(situation, attempts, &runs));
+            let Some(mut sighting) = work.sighting.clone() else {
+                continue;
+            };
+            // The records remember a grant's first use even if its leases were once idle, and removed.
+            if let (Some(_), Some(period)) = (&work.lease.end, periods.get(&sighting.grant)) {
+                sighting.since = sighting.since.min(*period.start());
             }
+            runs.push((sighting, Source::Lease(index)));
+        }
+
+        let mut failures = Vec::from_iter(waiting.iter().filter_map(|it| wait(situation, it)));
+        for attempts in records.iter().flat_map(|it| it.denied_attempts()) {
+            failures.extend(refusals(situation, attempts, &runs));
         }
 
         let judge = Runs::new(runs.iter().map(|(sighting, _)| sighting));
@@ -98,8 +105,10 @@ impl LocalWork {
         self.evidence.iter().filter(move |it| it.usage == usage)
     }
 
-    /// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed.
-    pub(super) fn mark_spare(&self, notices: &mut [Notice], state: &State) {
+    /// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed, and
+    /// those of grants that an operator no longer needs.
+    pub(super) fn mark_spare(&self, notices: &mut [Notice], situation: &Situation<'_>) {
+        let state = &situation.state;
         if !self.is_complete {
             return;
         }
@@ -120,7 +129,9 @@ impl LocalWork {
 
         for notice in notices {
             let has_other = notice.is_older_version || notice.other_versions.iter().any(is_needed);
-            if has_other && !is_needed(&notice.proposal_id) {
+            let has_ended = matches!(notice.topic, Topic::Expired | Topic::Orphaned);
+            let is_unwanted = has_ended && is_dismissed(situation, notice.proposal_id);
+            if is_unwanted || has_other && !is_needed(&notice.proposal_id) {
                 notice.make_spare();
             }
         }
@@ -186,8 +197,8 @@ impl LocalWork {
             let is_stopped = state.grants.is_frozen(subject, state.at)
                 || has_block(authorizer.blocks(), subject);
             if !is_stopped
+                && !is_dismissed(situation, evidence.sighting.grant)
                 && let Some(outage) = self.outage(evidence, situation)
-                && !outage.is_dismissed(situation)
             {
                 outage.add_to(&mut outages);
             }
@@ -229,7 +240,11 @@ impl LocalWork {
 }
 
 /// Each grant's allowed calls. The records count a lease's start and end as uses too, and there the lease says more.
-fn calls(state: &State, records: &UseCounts, leases: &[Work]) -> Vec<(Sighting, Source)> {
+fn calls(
+    state: &State,
+    periods: &BTreeMap<GrantId, RangeInclusive<Timestamp>>,
+    leases: &[Work],
+) -> Vec<(Sighting, Source)> {
     let mut leased_until = BTreeMap::new();
     for Work { lease, .. } in leases {
         let end = lease.end.as_ref().map_or(Timestamp::MAX, |end| end.at);
@@ -238,12 +253,12 @@ fn calls(state: &State, records: &UseCounts, leases: &[Work]) -> Vec<(Sighting, 
     }
 
     let mut found = Vec::new();
-    for (grant, period) in records.periods_of_use() {
-        let (first, last) = period.into_inner();
+    for (&grant, period) in periods {
+        let last = *period.end();
         if leased_until.get(&Some(grant)).is_none_or(|end| *end < last)
             && let Some(mut sighting) = Sighting::new(state, grant, last, Seen::Running)
         {
-            sighting.since = first;
+            sighting.since = *period.start();
             found.push((sighting, Source::Calls));
         }
     }

@@ -32,7 +32,7 @@ impl Notice {
         };
         if is_about_vote && let Some(vote) = state.proposals.get(self.proposal_id) {
             for warning in Warnings::of_vote(state, names, vote).important() {
-                notice.detail += &format!(" {}", warning.text);
+                notice.detail += &format!(" Warning: {}", warning.text);
             }
         }
         notice

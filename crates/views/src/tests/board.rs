@@ -1,6 +1,7 @@
 //! Freeze progress, warnings, and the parts of forms that a board fills in.
 
 use crate::wording::names::Names;
+use althing::rules::action::FreezeTarget;
 use althing::testing::{TestGroup, actions};
 use althing::{Action, GrantKind, Policy, ProposalKind};
 use serde_json::json;
@@ -76,6 +77,26 @@ fn a_freeze_tells_of_a_new_members_twin_that_is_in_force() {
     assert!(status(&group, first).starts_with("Not frozen yet"));
     approve(&mut group, &[0], second);
     assert!(status(&group, first).starts_with("Frozen already"));
+}
+
+#[test]
+fn the_votes_needed_include_a_policys_number_of_approvers() {
+    let policy = r#"[{"name": "all", "kinds": ["authorize-model"], "approvers": 3}]"#;
+    let mut group = TestGroup::under(serde_json::from_str(policy).unwrap(), &[1; 3]);
+    let id = group.propose(0, actions::authorize("triage"));
+    assert_eq!(thresholds(&group.state, group.proposal(id), 3).0, 3);
+}
+
+#[test]
+fn a_lift_warns_of_the_revocation_that_it_would_leave_open() {
+    let mut group = TestGroup::of(&[1; 3]);
+    group.pass(&[0, 1], actions::authorize("triage"));
+    group.pass(&[0, 1], actions::freeze("triage", 1));
+    let revocation = group.propose(0, actions::revoke("triage"));
+    let target = FreezeTarget::Subject(actions::model("triage"));
+    let lift = group.propose(1, althing::Action::LiftFreeze { target });
+    let warnings = super::warnings_in_list(&group, lift).concat();
+    assert!(warnings.contains(&revocation.short()), "{warnings}");
 }
 
 #[test]

@@ -53,9 +53,20 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
             share.is_met(weight, total.min(weight + rejecting))
         })
     };
+    // A number of approvers takes at least the weight of the lightest members.
+    let mut weights = Vec::from_iter(proposal.electorate.values().map(|it| it.weight.get()));
+    weights.sort_unstable();
+    let of_approvers = |rule: &Rule| weights.iter().take(rule.approvers as usize).sum();
+
     let needed = rules
         .iter()
-        .map(|rule| least(rule.weight).max(rule.assent.map_or(1, outweighs)))
+        .flat_map(|rule| {
+            [
+                least(rule.weight),
+                rule.assent.map_or(1, outweighs),
+                of_approvers(rule),
+            ]
+        })
         .fold(1, u64::max);
     (needed, decisive_weight(&rules, total))
 }

@@ -185,7 +185,7 @@ fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<S
     if terms.expires_at.is_some() || terms.duration_seconds.is_some() {
         return None;
     }
-    let mut replaced = terms.replaces.iter();
+    let mut replaced = terms.replaces.iter().filter(|id| state.grants.stands(**id));
     let (id, end) = replaced.find_map(|id| Some((*id, state.grants.get(*id)?.expires_at?)))?;
     Some(format!(
         "This has no end date, but the {} {} that it replaces ends on {}. To keep its term, {}",
@@ -264,13 +264,15 @@ fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<Strin
 }
 
 fn escaped_revocation(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
-    let revocation = state.proposals.open().find(|open| {
+    let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    let mut votes = replaced.flat_map(|old| state.proposals.about(old.terms.subject.as_str()));
+    let revocation = votes.find(|open| {
         let revoked = open
             .content
             .action
             .revokes()
             .and_then(|(_, revoked)| revoked.grant_id);
-        revoked.is_some_and(|id| terms.replaces.contains(&id))
+        open.ended.is_none() && revoked.is_some_and(|id| terms.replaces.contains(&id))
     })?;
     let short = revocation.id.short();
     Some(format!(

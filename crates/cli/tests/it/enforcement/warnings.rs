@@ -228,6 +228,33 @@ fn a_rollback_to_a_version_whose_grant_has_ended_is_an_outage() {
 }
 
 #[test]
+fn revoking_only_the_replacement_leaves_the_outage_of_the_version_that_it_replaced() {
+    let group = Group::granting("authorize-model chat --version 1");
+    let wrapper = group.start(&format!("run chat --context version=1 -- {SERVER}"));
+    assert_eq!(wrapper.line(), "up");
+    let faulty = group.decide("renew chat --version 2");
+    assert_eq!(wrapper.exit_code(), Some(3));
+    assert!(group.alerts("outage")[0].contains("switch to chat, version=2"));
+
+    group.decide(&format!("revoke-model chat --grant {faulty}"));
+    assert!(!group.alerts("outage")[0].contains("switch to"));
+}
+
+#[test]
+fn a_dismissed_grant_raises_no_alarm_and_asks_for_no_renewal() {
+    let group = Group::granting("authorize-model chat --duration 1d");
+    let later = system_time().saturating_add(Seconds::days(2));
+    let run = |line: &str| group.run(&format!("--now {later} {line}"));
+    let outages = || alerts(&run("status --json").json(), "outage");
+
+    run("run chat -- /bin/sh -c :").exits(3);
+    let outage = outages().remove(0);
+    run(commands(&outage)[1]).exits(0);
+    run("run chat -- /bin/sh -c :").exits(3);
+    assert_eq!(run("status --json").json()["attention"], json!([]));
+}
+
+#[test]
 fn a_stop_or_a_block_is_no_outage() {
     for stop in ["block chat", "stop chat --reason Incident"] {
         let group = Group::granting("authorize-model chat --duration 1d");

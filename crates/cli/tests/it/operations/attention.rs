@@ -195,9 +195,10 @@ fn a_server_that_is_down_and_the_stop_that_it_misses_need_attention() {
 #[test]
 fn a_damaged_record_reaches_the_operator_who_can_go_on_without_a_backup() {
     let place = recent_group();
-    place.file("row.json", r#"{"person": "Anna", "risk": 1}"#);
+    let rows = [r#"{"person": "Anna", "risk": 1}"#, r#"{"risk": 2}"#];
+    place.file("rows.jsonl", rows.join("\n"));
     decide(&place, "authorize-model chat");
-    let record = "record prediction row.json --subject chat";
+    let record = "record prediction rows.jsonl --subject chat";
     run_now(&place, record).exits(0);
     run_now(&place, "records anchor --as ada").exits(0);
     let kinds = || {
@@ -210,7 +211,7 @@ fn a_damaged_record_reaches_the_operator_who_can_go_on_without_a_backup() {
     let records = place.path("althing-ledger/records");
     let file = records.join("ledger/00000000000000000001.jsonl");
     let lines = fs::read_to_string(&file).unwrap();
-    fs::write(&file, lines.replace("risk", "rusk")).unwrap();
+    fs::write(&file, lines.replacen("risk", "rusk", 1)).unwrap();
     assert_eq!(kinds(), ["record_gap"]);
     for line in [
         "backup all.tar",

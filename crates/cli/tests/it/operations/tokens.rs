@@ -6,6 +6,10 @@ use serde_json::json;
 
 use super::{propose, recent_group, run_now, token};
 use crate::server::Server;
+use crate::support::http::Request;
+use crate::support::waiting::{wait_for, wait_until};
+use althing::Seconds;
+use althing::ledger::clock::system_time;
 
 #[test]
 fn a_sign_token_works_for_one_member_only() {
@@ -51,4 +55,35 @@ fn new_tokens_get_the_only_local_member_and_no_implied_operator_permission() {
     assert_eq!(tokens[0]["operator"], false);
     assert_eq!(tokens[1]["operator"], true);
     assert_eq!(tokens[1]["scopes"], json!(["check"]));
+}
+
+#[test]
+fn an_expired_token_is_an_outage_for_a_client_but_not_for_a_login() {
+    let place = recent_group();
+    let end = system_time().saturating_add(Seconds::new(5).unwrap());
+    let [person, client] = ["person", "client"].map(|name| {
+        let line = format!("token create {name} --scope read --expires {end} --json");
+        let created = run_now(&place, &line).exits(0).json();
+        created["secret"].as_str().unwrap().to_owned()
+    });
+    let server = Server::start(&place, "--access tokens");
+    wait_until("the tokens have expired", || system_time() > end);
+
+    let login = Request::unchunked("POST /login")
+        .header("content-type", "application/x-www-form-urlencoded");
+    login
+        .body(format!("token={person}&to=/"))
+        .send(&server.address)
+        .is(401);
+    assert_eq!(server.request("GET /v1/status", &client, "").0, 401);
+
+    let attention = wait_for("an outage", || {
+        let attention = run_now(&place, "status --json").json()["attention"].take();
+        (attention[0]["kind"] == "outage").then_some(attention)
+    });
+    assert_eq!(attention.as_array().unwrap().len(), 1, "{attention}");
+    assert!(
+        attention.to_string().contains("token of client"),
+        "{attention}"
+    );
 }

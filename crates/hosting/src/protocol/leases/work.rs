@@ -10,6 +10,7 @@ use super::{KILLED, LOST_AFTER, Lease, Point, Stored};
 use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::plan::renewal::successors;
+use althing::plan::stale::is_for_one_grant;
 use althing::rules::ended_grant::EndedGrant;
 use althing::{GrantId, State, Timestamp};
 
@@ -191,16 +192,23 @@ impl Work {
 }
 
 /// The expiry or replacement that ends a grant, now or later. `None` if the group has revoked the grant, a parent or
-/// what replaced it, because nobody expects that work to come back.
+/// a renewal, because nobody expects that work to come back.
 #[must_use]
 pub fn unwanted_end(state: &State, grant: GrantId) -> Option<EndedGrant> {
     let ended = EndedGrant::of(&state.grants, grant)?;
     (ended.revoked_by.is_none() && !is_revoked(state, grant)).then_some(ended)
 }
 
+/// Whether the group has revoked what a grant allowed. Revoking only a later version leaves this one wanted.
 fn is_revoked(state: &State, grant: GrantId) -> bool {
-    let latest = successors(state, grant).last();
-    latest.is_some_and(|id| state.grants.revoked_by(id).is_some())
+    let latest = successors(state, grant).last().unwrap_or(grant);
+    let revocation = state.grants.revoked_by(latest);
+    let Some(revocation) = revocation.and_then(|id| state.proposals.get(id)) else {
+        return false;
+    };
+    let scopes = state.grants.get(grant).zip(state.grants.get(latest));
+    let is_same_work = scopes.is_some_and(|(old, new)| old.terms.scope.overlaps(&new.terms.scope));
+    is_same_work || !is_for_one_grant(&revocation.content.action)
 }
 
 fn outage(

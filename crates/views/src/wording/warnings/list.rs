@@ -5,9 +5,11 @@ use serde_json::{Map, Value};
 
 use crate::SettledState;
 use crate::model::register::keeps_terms;
+use crate::model::vote_state::VoteState;
 use crate::model::voters::would_pass;
 use crate::wording::effect::verb_of_approval;
 use crate::wording::names::Names;
+use crate::wording::offers::deed;
 use crate::wording::{changes, consequences, model_files, reversals, shared_model};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::stale::{lift_since, opposing_vote};
@@ -246,6 +248,24 @@ impl Warnings {
     fn add_conflicts(&mut self, state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) {
         if let Some(decision) = lift_since(state, vote).or_else(|| opposing_vote(state, vote)) {
             self.add_about(decision.id, super::opposed(names, decision));
+        }
+
+        // After a rollback, members mean to revoke the faulty version before they lift the freeze.
+        if let Action::LiftFreeze { target } = &vote.content.action {
+            for other in state.proposals.open() {
+                let action = &other.content.action;
+                let revoked = action.revokes().map(|(_, terms)| &terms.subject);
+                if revoked.is_some_and(|it| target.covers(it))
+                    && VoteState::of(state, other).is_waiting()
+                {
+                    let text = format!(
+                        "The open vote {} would {}.",
+                        other.id.short(),
+                        deed(names, action)
+                    );
+                    self.add_about(other.id, text);
+                }
+            }
         }
 
         for revocation in crossing::undone_by(state, vote) {

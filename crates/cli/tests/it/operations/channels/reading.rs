@@ -275,6 +275,10 @@ impl Reader {
 
         let mut found = Reading::default();
         for notice in status["notices"].as_array().unwrap() {
+            // These repeat the headline of the vote that they are about.
+            if notice["topic"] == "objection" || notice["topic"] == "vote_reminder" {
+                continue;
+            }
             let headline = notice["headline"].as_str().unwrap().trim_end_matches('.');
             let position = sentences
                 .iter()
