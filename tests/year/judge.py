@@ -1,12 +1,13 @@
 """Compares what the installations said with what the workers did."""
 
 import re
+from collections import defaultdict
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
 from channels import Letter, Reading, names, paragraphs
-from machines import DAY, MINUTE, Group, Json, Machine, iso, moment_of
-from work import BareCheck, Work, Wrapper
+from machines import DAY, HOUR, MINUTE, Group, Json, Machine, iso, moment_of
+from work import BareCheck, MonthlyJob, Work, Wrapper
 
 UNANNOUNCED = "unannounced ends"
 FALSE = "false warnings"
@@ -15,12 +16,16 @@ STALE = "stale alarms"
 LOST = "lost processes"
 """Only in the group that follows the advice."""
 
-LEAVE_OUT = "do not replace the old grant"
+LEAVE_OUT = "do not replace the"
 """The one advice that is not a command: to leave `--replaces` out of a scheduled switch."""
 
-IN_USE = 8 * DAY
+QUIET_PERIOD = 8 * DAY
+"""A version is retired once another has run this long after it. Time alone retires nothing."""
+AFTERMATH = 8 * DAY
+"""How long a notice may still be about an end that has passed."""
 LEAD_TIME = 43 * DAY
 ABOUT_AN_END = re.compile(r"\b(loses?|lost|expir\w+|stops|ends?|ended|down)\b")
+LAST_RUN = re.compile(r"last ran \w+( \S+)? on (\d{4}-\d\d-\d\d|\d+ \w+)")
 
 
 @dataclass(frozen=True)
@@ -51,7 +56,8 @@ class Judge:
         self.ends = 0
         self._began = group.now()
         self._said: list[Said] = []
-        self._last_use: dict[tuple[Machine, str], float] = {}
+        self._last_uses: dict[tuple[Machine, str], dict[str, float]] = defaultdict(dict)
+        """For each machine and subject, when each version last ran."""
         self._recovered_at: dict[Work, float] = {}
         self._before_outage: dict[Work, tuple[int, int]] = {}
         """How many letters and posts there had been when the work went down."""
@@ -65,7 +71,7 @@ class Judge:
 
     def ran(self, work: Work) -> None:
         if not isinstance(work, BareCheck):
-            self._last_use[work.machine, work.files] = self.group.now()
+            self._last_uses[work.machine, work.subject][work.files] = self.group.now()
 
     def ended(self, work: Work, end: End) -> None:
         self.ends += 1
@@ -105,7 +111,14 @@ class Judge:
         # The ledger's times are rounded down to the second, and a vote can follow its plan within that.
         if not end.at - LEAD_TIME < said.at < end.at + (said.channel == "plan"):
             return False
-        text = said.text
+        # A warning must not lapse while a job rests, so only the last look before the end counts.
+        if isinstance(work, MonthlyJob) and said.at < end.at - 2 * HOUR:
+            return False
+        # The day of the last run can be that of the end, but does not announce it.
+        text = LAST_RUN.sub("", said.text)
+        if end.cause == "certificate":
+            # It stops every client of the server, and no command of Althing's renews it.
+            return said.machine is work.machine and "certificate" in text and _names_day(text, end.at)
         if not names(text, work.subject):
             return False
         if said.channel == "plan":
@@ -113,10 +126,12 @@ class Judge:
         if said.machine is not work.machine or work.files[:8] not in text:
             return False
 
+        # Nobody knows beforehand when a vote will pass.
+        vote = self.grants[end.grant]["ended_by"]
+        if end.cause == "grant" and vote and f"althing vote {vote[:8]} reject" in text:
+            return True
+
         has_end = _names_day(text, end.at) or bool(re.search(rf"{end.grant[:8]} in \d+ ", text))
-        if end.cause == "certificate":
-            # No command of Althing's renews a certificate.
-            return has_end and "certificate" in text
         if end.cause == "token":
             return has_end and "althing token create" in text
         # The command must help this work, and not another version.
@@ -128,7 +143,8 @@ class Judge:
         for sentence in reading.attention():
             self.hear(machine, "status", sentence)
         for sentence in reading.attention("notice", "work_ending", "outage"):
-            if ABOUT_AN_END.search(sentence) and self._is_false(machine, sentence):
+            is_abandoned = sentence in reading.attention("work_ending") and self._is_abandoned(machine, sentence)
+            if is_abandoned or (ABOUT_AN_END.search(sentence) and self._is_false(machine, sentence)):
                 self.find(FALSE, f"status at {machine.name}: {sentence}")
         for labels in reading.ending_alerts:
             if self._is_false(machine, labels):
@@ -158,16 +174,24 @@ class Judge:
             is_about_a_model = any(names(letter.subject, work.subject) for work in self.works)
             if is_about_a_model and ABOUT_AN_END.search(letter.subject) and self._is_false(host, letter.subject):
                 self.find(FALSE, f"subject line: {letter.subject}")
-            for work in self.works:
-                # A letter that was being written during the repair is not stale.
-                is_up = work not in self.down and letter.at > self._recovered_at.get(work, 0) + 5 * MINUTE
-                if work.machine is host and is_up and _says_down(letter.subject, work.subject):
+            here = [work for work in self.works if work.machine is host]
+            # A letter that was being written during the repair is not stale.
+            repairing = [work for work in here if letter.at <= self._recovered_at.get(work, 0) + 5 * MINUTE]
+            down = {work.subject for work in here if work in self.down or work in repairing}
+            for subject in {work.subject for work in here} - down:
+                if _says_down(letter.subject, subject):
                     self.find(STALE, f"subject line: {letter.subject}")
 
+    def _is_abandoned(self, machine: Machine, warning: str) -> bool:
+        """Whether the first version that the warning names is one from which all work there has moved on."""
+        named = re.search(r"\bfiles ([0-9a-f]{8})", warning)
+        in_use = {work.files[:8] for work in self.works if work.machine is machine}
+        return named is not None and named[1] not in in_use
+
     def _is_false(self, machine: Machine, warning: str) -> bool:
-        """Whether every end that the warning can mean is that of an older version, which nothing there has used."""
+        """Whether every end that the warning can mean is that of an older version, which is retired there."""
         now = self.group.now()
-        meant = [grant for grant in self.grants.values() if now - IN_USE < end_of(grant) < now + LEAD_TIME]
+        meant = [grant for grant in self.grants.values() if now - AFTERMATH < end_of(grant) < now + LEAD_TIME]
         if re.search("token|certificate", warning):
             return False
         if any(names(warning, work.subject) for work in self.works):
@@ -177,7 +201,8 @@ class Judge:
 
     def _is_idle_older_version(self, machine: Machine, grant: Json) -> bool:
         files = files_of(grant)
-        if not files or self.group.now() - self._last_use.get((machine, files), 0) <= IN_USE:
+        uses = self._last_uses[machine, subject_of(grant)]
+        if not files or (files in uses and max(uses.values()) <= uses[files] + QUIET_PERIOD):
             return False
         if any(work.machine is machine and work.files == files and self.needs_alarm(work) for work in self.down):
             return False

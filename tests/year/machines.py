@@ -1,5 +1,6 @@
 """A group's three machines, which share one clock: the host, a second member's server and a laptop."""
 
+import itertools
 import json
 import os
 import select
@@ -73,6 +74,11 @@ class Machine(Runner):
         wait_until(lambda: is_listening(port) or server.poll() is not None, f"the server of {self.name}")
         return server.poll() is None
 
+    def open(self) -> None:
+        """Starts the server for the first time, and gives the checker access."""
+        assert self.serve(), f"the server of {self.name} did not start; see {self.directory}"
+        self.reader = self.run("token", "create", "checker", "--scope=read", "--scope=check")["secret"]
+
     def stop_server(self) -> None:
         if self.server:
             self.server.terminate()
@@ -90,6 +96,15 @@ class Machine(Runner):
 
     def ask(self, path: str) -> Json:
         return dict(json.loads(self.get(path)))
+
+    def vote(self, proposal: str, *ballot: str) -> None:
+        """On a busy machine, a replica may give up on the host before it has fetched the proposal."""
+
+        def attempt() -> subprocess.CompletedProcess[str] | None:
+            result = self.attempt("vote", proposal, *ballot)
+            return None if "[proposal.unknown]" in result.stderr else result
+
+        processes.output(wait_until(attempt, f"{self.name} to hear of {proposal}", interval=1))
 
     def decline(self, *arguments: str) -> str:
         """Runs a command on a terminal, answers no if it asks, and returns what it showed."""
@@ -137,6 +152,7 @@ class Group:
         self.certificate_end = 0.0
         self._clock = Clock(directory / "clock")
         self._offset = 0
+        self._pipelines = itertools.count(1)
         self.environment = self._clock.install() | {
             "PATH": f"{ALTHING.parent}:{os.defpath}",
             "PYTHONPATH": str(ROOT / "crates/python"),
@@ -163,34 +179,37 @@ class Group:
             log.write(f"{iso(self.now())} {text}\n")
 
     def found(self, certificate_days: int) -> None:
+        """Starts the host's server, and lets the other machines join it."""
         host = self.host
+        others = [machine for machine in self.machines if machine is not host]
         host.url = f"https://127.0.0.1:{free_port()}"
-        self.second.url = f"http://127.0.0.1:{free_port()}"
+        self._openssl("ca", 3650, "-addext", "keyUsage=keyCertSign")
+        self.issue_certificate(certificate_days)
         for machine in self.machines:
             host.run("key", "new", machine.name)
         host.run("init", "--name=Hospitals", f"--url={host.url}", *(f"--founder={each.name}" for each in self.machines))
-        for machine in (self.second, self.laptop):
+        for machine in others:
             for folder in (".", "machines"):
                 (machine.keys / folder).mkdir(mode=0o700)
                 for file in (host.keys / folder).glob(f"{machine.name}.*"):
                     shutil.move(file, machine.keys / folder)
 
-        self._openssl("ca", 3650, "-addext", "keyUsage=keyCertSign")
-        self.issue_certificate(certificate_days)
+        host.options += ["--tls-cert=server.pem", "--tls-key=server.key", "--sign-as=clinic"]
+        host.open()
+        for machine in others:
+            machine.run("join", host.url)
+        if self.second in others:
+            self.second.url = f"http://127.0.0.1:{free_port()}"
+            self.second.open()
+
+    def subscribe(self) -> None:
+        """Has the host's server send mail and posts, from its next start."""
         self.mailbox.mkdir()
         sendmail = self.directory / "sendmail"
         sendmail.write_text('#!/bin/sh\ncat >mail.$$ && mv mail.$$ "mailbox/$(date +%s%N).eml"\n')
         sendmail.chmod(0o700)
-        host.options = ["--tls-cert=server.pem", "--tls-key=server.key", "--sign-as=clinic"]
-        host.options += [f"--mail={OPERATOR}", f"--sendmail={sendmail}"]
-        host.options += [f"--webhook=http://127.0.0.1:{self.webhook.server_port}/", "--webhook-notices"]
-        assert host.serve()
-
-        for machine in (self.second, self.laptop):
-            machine.run("join", host.url)
-        assert self.second.serve()
-        for machine in (host, self.second):
-            machine.reader = machine.run("token", "create", "checker", "--scope=read", "--scope=check")["secret"]
+        self.host.options += [f"--mail={OPERATOR}", f"--sendmail={sendmail}"]
+        self.host.options += [f"--webhook=http://127.0.0.1:{self.webhook.server_port}/", "--webhook-notices"]
 
     def restart_host(self) -> bool:
         """Returns whether the server came up."""
@@ -213,6 +232,19 @@ class Group:
         request += ["-days", str(days), "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem"]
         processes.run(*request, *options, env=self.environment, cwd=self.directory)
 
+    def release(self, subject: str, *terms: str) -> str:
+        """Proposes a version as a pipeline does, and returns the proposal's id."""
+        host = self.host
+        token = host.run("token", "create", f"pipeline-{next(self._pipelines)}", f"--propose={subject}")["secret"]
+        pipeline = Runner(env=self.environment | {"ALTHING_URL": host.url, "ALTHING_TOKEN": token}, cwd=self.directory)
+        command = ["--json", "propose", "authorize-model", subject, *terms, "--remote"]
+        result = pipeline.attempt(*command)
+        if "clock.jumped" in result.stdout:
+            # Once its clock has jumped by a day, a server signs nothing until it is restarted.
+            assert self.restart_host()
+            result = pipeline.attempt(*command)
+        return str(json.loads(processes.output(result))["proposal_id"])
+
     def wait_for_second(self) -> None:
         """Waits until the second member's server has everything that the host has now."""
         if not self.has_valid_certificate():
@@ -228,3 +260,4 @@ class Group:
         self.second.stop_server()
         self.host.stop_server()
         self.webhook.shutdown()
+        self.webhook.server_close()

@@ -1,11 +1,10 @@
-"""Plays a year twice, and counts the warnings that were missing or wrong. .ci/year runs it, and lists its options."""
+"""Plays one group's year, and counts the missing and wrong warnings. .ci/year runs it, and lists its options."""
 
 import os
 import shutil
 import sys
 import tempfile
 import traceback
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from judge import LOST
@@ -52,10 +51,9 @@ def play(name: str) -> tuple[bool, str]:
 
 
 def main() -> int:
-    with ThreadPoolExecutor() as pool:
-        results = list(pool.map(play, sys.argv[1:] or ["ignoring", "obedient"]))
-    print("\n\n".join(report for _, report in results))
-    return 0 if all(has_passed for has_passed, _ in results) else 1
+    has_passed, report = play(sys.argv[1])
+    print(report)
+    return 0 if has_passed else 1
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
 """One group's year: what happens when, and what its people do about warnings and outages."""
 
-import hashlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 
@@ -10,20 +9,17 @@ from channels import Reading, commands, names, paragraphs
 from judge import LEAVE_OUT, LOST, UNANNOUNCED, End, Judge, end_of, files_of, subject_of
 from machines import DAY, HOUR, MINUTE, WEEK, Group, Machine, iso
 from support.waiting import wait_until
-from work import TOLERANCE, BareCheck, GatedService, NightlyJob, PythonCaller, Token, Work, Wrapper
+from work import TOLERANCE, BareCheck, GatedService, MonthlyJob, NightlyJob, PythonCaller, Token, Work, Wrapper, version
 
 PRODUCTION = "environment=prod"
 CERTIFICATE_DAYS = 255
 TOKEN_DAYS = 101
+DAILY_RELEASES = 4
 
-LEASE_EXPIRY = TOLERANCE + 1 + 20
-"""Seconds of silence after which a server takes a wrapper for stopped."""
+ALARM_DELAY = 70
+"""Seconds within which a server takes a silent wrapper for stopped, and records a refusal that follows others."""
 GATHERING = 3
 """Seconds for which the server collects news before it writes a letter. That no letter follows is no condition."""
-
-
-def version(subject: str, number: int) -> str:
-    return hashlib.sha256(f"{subject} {number}".encode()).hexdigest()
 
 
 class Year:
@@ -42,17 +38,29 @@ class Year:
         self.delegate = Wrapper(group, host, "helper")
         self.nightly = NightlyJob(group, host, "digest")
         self.bare_check = BareCheck(group, host, "ranker")
-        self.wrappers = [self.chat, self.second_chat, self.pod, self.switched, self.delegate]
+        self.follower = PythonCaller(group, host, "speller", self.apps_token)
+        self.monthly = MonthlyJob(group, host, "biller")
+        self.laggard = PythonCaller(group, host, "tagger", self.apps_token)
+        self.upgraded = PythonCaller(group, host, "tagger", self.apps_token, "upgraded-tagger")
+        self.stable = Wrapper(group, host, "router")
+        self.canary = Wrapper(group, host, "router", name="canary-router")
+        self.wrappers = [self.chat, self.second_chat, self.pod, self.switched, self.delegate, self.stable, self.canary]
         self.works: list[Work] = [
             *self.wrappers,
             self.nightly,
             PythonCaller(group, host, "scorer", self.apps_token),
             GatedService(group, host, "finder", self.apps_token),
             self.bare_check,
+            self.follower,
+            self.monthly,
+            self.laggard,
+            self.upgraded,
         ]
-        for work in (self.chat, self.second_chat, self.switched, self.bare_check):
+        oldest = [self.chat, self.second_chat, self.switched, self.bare_check]
+        oldest += [self.follower, self.monthly, self.laggard, self.stable]
+        for work in (*oldest, self.upgraded, self.canary):
             work.context = PRODUCTION
-            work.files = version(work.subject, 0)
+            work.files = version(work.subject, 0 if work in oldest else 1)
         self.delegate.kind = "delegation"
         self.delegate.context = "tool=balance"
         self.chat.resumes = self.second_chat.resumes = self.delegate.resumes = True
@@ -62,12 +70,17 @@ class Year:
         self._is_rolled_back = False
         self._last_grant: dict[Work, str] = {}
         self._news: dict[Machine, list[str]] = {}
-        self._events: dict[int, list[Callable[[], None]]] = {
+        self._objections: set[str] = set()
+        """The votes against which a status has advised, in the group that follows it."""
+        self._tomorrow: list[Callable[[], object]] = []
+        self._events: dict[int, list[Callable[[], object]]] = {
+            2: [partial(self._release_daily, 1)],
             8: [self._renew_parent],
             18: [self._roll_back],
             23: [self._schedule_switch],
             24: [partial(self.switched.deploy, version("translate", 1))],
             28: [self._revoke_token],
+            31: [self._retire_laggard],
             33: [self._roll_forward],
             45: [self._rotate_key],
         }
@@ -81,16 +94,25 @@ class Year:
             for week in range(1, weeks + 1):
                 # The grants end at the hour of their votes, so six hours keep those steps apart from the weekly ones.
                 week_end = began + week * WEEK + 6 * HOUR
-                while (moment := self._next_moment()) < week_end:
-                    self._step(moment, [])
+                self._play_until(week_end)
                 self._step(week_end, self._events.get(week, []))
+                while events := self._tomorrow:
+                    self._tomorrow = []
+                    tomorrow = self.group.now() + DAY
+                    self._play_until(tomorrow)
+                    self._step(tomorrow, events)
         finally:
             for wrapper in self.wrappers:
                 wrapper.stop()
             self.group.end()
 
+    def _play_until(self, end: float) -> None:
+        while (moment := self._next_moment()) < end:
+            self._step(moment, [])
+
     def _begin(self) -> None:
         host = self.group.host
+        self.group.subscribe()
         self.group.found(CERTIFICATE_DAYS)
         token_end = self.group.now() + TOKEN_DAYS * DAY
         created = host.run("token", "create", "pod", "--scope=record", f"--expires={iso(token_end)}")
@@ -99,10 +121,13 @@ class Year:
 
         self._authorize(self.chat, 90)
         days = {"triage": 500, "translate": 500, "digest": 290, "scorer": 290, "finder": 290, "ranker": 76}
+        days |= {"speller": 500, "biller": 110, "tagger": 500, "upgraded-tagger": 500}
+        days |= {"router": 328, "canary-router": 500}
         for work in self.works:
-            if work.subject in days:
-                self._authorize(work, days[work.subject])
-        self._authorize(self.bare_check, 500, version("ranker", 1))
+            if work.name in days:
+                self._authorize(work, days[work.name])
+        for work in (self.bare_check, self.monthly):
+            self._authorize(work, 500, version(work.subject, 1))
         self._delegate()
         for wrapper in self.wrappers:
             wrapper.start()
@@ -116,7 +141,7 @@ class Year:
         moments += [end.at + WEEK for end in self.judge.down.values()]
         return min(moment for moment in moments if moment > self.group.now() + 20 * MINUTE)
 
-    def _step(self, moment: float, events: list[Callable[[], None]]) -> None:
+    def _step(self, moment: float, events: list[Callable[[], object]]) -> None:
         self.steps += 1
         self.group.go_to(moment)
         self.group.log(f"step {self.steps}")
@@ -135,6 +160,8 @@ class Year:
     def _look_at_work(self) -> None:
         ended = []
         for work in self.works:
+            if not work.is_due():
+                continue
             grant = work.grant()
             obstacle = work.obstacle()
             if isinstance(work, Wrapper) and work not in self.judge.down and (obstacle or not grant):
@@ -155,9 +182,8 @@ class Year:
                 if self.is_obedient:
                     self.judge.find(LOST, f"{work} has stopped, for lack of a {cause}")
 
-        for work in filter(self.judge.needs_alarm, ended):
-            seconds = LEASE_EXPIRY - TOLERANCE + 10 if work is self.pod else 6
-            self._allow_time(seconds, partial(self._shows_outage, work), interval=3)
+        for work in filter(self.judge.needs_alarm, self.judge.down):
+            self._allow_time(ALARM_DELAY if work.token else 6, partial(self._shows_outage, work), interval=3)
         if ended:
             # Nobody is mailed about an outage of a few minutes.
             self.group.go_to(self.group.now() + 10 * MINUTE)
@@ -233,13 +259,22 @@ class Year:
         elif command[:2] == ["token", "create"]:
             token = self.pod_token if command[2] == "pod" else self.apps_token
             token.store(machine.run(*command))
+        elif command[0] == "vote" and command[2] == "reject":
+            self._objections.add(command[1])
+            machine.output(*command)
         else:
             machine.output(*command)
 
     def _propose(self, machine: Machine, *arguments: str) -> None:
         """Passes a proposal with the votes of its proposer and the laptop's member."""
-        proposal = machine.run("propose", *arguments, "--approve")["proposal_id"]
-        self.group.laptop.output("vote", proposal, "approve")
+        proposal = machine.run("propose", *arguments, "--approve")
+        if not proposal["approve_weight"]:
+            # To allow again what was replaced takes a vote of its own.
+            machine.vote(proposal["proposal_id"], "approve")
+        self.group.laptop.vote(proposal["proposal_id"], "approve")
+        self._read_grants()
+
+    def _read_grants(self) -> None:
         grants = self.group.host.ask("/v1/authorizations")
         self.judge.grants = {grant["id"]: grant for grant in grants["authorizations"]}
         self.group.wait_for_second()
@@ -296,6 +331,38 @@ class Year:
         self.chat.deploy(files)
         if not self._is_rolled_back:
             self.second_chat.deploy(files)
+
+    def _release_daily(self, number: int) -> None:
+        """A Python service moves to each release as soon as the vote has passed, a day after its proposal."""
+
+        def deploy() -> None:
+            if self._decide(vote):
+                self.follower.files = version(self.follower.subject, number)
+                if number < DAILY_RELEASES:
+                    self._release_daily(number + 1)
+
+        vote = self._propose_release(self.follower.subject, number, keep=range(max(0, number - 2), number))
+        self._tomorrow.append(deploy)
+
+    def _retire_laggard(self) -> None:
+        """The pipeline knows only of the caller that has upgraded."""
+        vote = self._propose_release(self.laggard.subject, 2, keep=[1])
+        self._tomorrow.append(partial(self._decide, vote))
+
+    def _propose_release(self, subject: str, number: int, keep: Iterable[int]) -> str:
+        terms = [f"--scope={PRODUCTION}", f"--artifact={version(subject, number)}", "--duration=500d"]
+        terms += [f"--keep={version(subject, kept)}" for kept in keep]
+        return self.group.release(subject, *terms, f"--title=Release {number}")
+
+    def _decide(self, vote: str) -> bool:
+        """Returns whether the vote has passed."""
+        if vote[:8] in self._objections:
+            self.group.laptop.vote(vote, "reject", "--reason=It would stop our work")
+            return False
+        for machine in (self.group.host, self.group.laptop):
+            machine.vote(vote, "approve")
+        self._read_grants()
+        return True
 
     def _roll_back(self) -> None:
         self._is_rolled_back = True
