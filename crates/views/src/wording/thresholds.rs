@@ -56,7 +56,7 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
     // A number of approvers takes at least the weight of the lightest members.
     let mut weights = Vec::from_iter(proposal.electorate.values().map(|it| it.weight.get()));
     weights.sort_unstable();
-    let of_approvers = |rule: &Rule| weights.iter().take(rule.approvers as usize).sum();
+    let of_approvers = |rule: &Rule| weights.iter().take(rule.approvers).sum();
 
     let needed = rules
         .iter()
