@@ -131,6 +131,12 @@ ROWS = [
         (Wait(hours=12), CALM), (Run(1, is_refused=True), DOWN), (Run(3), DOWN), (Wait(hours=12), DOWN),
         (Wait(hours=12), DOWN), (Run(1, is_refused=True), DOWN), (Run(3), DOWN),
     ]),
+    Row(8, "The same jobs, after both have rested", [
+        (Approve(1, days=90), CALM), (Run(1), CALM), (Approve(3), CALM), (Run(3), CALM),
+        (Wait(days=1), CALM), (Run(1), CALM), (Run(3), CALM),
+        (Wait(days=87), UP), (Run(1), WARNED), (Run(3), WARNED),
+        (Wait(days=3), CALM), (Run(1, is_refused=True), DOWN), (Run(3), DOWN),
+    ]),
     Row(9, "A wrapper loses its grant beside a canary", [
         (Approve(1, days=90), CALM), (Start(1), CALM), (Approve(2), CALM), (Start(2), CALM), (Wait(days=89), WARNED),
         (Wait(days=1, hours=1), EITHER), (Dies(1), DOWN), (Wait(days=7), DOWN), (Wait(days=2), CALM),
