@@ -156,14 +156,17 @@ impl<'a> Status<'a> {
             None => points.recent_stops(authorizer),
         };
         let mut own = match inquiry.access {
-            Access::Own => OwnFacts::of(situation, &inquiry, &confirmations),
+            Access::Own => {
+                notices.retain(|notice| !work::is_unwanted(notice, situation));
+                OwnFacts::of(situation, &inquiry, &confirmations)
+            }
             Access::Foreign => {
                 report.outbox.clear();
                 OwnFacts::default()
             }
         };
 
-        own.work.mark_spare(&mut notices, situation);
+        own.work.mark_spare(&mut notices, state);
         own.endings = own.work.endings(&timeline, &notices, &own.credentials);
 
         let health = authorizer.health();

@@ -105,10 +105,8 @@ impl LocalWork {
         self.evidence.iter().filter(move |it| it.usage == usage)
     }
 
-    /// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed, and
-    /// those of grants that an operator no longer needs.
-    pub(super) fn mark_spare(&self, notices: &mut [Notice], situation: &Situation<'_>) {
-        let state = &situation.state;
+    /// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed.
+    pub(super) fn mark_spare(&self, notices: &mut [Notice], state: &State) {
         if !self.is_complete {
             return;
         }
@@ -129,9 +127,7 @@ impl LocalWork {
 
         for notice in notices {
             let has_other = notice.is_older_version || notice.other_versions.iter().any(is_needed);
-            let has_ended = matches!(notice.topic, Topic::Expired | Topic::Orphaned);
-            let is_unwanted = has_ended && is_dismissed(situation, notice.proposal_id);
-            if is_unwanted || has_other && !is_needed(&notice.proposal_id) {
+            if has_other && !is_needed(&notice.proposal_id) {
                 notice.make_spare();
             }
         }
@@ -237,6 +233,12 @@ impl LocalWork {
             _ => None,
         }
     }
+}
+
+/// Whether the notice asks to renew an ended grant that an operator has said is no longer needed.
+pub(super) fn is_unwanted(notice: &Notice, situation: &Situation<'_>) -> bool {
+    matches!(notice.topic, Topic::Expired | Topic::Orphaned)
+        && is_dismissed(situation, notice.proposal_id)
 }
 
 /// Each grant's allowed calls. The records count a lease's start and end as uses too, and there the lease says more.

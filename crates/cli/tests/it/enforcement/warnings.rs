@@ -251,7 +251,9 @@ fn a_dismissed_grant_raises_no_alarm_and_asks_for_no_renewal() {
     let outage = outages().remove(0);
     run(commands(&outage)[1]).exits(0);
     run("run chat -- /bin/sh -c :").exits(3);
-    assert_eq!(run("status --json").json()["attention"], json!([]));
+    let status = run("status --json").json();
+    assert_eq!(status["attention"], json!([]));
+    assert_eq!(status["notices"], json!([]));
 }
 
 #[test]
