@@ -103,8 +103,8 @@ pub fn gone(pinned: &PinnedHead) -> CliError {
     let message =
         format!("expected {seq} entries or more, as on {at}, found none: its files are gone");
     CliError::new(ExitReason::Mismatch, codes::CHECKPOINT_TRUNCATED, message).hint(
-        "restore the ledger's files, uncompressed; if it was removed on purpose, run `althing verify --forget`, or \
-         `althing init --forget` to found a new one here",
+        "put the ledger's files back, uncompressed, or repeat an interrupted `althing restore`; if the ledger was \
+         removed on purpose, run `althing verify --forget`, or `althing init --forget` to found a new one here",
     )
 }
 
