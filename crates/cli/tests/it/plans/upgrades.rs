@@ -161,7 +161,8 @@ fn a_plan_warns_of_ending_the_latest_files() {
         let line = format!(
             "propose authorize-model triage --artifact v2 {option} --title T --dry-run --as ada"
         );
-        assert_eq!(place.ok(&line).stdout.says("To avoid an outage"), warns);
+        let plan = place.ok(&line).stdout;
+        assert_eq!(plan.says("triage stops at the deciding vote"), warns);
     }
 }
 
