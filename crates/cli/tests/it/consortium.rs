@@ -632,15 +632,11 @@ fn hosts_that_lie(year: &Year) {
         .exits(12)
         .json();
     assert_eq!(dropped["error"]["code"], "host.dropped");
+    let missing = format!("does not show your vote on {}", &id[..8]);
     let status = year.ok("delta", "status");
-    assert!(
-        status
-            .stdout
-            .says(&format!("MISSING: your vote on {}", &id[..8])),
-        "{status:#?}"
-    );
+    assert!(status.stdout.says(&missing), "{status:#?}");
     year.ok("delta", &format!("join {}", year.url("borealis")));
-    assert!(!year.ok("delta", "status").stdout.contains("MISSING"));
+    assert!(!year.ok("delta", "status").stdout.says(&missing));
 
     // The clock of one runs ahead.
     let trouble = |who| {

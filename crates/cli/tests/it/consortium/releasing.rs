@@ -157,7 +157,11 @@ impl Team {
             let report = self
                 .group
                 .json("host", &format!("vote {id} approve --as {member}"));
-            assert_eq!(report["plan"]["warnings"], json!([]));
+            // A member's plan can't know that the retired versions are idle. It warns of nothing else.
+            for warning in report["plan"]["warnings"].as_array().unwrap() {
+                let warning = warning.as_str().unwrap();
+                assert!(warning.contains("If that is still in use"), "{warning}");
+            }
         }
         self.assert_serving();
     }
