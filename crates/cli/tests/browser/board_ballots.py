@@ -116,7 +116,7 @@ def a_ballot_has_one_box(site: Site) -> None:
         check_ballot(page, name, reason)
         site.inspect(page, f"ballot-{name}")
 
-    page.goto(f"{site.url}/proposals/{ballots['approval'][0]}")
+    page.goto(f"{site.url}/proposals/{ballots['freeze'][0]}")
     expect(page.locator(".if-rejected")).to_be_hidden()
     page.check("[value=reject]")
     expect(page.locator(".if-rejected")).to_be_visible()
@@ -128,6 +128,7 @@ def a_ballot_has_one_box(site: Site) -> None:
             save(page, site.pictures / f"header-{width}.png")
 
     # A member who logged in with a key file has no passkey to be asked for.
+    page.goto(f"{site.url}/proposals/{ballots['approval'][0]}")
     page.check("[value=approve]")
     with page.expect_file_chooser() as chooser:
         page.click("#signing button")
