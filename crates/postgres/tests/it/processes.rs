@@ -77,7 +77,12 @@ fn cast_ballots() {
 fn start(cluster: &PostgresCluster, ballots: usize) -> Vec<Child> {
     drop(group(ballots).writer_on(copy(cluster)));
     let start = |process| {
-        let arguments = ["processes::cast_ballots", "--exact", "--ignored"];
+        let arguments = [
+            "processes::cast_ballots",
+            "--exact",
+            "--ignored",
+            "--nocapture",
+        ];
         Process::new(env::current_exe().unwrap())
             .args(arguments)
             .env(TASK, format!("{} {process} {ballots}", cluster.url()))
