@@ -62,7 +62,7 @@ pub use prospect::Prospect;
 #[doc(hidden)]
 pub use prospect::check_approval;
 #[doc(hidden)]
-pub use releases::{has_later_release, only_retires};
+pub use releases::only_retires;
 #[doc(hidden)]
 pub use reversal::{outlasting_grants, reversals};
 pub use wider::WiderVote;

@@ -91,23 +91,6 @@ fn is_being_ended(state: &State, terms: &GrantTerms, id: GrantId) -> bool {
         .any(|vote| ProposalOutcome::of(state, vote, state.now) == ProposalOutcome::Waiting)
 }
 
-/// Whether one of `allowed` is for other files with the limits of a grant, which were first approved after it.
-#[must_use]
-pub fn has_later_release(state: &State, id: GrantId, allowed: &[GrantId]) -> bool {
-    let Some(grant) = state.grants.get(id) else {
-        return false;
-    };
-    let releases = releases(state, &grant.terms);
-    let Some(position) = releases.iter().position(|release| release.id == id) else {
-        return false;
-    };
-
-    let (earlier, later) = releases.split_at(position + 1);
-    let is_new = |digest| !earlier.iter().any(|old| old.files.contains(digest));
-    let mut later = later.iter();
-    later.any(|release| allowed.contains(&release.id) && release.files.iter().any(is_new))
-}
-
 /// Whether replacing `old` only retires an earlier version, because `terms` leave a later one in place.
 #[must_use]
 pub fn only_retires(state: &State, terms: &GrantTerms, old: GrantId) -> bool {

@@ -95,6 +95,10 @@ pub fn outlasting_grants(
         let Some(current) = state.grants.get(id).filter(|grant| grant.ended.is_none()) else {
             continue;
         };
+        // Hundreds of releases can be live side by side, and none of them has given anything up.
+        if current.terms.replaces.is_empty() {
+            continue;
+        }
 
         let others = state.grants.standing(kind, subject);
         let mut unwanted = Vec::from_iter(others.filter_map(|other| state.proposals.get(other)));

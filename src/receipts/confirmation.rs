@@ -444,10 +444,10 @@ impl GroupOutcome {
         let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
         if self.is_idle() {
             if confirmed == all && all > 1 {
-                return "no process was known at any member".to_owned();
+                return "nothing was seen running at any member".to_owned();
             }
             // "At 1 of 3 members" would suggest that the other two knew of a process.
-            let idle = self.clause("no process was known at", MemberOutcome::is_confirmed);
+            let idle = self.clause("nothing was seen running at", MemberOutcome::is_confirmed);
             return idle.unwrap_or_default();
         }
 
@@ -477,7 +477,7 @@ impl GroupOutcome {
                     duration(millis)
                 );
             }
-            idle = self.clause("no process was known at", |it| {
+            idle = self.clause("nothing was seen running at", |it| {
                 it.outcome == Outcome::NothingRunning
             });
         }
@@ -494,7 +494,7 @@ impl GroupOutcome {
             }),
             self.clause("lost contact with a process at", |it| it.lost > 0),
             self.clause("ran until it was allowed again at", |it| it.outlasted > 0),
-            self.clause("no confirmation from", |it| {
+            self.clause("the stop is not confirmed by", |it| {
                 it.outcome == Outcome::Unconfirmed
             }),
             self.clause("cannot confirm with only a passkey or voting key:", |it| {
@@ -658,8 +658,7 @@ mod tests {
             member("c", &[counts(1, 1, [2, 1, 1, 0], &[])]),
             member("d", &[]),
         ]);
-        let rest =
-            "; no process was known at b; lost contact with a process at c; no confirmation from d";
+        let rest = "; nothing was seen running at b; lost contact with a process at c; the stop is not confirmed by d";
         assert_eq!(
             group.to_string(),
             format!("stopped at 2 of 4 members within 0.4 s{rest}")
@@ -678,7 +677,7 @@ mod tests {
         declared.stop.as_mut().unwrap().mark_declared();
         for (other, expected) in [
             (seen, "stopped at 1 of 2 members"),
-            (counts(1, 1, [0; 4], &[]), "no process was known at a"),
+            (counts(1, 1, [0; 4], &[]), "nothing was seen running at a"),
         ] {
             let group = GroupOutcome(vec![
                 member("a", &[other]),

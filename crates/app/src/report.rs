@@ -44,7 +44,7 @@ pub fn assemble<'a>(
     if integrity.as_ref().is_some_and(|it| it.failure.is_some()) {
         situation = situation.with_damaged_records();
     }
-    let situation = situation.for_board();
+    let situation = situation.for_board().for_people();
     let decisions = Vec::from_iter(
         stops
             .iter()

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::invitations::Invitations;
+use crate::status::LocalWork;
 use althing::authorization::{Authorizer, Role};
 use althing::ledger::Moment;
 use althing::records::UseCounts;
@@ -34,6 +35,7 @@ pub struct Situation<'a> {
     cache: Option<&'a RecordCache>,
     /// Loaded lazily, because most pages don't need the records.
     records: OnceCell<io::Result<Arc<UseCounts>>>,
+    work: OnceCell<Arc<LocalWork>>,
 }
 
 impl<'a> Situation<'a> {
@@ -61,6 +63,7 @@ impl<'a> Situation<'a> {
             subject: None,
             cache: None,
             records: OnceCell::new(),
+            work: OnceCell::new(),
         }
     }
 
@@ -68,6 +71,13 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn for_terminal(mut self) -> Self {
         self.names = self.names.for_terminal();
+        self
+    }
+
+    /// Names versions by their titles, for a page or an email.
+    #[must_use]
+    pub fn for_people(mut self) -> Self {
+        self.names = self.names.for_people();
         self
     }
 
@@ -124,6 +134,11 @@ impl<'a> Situation<'a> {
             cache.updated(self.dir(), self.authorizer.now())
         };
         self.records.get_or_init(read).as_deref()
+    }
+
+    /// The evidence of what runs at this installation. The first call blocks on disk I/O.
+    pub(crate) fn work(&self) -> &Arc<LocalWork> {
+        self.work.get_or_init(|| Arc::new(LocalWork::read(self)))
     }
 
     /// Returns whether this installation has blocked or refused a subject, which the ledger need not know.

@@ -3,6 +3,7 @@
 //! [`Status::of`] gathers what one reader may know, and [`Status::agenda`] decides what each channel shows of it.
 //! The channels only lay that out.
 
+mod activity;
 mod agenda;
 mod alerts;
 mod document;
@@ -11,12 +12,14 @@ mod interruption;
 mod overdue;
 mod pending;
 mod sentences;
+mod spare;
 mod subject;
 mod token;
 mod work;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use uuid::Uuid;
 
@@ -44,6 +47,7 @@ use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::completeness::{ANCHOR_DUE, RecordGap};
 use althing_views::wording::vocabulary::Vocabulary;
 
+pub use activity::context_of;
 pub use agenda::{Agenda, AgendaItem};
 pub use alerts::Alert;
 pub use document::{RefusalView, StatusDocument};
@@ -53,7 +57,7 @@ pub use pending::PendingStop;
 pub use sentences::{advice_on, cause_of_wait};
 pub use subject::SubjectStatus;
 pub use token::{Credentials, ExpiringToken, certificate_warning};
-use work::LocalWork;
+pub(crate) use work::LocalWork;
 
 /// Who is asking for the status, and the context that the caller supplies.
 pub struct Inquiry<'a> {
@@ -107,7 +111,7 @@ pub struct OwnFacts<'a> {
     unretired_database: Option<Uuid>,
     /// The installations that this server may have replaced.
     predecessors: Vec<OtherMachine>,
-    work: LocalWork,
+    work: Arc<LocalWork>,
     /// The work in use that will stop unless somebody acts.
     endings: Vec<Interruption>,
     outages: Vec<Interruption>,
@@ -137,8 +141,7 @@ impl<'a> Status<'a> {
             Some(subject) => Timeline::for_system(state, subject),
             None => Timeline::for_notices(state),
         };
-        let mut notices = timeline.notices(names);
-        notices.retain(|notice| notice.is_shown_to(inquiry.member));
+        let mut notices = timeline.notices_for(names, inquiry.member);
         // The ledger still shows the vote on a pending stop as open, but nobody has to vote on it any more.
         for stop in pending_stops.iter().filter(|stop| stop.is_in_force()) {
             notices.retain(|notice| {
@@ -166,7 +169,7 @@ impl<'a> Status<'a> {
             }
         };
 
-        own.work.mark_spare(&mut notices, state);
+        spare::mark(&mut notices, &own.work, &timeline);
         own.endings = own.work.endings(&timeline, &notices, &own.credentials);
 
         let health = authorizer.health();
@@ -228,6 +231,14 @@ impl<'a> Status<'a> {
             .filter(move |it| waits_after(it, revocation))
     }
 
+    /// The work in use here that an open vote would stop.
+    pub fn endings_by(&self, vote: ProposalId) -> impl Iterator<Item = &Interruption> {
+        self.own
+            .endings
+            .iter()
+            .filter(move |work| work.cause == Cause::Vote(vote))
+    }
+
     /// Whether a pending stop is ahead of the ledger's record of `vote`, so that the ledger's tally would mislead.
     pub fn is_outdated(&self, vote: &ProposalState) -> bool {
         self.pending_stops.iter().any(|stop| stop.is_ahead_of(vote))
@@ -252,7 +263,7 @@ impl<'a> OwnFacts<'a> {
 
         // Read errors are ignored here, because `althing leases` and the server's log report them.
         let points = EnforcementPoints::of(node);
-        let work = LocalWork::read(situation);
+        let work = Arc::clone(situation.work());
         let lost = work.leases.iter().filter(|it| it.needs_operator);
         let lost_leases = lost.map(|it| it.lease.subject.clone()).collect();
 
@@ -331,7 +342,7 @@ pub fn dismiss_outages(
     situation: &Situation<'_>,
     is_meant: impl Fn(&str) -> bool,
 ) -> Result<bool, NodeError> {
-    let mut outages = LocalWork::read(situation).outages(situation);
+    let mut outages = situation.work().outages(situation);
     outages.retain(|outage| outage.has_id(&is_meant));
     for outage in &outages {
         outage.dismiss(situation)?;

@@ -13,12 +13,15 @@ use althing::values::id::{GrantId, NodeId};
 use althing::{Action, GrantKind, ProposalStatus, Refusal, Subject, SubjectName};
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::inventory::system_kind;
-use althing_views::terminal::{self, Detail, quotes};
+use althing_views::model::versions::Row;
+use althing_views::terminal::{self, Detail, Times, VersionTable, quotes};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::deed;
 
-/// The most proposals that an ambiguous name lists.
+/// The most proposals or grants that an ambiguous name lists.
 const SHOWN_CHOICES: usize = 10;
+
+const CHOOSE: &str = "run the command again with one of these ids";
 
 /// The subjects that a text can name: a model, an agent, a member, or `*`.
 pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
@@ -97,17 +100,20 @@ fn choice(vote: &ProposalState) -> String {
     )
 }
 
-/// Returns the single proposal or grant in `matching`. If there are several, the error lists their effects.
+/// Returns the single proposal in `matching`. If there are several, the error lists their effects.
 fn only_vote<'a>(
     state: &State,
-    what: &str,
     text: &str,
     matching: Vec<&'a ProposalState>,
 ) -> Result<&'a ProposalState, CliError> {
-    unique(what, text, matching.clone(), |vote| choice(vote)).map_err(|mut failure| {
+    unique("proposal", text, matching.clone(), |vote| choice(vote)).map_err(|mut failure| {
         if matching.len() > 1 {
             failure.layout = Some(ErrorLayout {
-                headline: format!("{} {what}s match {}", matching.len(), layout::quoted(text)),
+                headline: format!(
+                    "{} proposals match {}",
+                    matching.len(),
+                    layout::quoted(text)
+                ),
                 details: choices(state, &matching),
             });
         }
@@ -120,7 +126,7 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
     let mut text = Text::new();
     for vote in votes.iter().take(SHOWN_CHOICES) {
         let subject = vote.content.action.subject();
-        let mut item = Text::of(terminal::effect_of(state, vote, Detail::Brief));
+        let mut item = Text::of(terminal::named_effect_of(&names, vote, Detail::Brief));
         item.append(quotes::proposer(
             &names,
             subject,
@@ -132,7 +138,7 @@ fn choices(state: &State, votes: &[&ProposalState]) -> Text {
     if let more @ 1.. = votes.len().saturating_sub(SHOWN_CHOICES) {
         text.indented(Text::of(format!("and {more} more")));
     }
-    text.hint("run the command again with one of these ids");
+    text.hint(CHOOSE);
     text
 }
 
@@ -159,12 +165,27 @@ pub fn proposal_to_vote_on<'a>(
     }
 
     let id = layout::id(state, vote.id);
-    let deed = deed(&Names::of(state).for_terminal(), &vote.content.action);
-    let message = format!(
-        "the lift has passed, and the vote that is still open would {deed}, so nothing was signed"
-    );
+    let refusal = |names: &Names<'_>| {
+        let deed = escaped(&deed(names, &vote.content.action));
+        format!(
+            "the lift has passed, and the vote that is still open would {deed}, so nothing was signed"
+        )
+    };
     let hint = format!("if you mean that vote, run the command again with its id, {id}");
-    Err(CliError::new(ExitReason::Refused, "grant.contested", message).hint(hint))
+    let mut details = Text::new();
+    details.hint(&hint);
+
+    let mut error = CliError::new(
+        ExitReason::Refused,
+        "grant.contested",
+        refusal(&Names::of(state)),
+    )
+    .hint(hint);
+    error.layout = Some(ErrorLayout {
+        headline: refusal(&Names::of(state).for_terminal()),
+        details,
+    });
+    Err(error)
 }
 
 /// As [`proposal`], but a lost vote counts like any other open one, because it is the likelier one to be withdrawn.
@@ -202,7 +223,7 @@ fn preferred_proposal<'a>(
 
     matching.sort_by_key(|vote| vote.entry);
     matching.dedup_by_key(|vote| vote.entry);
-    only_vote(state, "proposal", text, matching)
+    only_vote(state, text, matching)
         .map_err(|failure| failure.hint("`althing proposal list` shows them"))
 }
 
@@ -227,7 +248,7 @@ pub fn stop<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliEr
     if stops.is_empty() || state.proposals.with_id_prefix(text).next().is_some() {
         return proposal(state, text);
     }
-    only_vote(state, "proposal", text, stops)
+    only_vote(state, text, stops)
 }
 
 /// The grant whose id starts with `text`. A name means its only live grant, or else its latest one.
@@ -252,10 +273,76 @@ pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
         matching = latest(state, text, is_grant);
     }
 
-    let found = only_vote(state, "grant", text, matching);
-    Ok(found
-        .map_err(|failure| failure.hint("`althing grants` shows them"))?
-        .id)
+    let found = unique("grant", text, matching.clone(), |vote| choice(vote));
+    found.map(|vote| vote.id).map_err(|failure| {
+        let ids = Vec::from_iter(matching.iter().map(|vote| vote.id));
+        let headline = format!("{} grants match {}", ids.len(), layout::quoted(text));
+        with_grants(
+            failure.hint("`althing grants` shows them"),
+            headline,
+            state,
+            &ids,
+            CHOOSE,
+        )
+    })
+}
+
+/// As [`grant`], for a command about `subject`. If no grant matches, the error lists that subject's live grants.
+pub fn grant_of(state: &State, subject: &Subject, text: &str) -> Result<GrantId, CliError> {
+    grant(state, text).map_err(|failure| {
+        if failure.layout.is_some() {
+            return failure;
+        }
+        let standings = Standings::of(state);
+        let kinds = [GrantKind::Model, GrantKind::Agent].into_iter();
+        let live = kinds.flat_map(|kind| standings.live_grants(kind, subject, state.now));
+        let ids = Vec::from_iter(live.map(|grant| grant.id));
+        let headline = format!("no grant has the id {}", layout::quoted(text));
+        with_grants(failure, headline, state, &ids, CHOOSE)
+    })
+}
+
+/// Lays an error out with the table of the grants to choose from, if there are any.
+pub fn with_grants(
+    mut error: CliError,
+    headline: String,
+    state: &State,
+    ids: &[GrantId],
+    hint: &str,
+) -> CliError {
+    let names = Names::of(state).for_terminal();
+    let standings = Standings::of(state);
+    let mut rows = Vec::from_iter(
+        ids.iter()
+            .filter_map(|id| Row::of(state, standings.grant(*id, state.now)?)),
+    );
+    rows.sort_by_cached_key(|row| {
+        names
+            .version_index()
+            .position(&row.grant.terms, Some(row.id))
+    });
+
+    let mut table = match BTreeSet::from_iter(rows.iter().map(|row| &row.grant.terms.subject)).len()
+    {
+        0 => return error,
+        1 => VersionTable::new(&names),
+        _ => VersionTable::with_subjects(&names, "name", Times::Dated),
+    };
+    let older = rows.len().saturating_sub(SHOWN_CHOICES);
+    for row in &rows[older..] {
+        table.add(row, Text::new());
+    }
+
+    let mut details = Text::new();
+    details.indented(table.text());
+    if older > 0 {
+        details.indented(Text::of(format!(
+            "and {older} more, which `althing grants` lists"
+        )));
+    }
+    details.hint(hint);
+    error.layout = Some(ErrorLayout { headline, details });
+    error
 }
 
 /// Finds the member with this name, or the current or former member whose id starts with `text`.

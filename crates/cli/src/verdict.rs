@@ -7,6 +7,7 @@ use crate::commands::outcome::verb;
 use crate::enforcement::decision::Decision;
 use althing::authorization::{LocalDenial, Question};
 use althing::model_files::Mismatch;
+use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::{Context, GrantId, SubjectName};
 use althing_views::SettledState;
@@ -184,7 +185,14 @@ impl<'a> Verdict<'a> {
             CheckReason::Granted | CheckReason::NoGrant => {
                 return "the group never allowed it".to_owned();
             }
-            CheckReason::Revoked => "was revoked or replaced".to_owned(),
+            CheckReason::Revoked => match self
+                .state
+                .zip(decision.grant)
+                .and_then(|(state, id)| EndedGrant::of(&state.grants, id))
+            {
+                Some(ended) => answers::how_it_ended(&ended).to_owned(),
+                None => "was revoked or replaced".to_owned(),
+            },
             CheckReason::Expired => "has expired".to_owned(),
             CheckReason::NotYetValid => "has not started yet".to_owned(),
             CheckReason::ParentNotLive => "is delegated from one that is not valid".to_owned(),

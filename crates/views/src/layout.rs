@@ -50,6 +50,7 @@ pub use names::{
 pub use table::{Column, Table, fields};
 pub use text::Text;
 pub use times::{duration, log_time, time};
+pub(crate) use wrap::stays_whole;
 
 /// The line width when output goes to a pipe, and the maximum line width on a terminal.
 pub const FULL_WIDTH: usize = 100;

@@ -21,5 +21,6 @@ pub mod subjects;
 pub mod switch_off;
 pub mod system_uses;
 pub mod timeline;
+pub mod versions;
 pub mod vote_state;
 pub mod voters;

@@ -12,6 +12,7 @@ mod revocations;
 mod split_stops;
 mod votes;
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use crate::SettledState;
@@ -23,6 +24,7 @@ use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, live_grants};
 use crate::model::system_uses::Use;
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::model::versions::VersionIndex;
 use crate::model::vote_state::VoteState;
 use crate::wording::names::Names;
 use crate::wording::words::{self};
@@ -32,12 +34,19 @@ use althing::plan::offers::OpenStops;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{GrantId, ProposalId, Subject, Timestamp};
+use althing::{GrantId, GrantKind, NodeId, ProposalId, Subject, Timestamp};
 
 impl Timeline<'_> {
     /// Everything that people should know now, the most urgent first.
     pub fn notices(&self, names: &Names<'_>) -> Vec<Notice> {
-        self.notices_about(names, self.events(), None)
+        self.notices_about(names, self.events(), None, None)
+    }
+
+    /// The notices that lists show to one member, or to a reader who is none.
+    pub fn notices_for(&self, names: &Names<'_>, reader: Option<NodeId>) -> Vec<Notice> {
+        let mut notices = self.notices_about(names, self.events(), None, reader);
+        notices.retain(|notice| notice.is_shown_to(reader));
+        notices
     }
 
     /// Builds the notices for `events`. If they belong to one use, pass it as `only` to get its wording and remedies.
@@ -46,14 +55,17 @@ impl Timeline<'_> {
         names: &Names<'_>,
         events: &[Event<'_>],
         only: Option<&Use>,
+        reader: Option<NodeId>,
     ) -> Vec<Notice> {
         let notifier = Notifier {
             timeline: self,
             state: self.state,
             now: self.now,
             standings: self.standings(),
+            future_versions: VersionIndex::of(self.future()),
             stops: OpenStops::new(self.state, self.now, |vote| Prospect::of(self.state, vote)),
             successors: successors(self.state),
+            described: RefCell::default(),
             reversals: reversals::by_open_vote(self.state),
             outlasting: reversals::outlasting(self.state, events, self.now),
             names,
@@ -73,6 +85,9 @@ impl Timeline<'_> {
                     } else {
                         notices.extend(notifier.open_vote(event));
                         notices.extend(notifier.lost_vote(event));
+                        if reader == Some(event.proposal.content.proposer) {
+                            notices.extend(notifier.outvoted(event));
+                        }
                         notices.extend(notifier.returning(event));
                         notices.extend(notifier.freeze_instead(event));
                         notices.extend(notifier.lapsed_revocations(event));
@@ -121,8 +136,11 @@ struct Notifier<'a> {
     state: &'a SettledState<'a>,
     now: Timestamp,
     standings: Standings<'a>,
+    future_versions: VersionIndex<'a>,
     stops: OpenStops<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
+    /// Whether a proposal describes each system. Finding that out reads all of its releases.
+    described: RefCell<BTreeMap<Subject, bool>>,
     reversals: BTreeMap<ProposalId, reversals::Reversal<'a>>,
     /// The keys are grants that still allow something that a replacement was meant to end. Each value is the proposal
     /// for that replacement.
@@ -157,6 +175,15 @@ impl<'a> Notifier<'a> {
     fn has_several_uses(&self, subject: &Subject) -> bool {
         let mut kinds = KINDS.iter();
         kinds.any(|kind| self.names.uses(*kind, subject).are_several())
+    }
+
+    fn kind_with_several_versions(&self, subject: &Subject) -> Option<GrantKind> {
+        let standings = self.state.standings();
+        KINDS.into_iter().find(|kind| {
+            self.names
+                .versions(&standings, *kind, subject, self.now)
+                .are_several()
+        })
     }
 
     fn name(&self, subject: &Subject) -> String {
@@ -230,6 +257,7 @@ impl<'a> Notifier<'a> {
         };
         // A freeze covers every use, but a use's page must not link to the revocation of a different use.
         let own = self.only.and_then(|own| self.state.proposals.get(own.id));
+        let is_freeze = cause.content.action.is_stop();
         let cause = own.unwrap_or(cause);
 
         let mut open = self.state.proposals.open();
@@ -240,6 +268,12 @@ impl<'a> Notifier<'a> {
         });
         if let Some(vote) = revocation {
             notice.offer("Vote on the revocation", LinkStyle::Paths.proposal(vote.id));
+        } else if is_freeze && let Some(kind) = self.kind_with_several_versions(subject) {
+            // Only one version may be at fault.
+            notice.offer(
+                "Revoke a version",
+                LinkStyle::Paths.uses(kind, subject.as_str()) + "#versions",
+            );
         } else if let Some(form) = review::revocation_after(self.state, self.names, cause, self.now)
         {
             let is_whole = cause.content.action.grants().is_none();

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 
 use unicode_normalization::char::{decompose_canonical, is_combining_mark};
 
+use crate::wording::versions::revoked_grant;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{Ballot, Digest, GrantKind};
+use althing::{Ballot, Digest, GrantKind, Scope};
 
 use super::SettledState;
 use crate::links::{self, LinkStyle, NavItem};
@@ -162,6 +163,7 @@ fn systems(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: Link
             let facts = SystemFacts::of(&proposal.content.parameters);
             let fields = subjects.entry((kind, terms.subject.as_str())).or_default();
             fields.extend(facts.stated().map(|(label, fact)| (label, fact.clone())));
+            fields.extend(digests(&terms.scope));
         }
     }
 
@@ -195,7 +197,11 @@ fn decisions(
     }
 
     let decisions = state.proposals.iter().rev().filter_map(|vote| {
-        let fields = fields_of(vote, reasons.get(&vote.hash).map_or(&[], Vec::as_slice));
+        let fields = fields_of(
+            state,
+            vote,
+            reasons.get(&vote.hash).map_or(&[], Vec::as_slice),
+        );
         if !have_all(&fields, words) {
             return None;
         }
@@ -291,7 +297,11 @@ fn found(sort: &'static str, link: String, text: String) -> FoundItem {
 }
 
 /// The searchable texts of a decision, including its description and the reasons that voters gave.
-fn fields_of(proposal: &ProposalState, ballots: &[&Ballot]) -> Vec<Field> {
+fn fields_of(
+    state: &SettledState<'_>,
+    proposal: &ProposalState,
+    ballots: &[&Ballot],
+) -> Vec<Field> {
     let content = &proposal.content;
     let name = system_name(&content.parameters).unwrap_or_default();
     let mut fields = vec![
@@ -316,5 +326,18 @@ fn fields_of(proposal: &ProposalState, ballots: &[&Ballot]) -> Vec<Field> {
         ("Id", proposal.id.to_string()),
         ("Hash", proposal.hash.to_string()),
     ]);
+    if let Some((_, terms)) = content.action.grants() {
+        fields.extend(digests(&terms.scope));
+    } else if let Some((_, revoked)) = revoked_grant(state, &content.action) {
+        fields.extend(digests(&revoked.terms.scope));
+    }
     fields
+}
+
+/// People paste a digest with the word before it, as pages show it.
+fn digests(scope: &Scope) -> impl Iterator<Item = Field> {
+    scope
+        .artifact_digests()
+        .into_iter()
+        .map(|digest| ("Version", format!("files {digest}")))
 }

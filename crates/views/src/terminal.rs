@@ -1,6 +1,6 @@
 //! Proposals and plans as the command line shows them. Not a stable interface.
 //!
-//! A proposal is always shown as its [`effect()`], which is generated from the signed terms. Text written by the
+//! A proposal is always shown as its [effect](named_effect), which is generated from the signed terms. Text written by the
 //! proposer and the voters follows as [`quotes`], so that it can't be mistaken for an effect. Functions that take
 //! [`Names`](crate::wording::names::Names) expect names [for a terminal](crate::wording::names::Names::for_terminal).
 
@@ -9,11 +9,13 @@ mod files;
 mod plan;
 pub mod quotes;
 mod tally;
+mod versions;
 mod votes;
 
-pub use crate::wording::terms::{Detail, effect, effect_of};
+pub use crate::wording::terms::{Detail, effect_of, named_effect, named_effect_of};
 pub use changes::changes;
 pub use files::all_files;
 pub use plan::{Needs, afterwards, plan};
 pub use tally::{ballots, requirements};
+pub use versions::{Times, VersionTable};
 pub use votes::{open_vote, warnings};

@@ -34,6 +34,7 @@ pub mod shortfall;
 pub mod standing;
 pub(crate) mod terms;
 pub mod thresholds;
+pub mod versions;
 pub mod vocabulary;
 pub mod warnings;
 pub mod words;

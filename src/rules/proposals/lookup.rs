@@ -144,10 +144,8 @@ impl Proposals {
     }
 
     /// The open proposals about a subject, oldest first.
-    pub(crate) fn open_about(
-        &self,
-        subject: &str,
-    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+    #[doc(hidden)]
+    pub fn open_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tag = tag("subject", subject);
         let subject = subject.to_owned();
         // Thousands of votes can be open, and a subject can have a long history, so neither is read in full.

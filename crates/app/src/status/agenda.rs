@@ -11,8 +11,9 @@
 use super::overdue::has_lasted;
 use super::{Alert, Cause, ExpiringToken, Interruption, Status};
 use althing::GrantId;
-use althing_views::model::notices::{Notice, Remedy, Topic};
+use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::sections::{List, Section, Urgency, lists};
+use althing_views::wording::completeness::RecordGap;
 
 #[derive(Clone, Copy)]
 pub struct AgendaItem<'a> {
@@ -95,18 +96,9 @@ impl<'a> Agenda<'a> {
             Alert::Conflict(_) => Section::Conflicts,
             Alert::Unauthorized(_) => Section::Unauthorized,
             Alert::Unjudged(_) => Section::Unjudged,
+            Alert::RecordGap(RecordGap::Unanchored { .. }) => Section::Upkeep,
             _ => Section::Attention,
         }
-    }
-
-    /// The pages on which members can act on an alert, from the notices that it repeats.
-    pub fn remedies(&self, alert: Alert<'_>) -> Vec<Remedy> {
-        let (Alert::Outage(work) | Alert::WorkEnding(work)) = alert else {
-            return Vec::new();
-        };
-        let mut repeated = self.notices().filter(|(_, is_repeat)| *is_repeat);
-        let found = repeated.find(|(notice, _)| is_about(work, notice.proposal_id));
-        found.map_or_else(Vec::new, |(notice, _)| notice.remedies.clone())
     }
 
     /// The notices that are worth a mail, each with whether an operator's alert repeats it.
@@ -141,11 +133,17 @@ impl<'a> Agenda<'a> {
         })
     }
 
-    /// The outages, without their machines and tokens. A model is down for a moment at every switch of versions.
+    /// The outages, without their machines and tokens.
     fn outages(&self) -> impl Iterator<Item = Notice> {
-        let state = &self.status.situation.state;
-        self.items.iter().filter_map(|item| match item.alert {
-            Alert::Outage(work) if has_lasted(work.at, state.at) => Some(work.notice(state)),
+        self.lasting_outages()
+            .map(|work| work.notice(&self.status.situation.state))
+    }
+
+    /// A model is down for a moment at every switch of versions, which is no news.
+    pub fn lasting_outages(&self) -> impl Iterator<Item = &'a Interruption> {
+        let now = self.status.situation.state.at;
+        self.items.iter().filter_map(move |item| match item.alert {
+            Alert::Outage(work) if has_lasted(work.at, now) => Some(work),
             _ => None,
         })
     }
@@ -167,7 +165,10 @@ fn is_listed(alert: Alert<'_>) -> bool {
 }
 
 fn is_leftover(notice: &Notice) -> bool {
-    notice.section(None) == Section::LeftByLift
+    matches!(
+        notice.section(None),
+        Section::LeftByLift | Section::Outvoted
+    )
 }
 
 fn is_about(work: &Interruption, grant: GrantId) -> bool {

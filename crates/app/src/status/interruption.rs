@@ -1,5 +1,7 @@
 //! Work that will stop or has stopped without anybody meaning it to, and what to do about that.
 
+mod for_members;
+
 use std::collections::BTreeSet;
 
 use uuid::Uuid;
@@ -17,6 +19,7 @@ use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::answers::how_it_ended;
+use althing_views::wording::names::Names;
 use althing_views::wording::words;
 
 /// How long before the end of a token or a vote operators are told again.
@@ -133,6 +136,17 @@ impl Interruption {
         }
     }
 
+    /// As [`name`](Self::name), with the whole scope and the version's name.
+    fn version(&self, names: &Names<'_>) -> String {
+        let name = layout::name(names.state(), &self.subject);
+        match names.state().grants.get(self.grant) {
+            Some(grant) if !grant.terms.scope.is_unrestricted() => {
+                format!("{name} ({})", names.scope(&grant.terms))
+            }
+            _ => name,
+        }
+    }
+
     fn place(&self) -> String {
         match (self.machines.first(), self.machines.len()) {
             (None, _) => "here".to_owned(),
@@ -161,24 +175,43 @@ impl Interruption {
         format!("{} is down", self.name(state, layout::limits))
     }
 
-    pub(super) fn ending(&self, state: &State) -> String {
+    pub(super) fn ending(&self, names: &Names<'_>) -> String {
+        let state = names.state();
         let at = time(self.at);
         let end = match &self.cause {
             Cause::Grant(ended) => format!("on {at}, when {} expires", self.whose_grant(ended)),
             Cause::Vote(vote) => format!("if vote {} passes", layout::id(state, *vote)),
             Cause::Token(token) => format!("on {at}, when its token, {}, expires", token.name),
         };
-        let name = self.name(state, layout::scope);
-        let sentence = if self.is_running {
-            format!("{name} runs {}, and stops {end}.", self.place())
-        } else {
-            let day = layout::time(self.last_seen);
-            format!("{name} last ran here on {day}, and stops working {end}.")
-        };
-        self.with_switch(sentence, state)
+        self.with_switch(self.stops(names, &end), names)
     }
 
-    pub(super) fn outage(&self, state: &State) -> String {
+    /// The same, for a place under the vote that would cause it.
+    pub fn ending_by_vote(&self, names: &Names<'_>) -> String {
+        let sentence = self.stops(names, "at the deciding vote");
+        match self
+            .replacement(names.state())
+            .and_then(|terms| terms.not_before)
+        {
+            Some(start) if start > self.now => {
+                format!("{sentence} The new grant begins only on {}.", time(start))
+            }
+            _ => sentence,
+        }
+    }
+
+    fn stops(&self, names: &Names<'_>, when: &str) -> String {
+        let name = self.version(names);
+        if self.is_running {
+            return format!("{name} runs {}, and stops {when}.", self.place());
+        }
+        format!(
+            "{name} last ran here on {}, and stops working {when}.",
+            time(self.last_seen)
+        )
+    }
+
+    pub(super) fn outage(&self, names: &Names<'_>) -> String {
         let cause = match &self.cause {
             Cause::Token(token) if token.revoked_at.is_some() => {
                 format!("its token, {}, was revoked", token.name)
@@ -186,7 +219,7 @@ impl Interruption {
             Cause::Token(token) => format!("its token, {}, expired", token.name),
             _ => self.ledger_cause(),
         };
-        let name = self.name(state, layout::scope);
+        let name = self.version(names);
         let mut sentence = format!(
             "{name} has been down {} since {}, because {cause}.",
             self.place(),
@@ -195,7 +228,7 @@ impl Interruption {
         if self.may_start && matches!(self.cause, Cause::Grant(_)) {
             sentence += " It is allowed again, so start it.";
         }
-        self.with_switch(sentence, state)
+        self.with_switch(sentence, names)
     }
 
     fn ledger_cause(&self) -> String {
@@ -217,11 +250,12 @@ impl Interruption {
     }
 
     /// Names a version that the work can switch to at once, or else says when the one that replaces it begins.
-    fn with_switch(&self, sentence: String, state: &State) -> String {
+    fn with_switch(&self, sentence: String, names: &Names<'_>) -> String {
+        let state = names.state();
         let Some(terms) = self.replacement(state) else {
             return sentence;
         };
-        let next = layout::grant(state, terms);
+        let next = names.terminal_grant(terms);
         let start = terms.not_before.filter(|start| *start > self.now);
         match (&self.cause, start) {
             (Cause::Vote(_), None) => format!("{sentence} That vote would allow {next}, instead."),
@@ -232,7 +266,7 @@ impl Interruption {
             _ => match self.allowed_version(state) {
                 Some(terms) => format!(
                     "{sentence} It can switch to {}.",
-                    layout::grant(state, terms)
+                    names.terminal_grant(terms)
                 ),
                 None => sentence,
             },

@@ -30,6 +30,57 @@ impl Alert<'_> {
         }
     }
 
+    /// What a page tells members about an alert that only an operator can act on, in a terminal.
+    pub fn summary(self, names: &Names<'_>) -> Option<String> {
+        let summary = match self {
+            Self::Unconfirmed(overdue) => return Some(unconfirmed(overdue, names)),
+            Self::DroppedDecision(dropped) => {
+                return Some(format!(
+                    "{} was {}, but the history has lost that decision. It still applies here, so decide it again.",
+                    names.target(&dropped.target),
+                    dropped.reason
+                ));
+            }
+            Self::UnrecordedFork(host, _) => {
+                return Some(format!(
+                    "{} signed two histories as the host, and the evidence is not recorded.",
+                    names.person(host)
+                ));
+            }
+            Self::LostLease(_) => "A process has gone silent, and may still be running.",
+            Self::SilentMachine => {
+                "Another machine has not reported on a stop, and may still run that system."
+            }
+            Self::ServerDown(_) | Self::AbandonedDatabase(_) => {
+                "Some machines may not hear of new decisions."
+            }
+            Self::Retired => "This machine was retired, so it starts no system.",
+            Self::OriginalNotRetired(_) | Self::DatabaseNotRetired(_) | Self::Reinstalled(_) => {
+                "This server can't confirm a stop until an earlier installation is retired."
+            }
+            Self::RefusedToken(_) => "Some programs have lost their access to this server.",
+            Self::ExpiringToken(_) => {
+                "Some programs are about to lose their access to this server."
+            }
+            Self::WebhookFailing(_) => "Posts to the webhook are failing.",
+            Self::AwaitsReplicas => {
+                "A vote has ended, and other servers may still hold ballots for it."
+            }
+            Self::AwaitsTime => {
+                "No stop can be recorded until an operator confirms this server's time."
+            }
+            Self::RecordGap(RecordGap::Damaged | RecordGap::Missing(_)) => {
+                "The records of use are damaged."
+            }
+            Self::RecordGap(RecordGap::Unanchored { .. }) => {
+                "Some records of use could be changed without a trace."
+            }
+            Self::RecordGap(_) => "Some calls are missing from the records of use.",
+            _ => return None,
+        };
+        Some(summary.to_owned())
+    }
+
     /// The commands that follow the alert's [statement](Self::statement).
     pub fn advice(self, state: &State) -> Vec<Advice> {
         match self {
@@ -66,8 +117,8 @@ impl Alert<'_> {
 
     pub fn statement(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
         match self {
-            Self::Outage(work) => work.outage(state),
-            Self::WorkEnding(work) => work.ending(state),
+            Self::Outage(work) => work.outage(names),
+            Self::WorkEnding(work) => work.ending(names),
             Self::RefusedToken(token) => token.refusal(),
             Self::ExpiringCertificate(end) => certificate_warning(end),
             Self::Unhealthy(health, absence) => unhealthy(health, absence),
@@ -85,7 +136,7 @@ impl Alert<'_> {
                 time(stop.decided_at),
                 members::confirmations(names, &stop.members)
             ),
-            Self::Unconfirmed(overdue) => unconfirmed(overdue, names),
+            Self::Unconfirmed(overdue) => unconfirmed(overdue, names) + " There, `althing leases` lists what runs.",
             Self::ServerDown(url) if is_hosts_address(url, state) => format!(
                 "The replicas expect this host at {url}, but no server runs here, so they get no new decisions. \
                  Start its service, or run `althing serve` with its usual options."
@@ -202,8 +253,7 @@ fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {
     let OverdueStop { stop, members } = overdue;
     let members = members.iter().map(|member| names.person(*member));
     format!(
-        "{} was {} on {}, but may still be running at {}. Ask them to check that their server is up, and to run \
-         `althing leases` there.",
+        "{} was {} on {}, but may still be running at {}. Ask them to check that their server is up.",
         names.target(&stop.subject),
         stop.cause,
         time(stop.decided_at),

@@ -25,7 +25,7 @@ use althing_views::model::standing::has_block;
 use althing_views::model::timeline::Timeline;
 
 /// Where a sighting comes from.
-enum Source {
+pub(super) enum Source {
     /// The index of the lease.
     Lease(usize),
     Calls,
@@ -33,26 +33,25 @@ enum Source {
     Refusals(EndedGrant),
 }
 
-struct Evidence {
-    sighting: Sighting,
-    source: Source,
-    usage: Usage,
+pub(super) struct Evidence {
+    pub(super) sighting: Sighting,
+    pub(super) source: Source,
+    pub(super) usage: Usage,
 }
 
 /// The leases, waiting wrappers and records of an installation. The default is for readers who may not see them.
 #[derive(Default)]
-pub(super) struct LocalWork {
+pub(crate) struct LocalWork {
     pub(super) leases: Vec<Work>,
     pub(super) waiting: Vec<WaitingWrapper>,
-    /// The evidence of all work that is not idle.
-    evidence: Vec<Evidence>,
+    pub(super) evidence: Vec<Evidence>,
     /// False if any of it can't be read. Nothing is spare then.
-    is_complete: bool,
+    pub(super) is_complete: bool,
 }
 
 impl LocalWork {
     /// Read errors are not returned, because `althing leases`, the records' alert and the server's log report them.
-    pub(super) fn read(situation: &Situation<'_>) -> Self {
+    pub(crate) fn read(situation: &Situation<'_>) -> Self {
         let state = &situation.state;
         let points = EnforcementPoints::of(situation.node);
         let waiting = points.waiting().unwrap_or_default();
@@ -84,13 +83,11 @@ impl LocalWork {
         let usages = Vec::from_iter(all.map(|(sighting, _)| judge.judge(sighting)));
         let mut evidence = Vec::new();
         for ((sighting, source), usage) in runs.into_iter().chain(failures).zip(usages) {
-            if usage != Usage::Idle {
-                evidence.push(Evidence {
-                    sighting,
-                    source,
-                    usage,
-                });
-            }
+            evidence.push(Evidence {
+                sighting,
+                source,
+                usage,
+            });
         }
 
         Self {
@@ -103,34 +100,6 @@ impl LocalWork {
 
     fn with_usage(&self, usage: Usage) -> impl Iterator<Item = &Evidence> {
         self.evidence.iter().filter(move |it| it.usage == usage)
-    }
-
-    /// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed.
-    pub(super) fn mark_spare(&self, notices: &mut [Notice], state: &State) {
-        if !self.is_complete {
-            return;
-        }
-
-        // A renewal has the terms of the grant under which a monthly job last ran, but no evidence of its own yet.
-        let mut scopes = BTreeMap::<_, Vec<_>>::new();
-        for Evidence { sighting, .. } in &self.evidence {
-            let known = scopes.entry(&sighting.subject).or_default();
-            let scope = state.grants.get(sighting.grant).map(|it| &it.terms.scope);
-            known.extend(scope.filter(|scope| !known.contains(scope)));
-        }
-        let is_needed = |id: &GrantId| {
-            state.grants.get(*id).is_some_and(|grant| {
-                let known = scopes.get(&grant.terms.subject);
-                known.is_some_and(|known| known.contains(&&grant.terms.scope))
-            })
-        };
-
-        for notice in notices {
-            let has_other = notice.is_older_version || notice.other_versions.iter().any(is_needed);
-            if has_other && !is_needed(&notice.proposal_id) {
-                notice.make_spare();
-            }
-        }
     }
 
     /// The work in use that will stop unless somebody acts.
@@ -227,7 +196,7 @@ impl LocalWork {
         })
     }
 
-    fn lease_of(&self, source: &Source) -> Option<&Work> {
+    pub(super) fn lease_of(&self, source: &Source) -> Option<&Work> {
         match source {
             Source::Lease(index) => self.leases.get(*index),
             _ => None,

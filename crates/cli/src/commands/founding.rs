@@ -136,7 +136,7 @@ impl FoundingFile {
 
     /// Shows everything that founders sign, and asks whether to sign it.
     pub fn confirm(&self, session: &CliSession) -> Result<(), CliError> {
-        session.confirm(&format!("{}\n", self.report().terms("You found")))
+        session.confirm(&format!("{}\n", self.report().terms("You are founding")))
     }
 
     /// Adds a founder's signature.

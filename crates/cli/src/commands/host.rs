@@ -271,10 +271,13 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
          --discard-history`; a member that was not restored should stand instead",
     )?;
 
-    let terms = format!(
-        "You stand for host at {}, after entry {count}.",
-        escaped(url.as_str())
-    );
+    let address = escaped(url.as_str());
+    let is_host = session.node()?.own_member(state) == Some(state.host.node);
+    let terms = if is_host {
+        format!("You propose to go on hosting at the address {address}, after entry {count}.")
+    } else {
+        format!("You stand for host at {address}, after entry {count}.")
+    };
     session.confirm(&format!("{}\n", Text::of(terms)))?;
     let node = session.node()?;
     // A candidate on a database goes on writing to it.

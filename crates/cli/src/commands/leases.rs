@@ -9,13 +9,14 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::{Context, Subject};
+use althing::Subject;
 use althing_app::situation::Situation;
-use althing_app::status::cause_of_wait;
 use althing_app::status::dismiss_outages;
+use althing_app::status::{cause_of_wait, context_of};
 use althing_hosting::Node;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, OtherMachine, WaitingWrapper};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
+use althing_views::wording::names::Names;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -103,7 +104,7 @@ fn table(leases: &[OpenLease]) -> Table {
             escaped(&lease.machine),
             lease.grant.map(|grant| grant.short()).unwrap_or_default(),
             silence(lease).unwrap_or_else(|| format!("since {}", layout::time(lease.started_at))),
-            context_of(lease),
+            layout::context(&context_of(&lease.context)),
         ]);
     }
     table
@@ -225,17 +226,13 @@ fn advice_on_overdue(machines: &[OtherMachine]) -> Text {
     text
 }
 
-fn context_of(lease: &OpenLease) -> String {
-    let mut context = Context::default();
-    for (key, value) in &lease.context {
-        // An invalid pair can't have affected the decision, so it is left out.
-        let _ = context.set(key, value);
-    }
-    layout::context(&context)
-}
-
 /// The first `most` leases, as a section of `althing status`. The name of `subject` is left out of its own leases.
-pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>) -> Text {
+pub fn running_here(
+    names: &Names<'_>,
+    leases: &[OpenLease],
+    most: usize,
+    subject: Option<&Subject>,
+) -> Text {
     let mut text = Text::new();
     if leases.is_empty() {
         return text;
@@ -252,14 +249,14 @@ pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>
             escaped(&lease.machine),
             layout::time(lease.started_at)
         );
-        if let Some(grant) = lease.grant {
-            line += &format!(", under grant {}", grant.short());
+        if !lease.context.is_empty() {
+            line += &format!(", with {}", layout::context(&context_of(&lease.context)));
         }
-        // Staging and production, or two versions, can run on one machine.
-        let differs =
-            |other: &OpenLease| other.subject == lease.subject && other.context != lease.context;
-        if !lease.context.is_empty() && leases.iter().any(differs) {
-            line += &format!(", with {}", context_of(lease));
+        // A lease moves to any newer grant that allows it, so that grant may be for more files than these.
+        if let Some(grant) = lease.grant.and_then(|id| names.state().grants.get(id))
+            && grant.terms.scope.artifact_digests().len() == 1
+        {
+            line += &names.introduced(&grant.terms);
         }
         if let Some(silence) = silence(lease) {
             line += &format!(". Lease {} {silence}", lease.id);

@@ -6,9 +6,9 @@ use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::offers::{MAX_OFFERS, lasts_as_long};
-use althing::plan::{Plan, Wish};
+use althing::plan::{Caution, Plan, Wish};
 use althing::values::label::Prose;
-use althing::{Action, NodeId, State};
+use althing::{Action, NodeId, ProposalId, State};
 use althing_app::invitations::Invitations;
 use althing_hosting::internal::Plans;
 use althing_hosting::{OtherStop, StopState};
@@ -26,6 +26,8 @@ pub struct Offers<'a> {
     wanted: Vec<Action>,
     reason: Prose,
     asked: Vec<Action>,
+    /// The votes for which the plan has shown the command.
+    listed: Vec<ProposalId>,
     /// The stops that the member's yes has passed.
     passed: Vec<Action>,
 }
@@ -44,6 +46,10 @@ impl<'a> Offers<'a> {
             wanted: plan.wanted_stops(),
             reason,
             asked: Vec::new(),
+            listed: Vec::from_iter(plan.cautions.iter().filter_map(|caution| match caution {
+                Caution::OpenRevocation(id) => Some(*id),
+                _ => None,
+            })),
             passed: Vec::new(),
         }
     }
@@ -81,11 +87,7 @@ impl<'a> Offers<'a> {
             proposal: other.proposal,
             reason: self.reason.clone(),
         };
-        let mut plan = node.prepare(self.member, &wish.into())?;
-        // The member's own plan has just shown the subject's past.
-        for step in &mut plan.steps {
-            step.past.clear();
-        }
+        let plan = node.prepare(self.member, &wish.into())?;
 
         let state = present_state(self.session)?;
         let names = self.names(&state);
@@ -150,10 +152,13 @@ impl<'a> Offers<'a> {
         Ok(is_enough.then(|| passed.clone()))
     }
 
-    /// The offers that are still open, each with the command that accepts it.
+    /// The open offers that the plan did not list, each with the command that accepts it.
     pub fn commands(&self) -> Result<Text, CliError> {
         let mut text = Text::new();
         for other in self.open()? {
+            if self.listed.contains(&other.proposal) {
+                continue;
+            }
             let id = layout::id(&present_state(self.session)?, other.proposal);
             text.line(self.introduce(&other)?);
             text.indented(Text::of(format!(

@@ -13,6 +13,7 @@ use althing_views::model::voters::would_pass;
 use althing_views::proposals::ProposalView;
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
+use althing_views::wording::versions::revoked_grant;
 use althing_views::wording::words::capitalized;
 
 /// What a model or an agent does when it is allowed to.
@@ -74,6 +75,7 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
     let names = Names::of(state).for_terminal();
     let needs = escaped(&progress::needs(state, &names, vote));
     let deadline = layout::time(vote.deadline);
+    let has_date = progress::names_deadline(state, vote);
     let is_waiting = VoteState::of(state, vote).is_waiting();
     let sooner = progress::passes_now(state, &names, vote).map(|it| escaped(&it));
 
@@ -86,11 +88,17 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
             return text;
         }
         let id = layout::id(state, vote.id);
-        let until = match state.has_approved(vote, vote.content.proposer) {
-            true => "The vote is open until",
-            false => "You have not voted yet. The vote is open until",
+        let reminder = if state.has_approved(vote, vote.content.proposer) {
+            ""
+        } else {
+            "You have not voted yet. "
         };
-        text.line(format!("{until} {deadline}: althing vote {id} approve"));
+        let lead = if has_date {
+            "To vote".to_owned()
+        } else {
+            format!("The vote is open until {deadline}")
+        };
+        text.line(format!("{reminder}{lead}: althing vote {id} approve"));
         return text;
     }
 
@@ -105,11 +113,12 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
             layout::name(state, &terms.subject),
             verb(kind)
         ),
-        _ => format!("Still open. {needs}"),
+        _ if has_date => format!("Still open. {needs}"),
+        _ => format!("Still open, until {deadline}. {needs}"),
     });
-    text.line(sooner.unwrap_or_else(|| {
-        format!("You can change your vote until it is decided, on {deadline} at the latest.")
-    }));
+    if let Some(sooner) = sooner {
+        text.line(sooner);
+    }
     text
 }
 
@@ -119,14 +128,20 @@ fn passed(state: &State, vote: &ProposalState) -> String {
     if let Some((kind, terms)) = action.grants() {
         return allowed(state, vote, kind, terms);
     }
+    if let Some((_, grant)) = revoked_grant(state, action) {
+        let names = Names::of(state).for_terminal();
+        return format!(
+            "Revoked one grant of {}.",
+            names.terminal_grant(&grant.terms)
+        );
+    }
     if let Some((kind, terms)) = action.revokes() {
         let name = layout::name(state, &terms.subject);
         let standings = Standings::of(state);
         let live = standings.live_grants(kind, &terms.subject, state.now);
-        return match (terms.grant_id, live.count()) {
-            (Some(id), _) => format!("Grant {} of {name} is revoked.", layout::id(state, id)),
-            (None, 0) => format!("{name} is revoked."),
-            (None, _) => format!("The {kind} grants of {name} are revoked, but it has others."),
+        return match live.count() {
+            0 => format!("{name} is revoked."),
+            _ => format!("The {kind} grants of {name} are revoked, but it has others."),
         };
     }
 
@@ -164,7 +179,10 @@ fn allowed(state: &State, vote: &ProposalState, kind: GrantKind, terms: &GrantTe
 
     let mut limits = Vec::new();
     if !terms.scope.is_unrestricted() {
-        limits.push(format!(" with {}", layout::scope(&terms.scope)));
+        limits.push(format!(
+            " with {}",
+            Names::of(state).for_terminal().scope(terms)
+        ));
     }
     if first.from > state.now {
         limits.push(format!(" from {}", layout::time(first.from)));

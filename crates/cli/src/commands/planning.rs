@@ -47,7 +47,7 @@ impl CommandReport for ShownPlan {
     const SCHEMA: &'static str = "althing.plan/1";
 
     fn text(&self) -> String {
-        format!("{}Nothing was signed.\n", self.text)
+        format!("{}\nNothing was signed.\n", self.text)
     }
 }
 
@@ -149,14 +149,13 @@ pub fn agree(
     let signs_something = plan.all_steps().any(|step| step.draft.is_some());
     if !session.has_shown() || !signs_something {
         let warnings = shown.plan.warnings.iter().map(|warning| &warning.text);
-        for warning in warnings.chain(shown.plan.shown_hints()) {
+        for warning in warnings.chain(shown.plan.hints()) {
             session.warn(&escaped(warning));
         }
         return Ok(shown.plan);
     }
 
-    let gap = if asks { "\n" } else { "" };
-    let text = format!("{}{gap}", shown.text);
+    let text = format!("{}\n", shown.text);
     match plan.steps.first() {
         Some(stop) if plan.opposing_vote().is_some() => {
             let state = present_state(session)?;
@@ -164,6 +163,10 @@ pub fn agree(
             session.confirm_warily(&text, &format!("{}?", capitalized(&escaped(&deed))))?;
         }
         _ => session.confirm(&text)?,
+    }
+    if asks {
+        // The result is a paragraph of its own.
+        anstream::eprintln!();
     }
     // Others may have voted while the member was reading, so sync again. A stop is urgent and skips this.
     if asks && !intent.is_stop() {

@@ -99,6 +99,7 @@ impl CommandReport for ListedProposals<'_> {
             Column::wrapped("effect"),
         ]);
 
+        let names = Names::of(self.state).for_terminal();
         for summary in &self.list.proposals {
             let Some(vote) = self.state.proposals.get(summary.proposal_id) else {
                 continue;
@@ -108,7 +109,7 @@ impl CommandReport for ListedProposals<'_> {
                 Outcome::of_summary(summary).name().to_owned(),
                 format!("{}/{}", summary.approve_weight, summary.total_weight),
                 summary.reject_weight.to_string(),
-                terminal::effect_of(self.state, vote, Detail::Brief),
+                terminal::named_effect_of(&names, vote, Detail::Brief),
             ]);
             table.below(quotes::byline(&summary.proposer.name, &vote.content));
         }

@@ -1,9 +1,11 @@
 //! `althing replay`: rebuild the state from the history, or show what would change without an entry or a member.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use serde::Serialize;
 
-use super::authorization::{self, Times};
+use super::authorization;
 use super::diff::{entries, states_table};
 use super::log::actor;
 use crate::error::CliError;
@@ -19,6 +21,7 @@ use althing_views::View;
 use althing_views::layout::{Text, dim, escaped, fields};
 use althing_views::moment::MomentViews as _;
 use althing_views::overview::StateView;
+use althing_views::terminal::Times;
 
 /// Arguments of `replay`.
 #[derive(Debug, Args)]
@@ -50,7 +53,7 @@ pub fn run(
             let state = found.settled();
             output.show(&ReplayReport {
                 view: StateView::of(&state, found.head.hash, true),
-                grants: authorization::tables(&state, None, Times::Dated),
+                grants: authorization::tables(&state, None, Times::Dated, &BTreeMap::new()),
             })?;
         }
     }

@@ -92,7 +92,7 @@ fn a_report_shows_its_own_period_however_long_ago() {
     }
     for text in [
         ">revoked<",
-        "no confirmation from",
+        "the stop is not confirmed by",
         "triage may still be running",
     ] {
         assert!(new.contains(text) && !old.contains(text), "{text}");
@@ -829,7 +829,7 @@ fn the_command_line_tells_what_stops_and_what_reject_does() {
         .stdout;
     for text in [shown, ballot] {
         assert!(
-            text.says("files one ends at the decision")
+            text.says("files one \"Test\" ends at the decision")
                 && text.says("Rejecting does not stop scribe"),
             "{text}"
         );
@@ -955,7 +955,7 @@ fn a_stop_that_nothing_enforces_names_the_owner_and_claims_nothing() {
     let status = place.ok("status").stdout;
     assert!(status.says(warning), "{status}");
     assert!(
-        !status.to_lowercase().says("no process was known"),
+        !status.to_lowercase().says("nothing was seen running"),
         "{status}"
     );
 }

@@ -42,7 +42,7 @@ fn the_first_help_is_short_and_its_examples_do_the_whole_job() {
         }
     }
     let grants = place.ok("grants triage").stdout;
-    let endings = ["replaced by", "revoked by"].map(|ending| grants.find(ending).unwrap());
+    let endings = ["replaced on", "revoked by"].map(|ending| grants.find(ending).unwrap());
     assert!(endings.is_sorted(), "{grants}");
     let listed = place.json("grants");
     let listed = listed["authorizations"].as_array().unwrap();
@@ -92,7 +92,7 @@ fn a_renewal_keeps_every_limit_and_never_revives_a_revoked_grant() {
         &format!("renew triage --grant {other} --duration 20d"),
     );
     assert!(
-        shown.says("environment=test, any files, for 20 days"),
+        shown.says("environment=test, no files named, for 20 days"),
         "{shown}"
     );
     place.pass("revoke-model triage");
@@ -134,7 +134,10 @@ fn voters_are_told_when_the_grant_that_a_vote_names_has_ended() {
     place.pass(&format!("revoke-model triage --grant {narrow}"));
     // Only cid has not approved the revocation.
     let shown = place.ok(&format!("vote {renewal} approve --as cid")).stderr;
-    assert!(shown.says("already been revoked or replaced"), "{shown}");
+    assert!(
+        shown.says("already been replaced by one that has ended too"),
+        "{shown}"
+    );
 
     let parent = place.pass("authorize-agent porter");
     let held = place.pass(&format!("delegation helper --parent {parent}"));

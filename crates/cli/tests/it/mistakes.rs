@@ -314,7 +314,7 @@ fn whoever_signs_sees_what_it_does() {
     for (what, said) in [
         (
             "authorize-model did:example:x --scope ward=7 --duration 2d",
-            "Allow the model did:example:x, ward=7, any files, for 2 days",
+            "Allow the model did:example:x, ward=7, no files named, for 2 days",
         ),
         (
             "revoke-model did:example:x",

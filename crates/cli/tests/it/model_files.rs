@@ -67,7 +67,7 @@ fn the_proposer_and_the_voters_see_the_files() {
     for ran in [proposing, voting, shown] {
         let text = ran.stdout + &ran.stderr;
         assert!(text.contains("has 3 files."), "{text}");
-        assert!(text.contains("  onnx/model.onnx\n"), "{text}");
+        assert!(text.contains(" onnx/model.onnx\n"), "{text}");
         assert!(
             !text.contains(BARE_DIGEST) && !text.contains(WRONG_LIST),
             "{text}"

@@ -102,6 +102,7 @@ pub(crate) async fn inventory(
             let names = &situation.names;
             let mut rows = inventory::by_use(&authorizer, names, uses.as_deref(), state.at, None);
             inventory::mark_running(&mut rows, &situation.unenforced(None), state.at);
+            situation.mark_activity(&mut rows, reader.access());
             select(&mut rows);
             return Ok(inventory_csv::csv_by_use(names, &rows, tells_lapsed));
         }

@@ -92,6 +92,11 @@ impl<'a> Deref for PageSource<'a> {
 }
 
 impl PageSource<'_> {
+    /// Whether the reader is a member, the secretary or an operator.
+    fn sees_machines(&self) -> bool {
+        self.asker.require_preparer().is_ok() || self.asker.operator().is_ok()
+    }
+
     /// The progress of a freeze or revocation, if it has statements that the ledger does not show yet.
     fn unrecorded(&self, proposal: ProposalId) -> Option<String> {
         let mut stops = self.pending_stops.iter();
@@ -402,7 +407,7 @@ async fn show(
             asker: &it,
             files: &service.files,
             view,
-            situation: service.board_situation(&authorizer),
+            situation: service.board_situation(&authorizer).for_people(),
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
             pending_stops: PendingStop::all(&service.node, &service.node.report()?),

@@ -154,7 +154,9 @@ fn shown(
     request: &Request,
     problem: Option<&str>,
 ) -> Response {
-    let names = Invitations::new(&service.dir, state, state.at).names();
+    let names = Invitations::new(&service.dir, state, state.at)
+        .names()
+        .for_people();
     let progress = progress(state, &names, request);
     let body = markup::page(
         &progress,

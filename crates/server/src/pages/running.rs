@@ -5,11 +5,15 @@ use super::{PageSource, switch_off};
 use crate::error::HttpError;
 use althing::rules::state::ProposalState;
 use althing::{Decision, NodeId, ProposalStatus, Seconds};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
-use althing_views::model::switch_off::{leaves_only_other_uses, met_running_work};
+use althing_app::status::context_of;
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OpenLease};
+use althing_views::model::switch_off::met_running_work;
 use althing_views::model::timeline::system_of;
+use althing_views::model::versions::Version;
 use althing_views::pages::board::running::{self as markup, Process, Stop};
+use althing_views::pages::board::versions::VersionList;
 use althing_views::pages::{Markup, parts};
+use althing_views::wording::versions::{after_stop, revoked_grant};
 
 /// How long after a decision its page reloads to show the confirmations.
 const WATCHED_SECONDS: u64 = 15;
@@ -35,12 +39,15 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
         });
     }
 
-    let processes = processes(source, vote)?;
+    let (stopped, others) = leases(source, vote)?;
     let (Some(end), ProposalStatus::Passed) = (&vote.ended, vote.status) else {
         return Ok(StopParts {
-            running: markup::running(&processes),
+            running: parts::join([
+                state_of(&stopped),
+                versions(source, vote, &stopped, &others),
+            ]),
             proof: Markup::default(),
-            details: markup::process_details(&processes),
+            details: process_details(source, &stopped),
         });
     };
 
@@ -58,9 +65,8 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
         confirmed.iter().any(is_awaited) && source.state.at < end.at.saturating_add(watched);
 
     let mut running = vec![switch_off::notices(source, &by_hand)];
-    let mut details = vec![markup::process_details(&processes)];
+    let mut details = vec![process_details(source, &stopped)];
     for stop in &confirmed {
-        let remaining = &stop.remaining_grants;
         let stop = Stop {
             names: &source.names,
             members: &stop.members,
@@ -68,12 +74,12 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
             is_readers_doing: source.member.is_some() && source.member == last_approver(vote),
             is_stopping,
             is_unenforced: !by_hand.is_empty(),
-            is_allowed_now: !remaining.is_empty(),
-            leaves_only_other_uses: leaves_only_other_uses(
+            allowed_now: after_stop(
                 &source.state,
                 &source.names,
                 vote.id,
-                remaining,
+                &stop.remaining_grants,
+                None,
             ),
         };
         running.push(stop.panel());
@@ -91,15 +97,92 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
     })
 }
 
-fn processes(source: &PageSource<'_>, vote: &ProposalState) -> Result<Vec<Process>, HttpError> {
-    let subject = system_of(&vote.content.action);
-    let leases = source.asker.leases()?.into_iter();
-    let covered = leases.filter(|lease| subject.is_none_or(|subject| lease.subject == *subject));
-    let processes = covered.map(|lease| Process {
-        details: lease.to_string(),
-        is_lost: lease.lost,
-    });
-    Ok(processes.collect())
+/// The open leases of a stop's system: those that it denies, and those that another grant goes on allowing.
+fn leases(
+    source: &PageSource<'_>,
+    vote: &ProposalState,
+) -> Result<(Vec<OpenLease>, Vec<OpenLease>), HttpError> {
+    let action = &vote.content.action;
+    let mut leases = source.asker.leases()?;
+    leases.retain(|lease| system_of(action).is_none_or(|subject| lease.subject == *subject));
+    let Some((id, grant)) = revoked_grant(&source.state, action) else {
+        return Ok((leases, Vec::new()));
+    };
+
+    let versions = source.versions(grant.kind, &grant.terms.subject, source.asker.access());
+    Ok(leases
+        .into_iter()
+        .partition(|lease| versions.depends_on(id, &context_of(&lease.context))))
+}
+
+/// The warning for a list of ballots, if a vote revokes a grant on which nothing that runs here depends.
+pub(super) fn stops_nothing(source: &PageSource<'_>, vote: &ProposalState) -> Option<String> {
+    revoked_grant(&source.state, &vote.content.action)?;
+    // The vote's own page reports leases that can't be read.
+    let (stopped, others) = leases(source, vote).ok()?;
+    (stopped.is_empty() && !others.is_empty()).then(|| markup::stops_none(others.len()))
+}
+
+/// For an open vote on one grant, the versions that end and stay, and whether it misses all that is running.
+fn versions(
+    source: &PageSource<'_>,
+    vote: &ProposalState,
+    stopped: &[OpenLease],
+    others: &[OpenLease],
+) -> Markup {
+    let (Some((id, grant)), None) = (
+        revoked_grant(&source.state, &vote.content.action),
+        &vote.ended,
+    ) else {
+        return Markup::default();
+    };
+    let mut versions = source.versions(grant.kind, &grant.terms.subject, source.asker.access());
+    if let Some(own) = source.names.use_of_grant(id) {
+        versions = versions.of_use(&own);
+    }
+
+    let mut found = Vec::new();
+    if stopped.is_empty() && !others.is_empty() {
+        let revoked = Version::of(&grant.terms.scope);
+        let mut own = versions.rows.iter().filter(|row| row.version == revoked);
+        let is_running = own.any(|row| row.activity.is_some_and(|it| it.running + it.lost > 0));
+        found.push(markup::unaffected(
+            others.len(),
+            versions.exist() && !is_running,
+        ));
+    }
+    if versions.exist() {
+        let list = VersionList {
+            state: &source.state,
+            names: &source.names,
+            versions: &versions,
+        };
+        found.push(list.on_ballot(id));
+    }
+    parts::join(found)
+}
+
+/// The block that counts these processes.
+pub(super) fn state_of(leases: &[OpenLease]) -> Markup {
+    markup::running(&processes(leases))
+}
+
+fn processes(leases: &[OpenLease]) -> Vec<Process> {
+    leases
+        .iter()
+        .map(|lease| Process {
+            details: lease.to_string(),
+            is_lost: lease.lost,
+        })
+        .collect()
+}
+
+/// The fold that names the machines, unless the reader is only a guest.
+pub(super) fn process_details(source: &PageSource<'_>, leases: &[OpenLease]) -> Markup {
+    if !source.sees_machines() {
+        return Markup::default();
+    }
+    markup::process_details(&processes(leases))
 }
 
 fn last_approver(vote: &ProposalState) -> Option<NodeId> {

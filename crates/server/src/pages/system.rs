@@ -2,25 +2,31 @@
 
 use axum::response::Response;
 
-use super::{Content, PageContent, PageSource, login, stop, switch_off};
+use super::{Content, PageContent, PageSource, login, running, stop, switch_off};
 use crate::api::group::take_context;
 use crate::board::drafts::Drafts;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use crate::{Addressee, MailAddress, keep_owner_addresses};
+use althing::receipts::confirmation::Outcome;
 use althing::{GrantId, GrantKind, ProposalStatus, State, Subject, SubjectName, Timestamp};
+use althing_app::situation::Situation;
+use althing_app::status::{Alert, context_of, has_ended};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::SettledState;
 use althing_views::input;
 use althing_views::model::facts::system_name;
 use althing_views::model::inventory::{System, by_use, mark_running, system_kind, systems};
-use althing_views::model::switch_off::{StoppedUse, leaves_only_other_uses};
+use althing_views::model::switch_off::{StoppedUse, lacks_confirmation};
 use althing_views::model::system_uses::{Use, UseIndex, is_same_name};
-use althing_views::pages::Markup;
+use althing_views::model::versions::Versions;
+use althing_views::pages::board::interruption;
 use althing_views::pages::board::system as markup;
 use althing_views::pages::{LinkStyle, NavItem, links};
+use althing_views::pages::{Markup, parts};
 use althing_views::uses::date;
+use althing_views::wording::versions::after_stop;
 
 fn unknown_grant() -> HttpError {
     HttpError::not_found("grant.unknown", "there is no such approval")
@@ -61,6 +67,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let (context, given) = take_context(parameters)?;
     let use_name: Option<String> = parameters.take("use")?;
     let other_day = take_other_day(parameters, state.at)?;
+    let skipped_versions = parameters.take("from")?.unwrap_or(0);
 
     let uses = source.asker.uses().and_then(Result::ok);
     let found = systems(
@@ -116,7 +123,15 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         _ => None,
     };
 
+    let mut versions = source.versions(kind, &subject, source.asker.access());
+    if let Some(own) = only {
+        versions = versions.of_use(own);
+    }
+
     let page = markup::SystemPage {
+        versions: &versions,
+        skipped_versions,
+        local: local_parts(source, &subject, &versions)?,
         authorizer: source.authorizer,
         kind,
         subject: &subject,
@@ -135,7 +150,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         switch_offs: source.switch_offs(state.proposals.about(subject.as_str())),
         still_running: still_running(source, &stops),
         stops: stop::notices(source, &subject),
-        enforcement: enforcement(source, &subject, only, &stops, &by_hand)?,
+        confirmations: confirmations(source, &versions, only, &stops, &by_hand),
     };
     let name = page.title();
 
@@ -233,26 +248,64 @@ pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) ->
     )
 }
 
-/// The members' confirmations of the subject's recent stops, and this server's open leases for the subject.
-fn enforcement(
+fn local_parts(
     source: &PageSource<'_>,
     subject: &Subject,
+    versions: &Versions<'_>,
+) -> Result<markup::LocalParts, HttpError> {
+    let Situation { state, names, .. } = &source.situation;
+    let mut leases = source.asker.leases()?;
+    leases.retain(|lease| {
+        lease.subject == *subject && !versions.rows_for(&context_of(&lease.context)).is_empty()
+    });
+    let mut folds = vec![running::process_details(source, &leases)];
+
+    let own = versions.by_grant();
+    let mut rows = Vec::new();
+    for outage in source
+        .outages(source.asker.access())
+        .iter()
+        .filter(|it| own.contains_key(&it.grant))
+    {
+        rows.push(interruption::row(
+            names,
+            &outage.outage_for_members(state, names),
+            &Markup::default(),
+        ));
+        if source.sees_machines() {
+            let details = Alert::Outage(outage).sentence(state, names, None);
+            folds.push(parts::folded("What is down", &parts::said(&details)));
+        }
+    }
+    Ok(markup::LocalParts {
+        outages: parts::alerts(&parts::join(rows)),
+        running: running::state_of(&leases),
+        machines: parts::join(folds),
+    })
+}
+
+/// The members' confirmations of recent stops. Beside a list of versions, only the stops that lack one stay in view.
+fn confirmations(
+    source: &PageSource<'_>,
+    versions: &Versions<'_>,
     only: Option<&Use>,
     stops: &[ConfirmedStop],
     by_hand: &[StoppedUse],
-) -> Result<Markup, HttpError> {
-    let mut leases = source.asker.leases()?;
-    leases.retain(|lease| {
-        let is_another_use = only
-            .zip(lease.grant)
-            .is_some_and(|(own, grant)| !own.grants.contains(&grant));
-        lease.subject == *subject && !is_another_use
-    });
-    Ok(markup::enforcement(
+) -> Markup {
+    let state = &source.state;
+    let is_settled = |stop: &ConfirmedStop| {
+        if has_ended(stop, state, state.at) {
+            return stop.members.with(Outcome::Outlasted).next().is_none();
+        }
+        !lacks_confirmation(&stop.members, false)
+    };
+    let open = stops
+        .iter()
+        .filter(|stop| !(versions.exist() && is_settled(stop)));
+    markup::confirmations(
         &source.names,
-        &Vec::from_iter(stops.iter().map(|stop| shown(source, stop, only, by_hand))),
-        &leases,
-    ))
+        &Vec::from_iter(open.map(|stop| shown(source, stop, only, by_hand))),
+    )
 }
 
 fn shown<'a>(
@@ -261,11 +314,6 @@ fn shown<'a>(
     only: Option<&Use>,
     by_hand: &[StoppedUse],
 ) -> markup::RecentStop<'a> {
-    let remaining = &stop.remaining_grants;
-    let leaves_only_other_uses = match only {
-        Some(own) => !remaining.is_empty() && !remaining.iter().any(|id| own.grants.contains(id)),
-        None => leaves_only_other_uses(&source.state, &source.names, stop.proposal, remaining),
-    };
     markup::RecentStop {
         proposal: stop.proposal,
         subject: &stop.subject,
@@ -273,7 +321,12 @@ fn shown<'a>(
         decided_at: stop.decided_at,
         members: &stop.members,
         is_unenforced: by_hand.iter().any(|one| one.decision == stop.proposal),
-        is_allowed_now: !remaining.is_empty(),
-        leaves_only_other_uses,
+        allowed_now: after_stop(
+            &source.state,
+            &source.names,
+            stop.proposal,
+            &stop.remaining_grants,
+            only,
+        ),
     }
 }

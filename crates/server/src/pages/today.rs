@@ -3,7 +3,7 @@
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
 use althing_app::situation::Situation;
-use althing_app::status::{Agenda, AgendaItem, Alert, Status};
+use althing_app::status::{AgendaItem, Alert, Status};
 use althing_views::model::sections::Section;
 use althing_views::pages::agenda::{LocalAlert, Today, local_alerts};
 use althing_views::pages::{Markup, NavItem, board, links, parts};
@@ -20,6 +20,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let agenda = status.agenda();
     let mut listed = Vec::new();
     let mut local = Vec::new();
+    let mut upkeep = Vec::new();
     for list in agenda.lists() {
         for item in list.items {
             match item.alert {
@@ -30,6 +31,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
                 | Alert::Blocked(_)
                 | Alert::NotSwitchedOff(_) => {}
                 _ if list.section == Section::Attention => local.push(item),
+                _ if list.section == Section::Upkeep => upkeep.push(item),
                 _ => {}
             }
         }
@@ -38,7 +40,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let notices = parts::join([
         board::account::old_passkey_notice(asker.client.person.member.is_some()),
         hosting::notice(source),
-        alerts(source, &status, &agenda, &local),
+        alerts(source, &status, &local),
     ]);
     let drafts = drafts::waiting(source);
     let twin = links::query("/v1/status", member.map(|id| ("node", id.to_string())));
@@ -68,30 +70,41 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         drafts,
         unrecorded: &|proposal| source.unrecorded(proposal),
     };
-    let body = parts::join([today.page(), members::mail_offer(source)]);
+    let body = parts::join([
+        today.page(),
+        laid_out(source, &upkeep),
+        members::mail_offer(source),
+    ]);
     Ok(PageContent::of(NavItem::Today, twin, body).with_own_title())
 }
 
-fn alerts(
-    source: &PageSource<'_>,
-    status: &Status<'_>,
-    agenda: &Agenda<'_>,
-    local: &[AgendaItem<'_>],
-) -> Markup {
-    let local = local.iter().map(|item| LocalAlert {
-        sentence: item
-            .alert
-            .sentence(&source.state, &source.names, source.member),
-        urgency: item.urgency,
-        remedies: agenda.remedies(item.alert),
-    });
-
+fn alerts(source: &PageSource<'_>, status: &Status<'_>, local: &[AgendaItem<'_>]) -> Markup {
     parts::join([
         // The page must still show the other alerts.
         stop::offers(source, None).unwrap_or_default(),
         stop::pending_notices(source, None),
         system::still_running(source, &status.confirmations),
-        local_alerts(local),
+        laid_out(source, local),
         board::stop::block_list(&source.names, &status.blocks),
     ])
+}
+
+fn laid_out(source: &PageSource<'_>, items: &[AgendaItem<'_>]) -> Markup {
+    let Situation { state, names, .. } = &source.situation;
+    let alerts = items.iter().map(|item| {
+        let sentence = item.alert.sentence(state, names, source.member);
+        let notice = match (item.alert, item.alert.summary(names)) {
+            (Alert::Outage(work), _) => work.outage_for_members(state, names),
+            (Alert::WorkEnding(work), _) => work.ending_for_members(state, names),
+            (_, Some(summary)) => {
+                return (LocalAlert::Other(summary, item.urgency), Some(sentence));
+            }
+            (_, None) => return (LocalAlert::Other(sentence, item.urgency), None),
+        };
+        (
+            LocalAlert::Interruption(Box::new(notice)),
+            source.asker.operator().is_ok().then_some(sentence),
+        )
+    });
+    local_alerts(names, alerts)
 }

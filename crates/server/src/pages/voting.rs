@@ -37,7 +37,7 @@ use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
 use althing_views::wording::vocabulary::Vocabulary;
-use althing_views::wording::warnings::Warnings;
+use althing_views::wording::warnings::{Concern, Warnings};
 
 /// How many entries to search for replaced ballots. Any further ballots appear only in the timeline.
 const SEARCHED: u64 = 10_000;
@@ -132,6 +132,10 @@ fn local_warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings
 /// The warnings that the review page adds to a card.
 fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings {
     let mut warnings = local_warnings(source, proposal);
+    warnings.add(
+        Concern::NotInEffect,
+        running::stops_nothing(source, proposal),
+    );
 
     // Planning an approval for every card would be too slow. Only a revocation makes the plan depend on the reader.
     let subject = proposal.content.action.subject().unwrap_or_default();

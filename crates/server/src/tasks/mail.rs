@@ -152,7 +152,7 @@ impl MailSettings {
             return Ok(false);
         }
 
-        let situation = service.board_situation(&authorizer);
+        let situation = service.board_situation(&authorizer).for_people();
         let Situation { state, names, .. } = &situation;
         let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
         let status = Status::of(&situation, inquiry)?;

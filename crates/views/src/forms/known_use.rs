@@ -110,10 +110,9 @@ impl ProposalForm {
         uses: &UseIndex<'_>,
         now: Timestamp,
     ) -> Result<Self, FormProblem> {
-        let mut form = self.clone();
         let approvals = self.known_approvals(state, uses, now).unwrap_or_default();
         let Some(&(id, grant)) = approvals.last() else {
-            return Ok(form);
+            return Ok(self.clone());
         };
         // The proposal would replace them all, so a request for staging would end production.
         if approvals
@@ -124,6 +123,35 @@ impl ProposalForm {
             return Err(self.problem("scope", problem));
         }
 
+        Ok(self.with_terms_of(state, id, grant))
+    }
+
+    /// Makes the form replace only one of its use's approvals, if they differ: the one with the terms of `chosen`, or
+    /// else the newest. A form with limits of its own stays as it is, because it could mean any of them.
+    pub(super) fn for_one_approval(self, state: &State, chosen: GrantId, now: Timestamp) -> Self {
+        let approvals = self
+            .known_approvals(state, &UseIndex::of(state), now)
+            .unwrap_or_default();
+        let wanted = state.grants.get(chosen).map(|grant| &grant.terms.scope);
+        let same = approvals
+            .iter()
+            .rfind(|(_, it)| Some(&it.terms.scope) == wanted);
+        let Some(&(id, grant)) = same.or(approvals.last()) else {
+            return self;
+        };
+
+        let are_alike = approvals
+            .iter()
+            .all(|(_, it)| it.terms.scope == grant.terms.scope);
+        if are_alike || !self.value("scope").is_empty() {
+            return self;
+        }
+        self.with_terms_of(state, id, grant).and("replaces", id)
+    }
+
+    /// Fills the terms that the form leaves empty from a grant.
+    fn with_terms_of(&self, state: &State, id: GrantId, grant: &Grant) -> Self {
+        let mut form = self.clone();
         let mut keep = |name: &str, value: String| {
             if form.value(name).is_empty() && !value.is_empty() {
                 form.values.insert(name.to_owned(), value);
@@ -142,7 +170,7 @@ impl ProposalForm {
         if form.scope().is_ok_and(|scope| scope == grant.terms.scope) {
             form = form.and(EXTENDS, "on");
         }
-        Ok(form)
+        form
     }
 
     /// The live approvals of the use that the form names, or else its last one; `None` if the form's `replaces` field

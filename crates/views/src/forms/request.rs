@@ -58,6 +58,8 @@ pub(crate) fn request_fields() -> Vec<FormField> {
 
 /// Lists the fields that the team can't change. It is stored with the form, but never read from a browser.
 const FIXED: &str = "fixed";
+/// The approval that the link renews, if its use has several.
+const APPROVAL: &str = "approval";
 pub(crate) const IS_AGENT: &str = "agent";
 pub(crate) const DOCUMENTS: usize = 3;
 const MAX_TEXT_CHARS: usize = 2_000;
@@ -100,6 +102,7 @@ impl RequestForm {
         let mut values = BTreeMap::from([
             ("display_name".to_owned(), found.name().to_owned()),
             ("subject".to_owned(), found.subject.to_string()),
+            (APPROVAL.to_owned(), grant.to_string()),
             (
                 IS_AGENT.to_owned(),
                 if is_agent { "on" } else { "" }.to_owned(),
@@ -193,7 +196,11 @@ impl RequestForm {
     /// # Errors
     /// [`FormProblem`] for the first invalid field.
     pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
-        let mut draft = self.dated(now).draft_at(state, now)?;
+        let mut form = self.dated(now);
+        if let Ok(chosen) = self.value(APPROVAL).parse() {
+            form = form.for_one_approval(state, chosen, now);
+        }
+        let mut draft = form.draft_at(state, now)?;
         let uses = UseIndex::of(state);
         if uses.exists_elsewhere(&draft, now) {
             return Err(FormProblem {

@@ -87,6 +87,7 @@ fn cut(text: &str, width: usize) -> String {
 pub struct Table {
     columns: Vec<Column>,
     rows: Vec<Row>,
+    has_wide_remarks: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -115,6 +116,16 @@ impl Table {
         Self {
             columns: Vec::from_iter(columns),
             rows: Vec::new(),
+            has_wide_remarks: false,
+        }
+    }
+
+    /// Aligns the text [below](Self::below) a row with the second column, instead of the last.
+    #[must_use]
+    pub fn with_wide_remarks(self) -> Self {
+        Self {
+            has_wide_remarks: true,
+            ..self
         }
     }
 
@@ -152,6 +163,9 @@ impl Table {
         // Text below a row is aligned with the last column, if that leaves enough room.
         let last_width = beside.last().map_or(0, |last| last.width);
         let mut indent = total(&beside, |it| it.width) - last_width;
+        if self.has_wide_remarks {
+            indent = beside.first().map_or(0, |first| first.width) + GUTTER;
+        }
         if !moved.is_empty() || indent + LEAST_COLUMN > width {
             indent = GUTTER;
         }

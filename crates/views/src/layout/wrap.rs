@@ -1,5 +1,7 @@
 //! Where lines may break.
 
+use std::ops::Range;
+
 use textwrap::core::{Word, display_width};
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
@@ -9,6 +11,14 @@ use althing::Timestamp;
 const UNITS: [&str; 11] = [
     "day", "days", "hour", "hours", "minute", "minutes", "second", "seconds", "s", "ms", "%",
 ];
+
+/// The widest quotation that is never wrapped, including its quotation marks.
+const WHOLE_QUOTATION: usize = 34;
+
+/// Whether a [quoted](super::quoted) text is kept on one line, so that no part of it can pose as a line of its own.
+pub(crate) fn stays_whole(quotation: &str) -> bool {
+    display_width(quotation) <= WHOLE_QUOTATION
+}
 
 fn wrapped(text: &str, options: Options<'_>) -> Vec<String> {
     let options = options
@@ -49,9 +59,14 @@ fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     let mut words = Vec::new();
     let mut rest = line;
     let mut follows_colon = true;
+    let quotations = whole_quotations(line);
     while !rest.is_empty() {
         let whole = unbreakable_length(rest, follows_colon);
-        let end = rest[whole..].find(' ').map_or(rest.len(), |at| whole + at);
+        let start = line.len() - rest.len();
+        let mut spaces = rest[whole..].match_indices(' ').map(|(at, _)| whole + at);
+        let end = spaces
+            .find(|at| !quotations.iter().any(|it| it.contains(&(start + at))))
+            .unwrap_or(rest.len());
         let next = rest.len() - rest[end..].trim_start_matches(' ').len();
 
         words.push(Word::from(&rest[..next]));
@@ -59,6 +74,24 @@ fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
         rest = &rest[next..];
     }
     Box::new(words.into_iter())
+}
+
+/// Where a line has quotations that [stay whole](stays_whole).
+fn whole_quotations(line: &str) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    let mut opening = None;
+    let mut is_escaped = false;
+    for (at, letter) in line.char_indices() {
+        if letter == '"' && !is_escaped {
+            match opening.take() {
+                None => opening = Some(at),
+                Some(start) if stays_whole(&line[start..=at]) => found.push(start..at),
+                Some(_) => {}
+            }
+        }
+        is_escaped = letter == '\\' && !is_escaped;
+    }
+    found
 }
 
 /// How many bytes at the start of `text` must stay on one line even though they contain spaces.

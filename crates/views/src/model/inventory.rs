@@ -36,6 +36,9 @@ impl ReviewProblem {
 /// The flag of a stopped use that nobody is known to have switched off.
 pub(crate) const MAY_BE_RUNNING: &str = "may still be running";
 
+/// The flag of a use that has stopped although nobody meant it to.
+pub(crate) const DOWN: &str = "down";
+
 /// A model or an agent, or one of its uses.
 #[derive(Debug, Clone)]
 pub struct System<'a> {
@@ -59,6 +62,10 @@ pub struct System<'a> {
     pub review_problem: Option<ReviewProblem>,
     /// Whether it is stopped, but nobody is known to have switched it off.
     pub may_be_running: bool,
+    /// Whether this installation has an outage of it.
+    pub is_down: bool,
+    /// Those of its grants on which this installation depends.
+    pub in_use: Vec<GrantId>,
 }
 
 impl<'a> System<'a> {
@@ -75,6 +82,8 @@ impl<'a> System<'a> {
             is_one_of_several: false,
             review_problem: None,
             may_be_running: false,
+            is_down: false,
+            in_use: Vec::new(),
         }
     }
 
@@ -149,6 +158,7 @@ impl<'a> System<'a> {
         let running = self.may_be_running.then_some(MAY_BE_RUNNING);
         running
             .into_iter()
+            .chain(self.is_down.then_some(DOWN))
             .chain(self.review_problem.map(ReviewProblem::name))
     }
 

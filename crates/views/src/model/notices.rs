@@ -170,12 +170,7 @@ pub struct Notice {
     /// Whether it is about an expiry that leaves little time to propose a renewal.
     #[serde(skip)]
     pub is_last_call: bool,
-    /// Whether it is about the end of a grant whose place later files could take.
-    #[serde(skip)]
-    pub is_older_version: bool,
-    /// The grants with the same limits for other files, which are still allowed at its grant's end.
-    #[serde(skip)]
-    pub other_versions: Vec<GrantId>,
+
     /// The members whom it concerns, if not all.
     #[serde(skip)]
     pub(crate) audience: Option<Vec<NodeId>>,
@@ -243,8 +238,7 @@ impl Notice {
             section: topic.section(),
             disputed_for: Vec::new(),
             is_last_call: false,
-            is_older_version: false,
-            other_versions: Vec::new(),
+
             audience: None,
             since: at,
         }

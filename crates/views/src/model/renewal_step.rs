@@ -66,8 +66,8 @@ fn open_votes<'a>(
     grant: &'a Grant,
     now: Timestamp,
 ) -> impl Iterator<Item = &'a ProposalState> {
-    let votes = state.proposals.about(grant.terms.subject.as_str());
-    votes.filter(move |vote| vote.ended.is_none() && !is_dormant(state, vote, now))
+    let votes = state.proposals.open_about(grant.terms.subject.as_str());
+    votes.filter(move |vote| !is_dormant(state, vote, now))
 }
 
 fn replaces(vote: &ProposalState, id: GrantId) -> bool {
@@ -75,7 +75,8 @@ fn replaces(vote: &ProposalState, id: GrantId) -> bool {
     granted.is_some_and(|(_, terms)| terms.replaces.contains(&id))
 }
 
-fn replacement(state: &State, id: GrantId, now: Timestamp) -> Option<ProposalId> {
+/// The open vote that would replace a grant.
+pub(crate) fn replacement(state: &State, id: GrantId, now: Timestamp) -> Option<ProposalId> {
     let mut votes = open_votes(state, state.grants.get(id)?, now);
     Some(votes.find(|vote| replaces(vote, id))?.id)
 }

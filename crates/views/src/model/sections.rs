@@ -33,8 +33,12 @@ pub enum Section {
     /// The ends of grants that are not in use here.
     OtherVersions,
     LeftByLift,
+    /// The reader's own proposals that too many members reject.
+    Outvoted,
     Unjudged,
     Decided,
+    /// Routine work on this installation, which must not stand above an incident.
+    Upkeep,
 }
 
 impl Section {
@@ -51,6 +55,8 @@ impl Section {
             Self::ProposeAgain => Topic::ProposeAgain.heading(),
             Self::OtherVersions => "Other versions, not seen running here",
             Self::LeftByLift => "Still open after a lift",
+            Self::Outvoted => "Your proposal is outvoted",
+            Self::Upkeep => "Upkeep",
             Self::Unjudged => "Unjudged calls",
             Self::Decided => Topic::Decided.heading(),
         }

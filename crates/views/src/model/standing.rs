@@ -95,6 +95,15 @@ pub(crate) fn live_grants(
         .collect()
 }
 
+/// Whether the group's decisions leave a grant in force. A frozen or blocked grant still has to be renewed and reviewed.
+pub fn is_approved(standing: &GrantStanding) -> bool {
+    !standing.is_over()
+        && matches!(
+            standing.decision,
+            CheckReason::Granted | CheckReason::Frozen
+        )
+}
+
 /// The earliest cause that ended a grant or one of its parents. If an expiry and a revocation coincide, the expiry
 /// wins.
 pub(crate) fn ending(standing: &GrantStanding) -> Option<&DenialCause> {

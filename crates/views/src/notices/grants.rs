@@ -3,33 +3,54 @@
 use std::collections::BTreeSet;
 
 use super::Notifier;
+use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::links::LinkStyle;
 use crate::model::inventory::Status;
-use crate::model::notices::{NEWS, Notice, Topic};
+use crate::model::notices::{NEWS, Notice, Remedy, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::register::keeps_terms;
 use crate::model::renewal::is_half_over;
 use crate::model::renewal_step::RenewalStep;
 use crate::model::review::{self, has_failed, is_review};
 use crate::model::sections::Urgency;
-use crate::model::standing::{ending, live_grants};
+use crate::model::standing::{ending, is_approved, live_grants};
 use crate::model::timeline::Event;
+use crate::model::versions::Version;
 use crate::wording::advice::{Advice, last_day_to_renew};
 use crate::wording::consequences::covers;
 use crate::wording::words::capitalized;
-use althing::plan::has_later_release;
+
 use althing::rules::ended_grant::EndedGrant;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Grant, GrantId, GrantKind, Subject, Timestamp};
+use althing::{Grant, GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
 /// The longest gap between two monthly meetings.
 const MEETING: Seconds = Seconds::days(35);
 
 /// How long members have left to propose a renewal when they get the last reminder.
 const LAST_CALL: Seconds = Seconds::days(3);
+
+impl Remedy {
+    /// The form that renews a grant, or the vote that already would.
+    pub fn renewal(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
+        match RenewalStep::of(state, id, state.at) {
+            Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) => Self::vote(vote),
+            _ => Self {
+                label: "Propose renewal",
+                link: ProposalForm::renewal(state, id, grant).link(),
+            },
+        }
+    }
+
+    pub fn vote(id: ProposalId) -> Self {
+        Self {
+            label: "Go to the vote",
+            link: LinkStyle::Paths.proposal(id),
+        }
+    }
+}
 
 impl Notifier<'_> {
     /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
@@ -135,18 +156,30 @@ impl Notifier<'_> {
                 .get(*other)
                 .is_none_or(|other| self.share_a_use(event.proposal, other))
         };
-        let allowed = Vec::from_iter(self.approved(subject, event.at).filter(is_same_use));
-        let remaining = Vec::from_iter(allowed.iter().filter_map(|id| self.timeline.grant(*id)));
-        let takes_its_place = |other: &&Grant| {
-            other.kind == grant.kind && covers(&other.terms.scope, &grant.terms.scope)
+        let remains = |other: &GrantId| {
+            self.standings
+                .grant(*other, event.at)
+                .is_some_and(|it| is_approved(&it))
+                && is_same_use(other)
         };
+        let takes_its_place = |id: &GrantId| {
+            let other = self.timeline.grant(*id);
+            other.is_some_and(|other| {
+                other.kind == grant.kind && covers(&other.terms.scope, &grant.terms.scope)
+            }) && remains(id)
+        };
+        let candidates = self.future_versions.candidates_to_cover(&grant.terms);
         // A delegation ends with its own parent, whatever other grants that agent has.
-        if remaining.iter().any(takes_its_place) && !self.timeline.has_delegations(id) {
+        if candidates.iter().any(takes_its_place) && !self.timeline.has_delegations(id) {
             return None;
         }
 
         let noun = self.names.grant_noun();
-        let extent = if remaining.is_empty() {
+        let is_only_one = !Version::of(&grant.terms.scope).is_stated()
+            && !self
+                .approved(subject, event.at)
+                .any(|other| is_same_use(&other));
+        let extent = if is_only_one {
             format!("its {noun}")
         } else {
             format!(
@@ -183,35 +216,15 @@ impl Notifier<'_> {
             }
         }
 
-        notice.is_older_version =
-            !allowed.is_empty() && has_later_release(self.timeline.future(), id, &allowed);
-        let limits = grant.terms.scope.without_version();
-        notice.other_versions = allowed;
-        notice.other_versions.retain(|other| {
-            let scope = self.timeline.grant(*other).map(|it| &it.terms.scope);
-            scope.is_some_and(|it| *it != grant.terms.scope && it.without_version() == limits)
-        });
-
         if event.is_past || !self.timeline.has_delegations(id) {
-            self.offer_renewal(&mut notice, grant);
-        } else if let Some(advice) = Advice::to_continue(self.state, id, self.now) {
+            notice.remedies.push(Remedy::renewal(self.state, id, grant));
+        } else if self.names.is_for_board() {
             // A page's form always replaces the grant, which would stop its delegates.
+            notice.detail = "A renewal would stop the agents that act for it. Ask an operator to propose a second approval instead.".to_owned();
+        } else if let Some(advice) = Advice::to_continue(self.state, id, self.now) {
             notice.detail = advice.sentence();
         }
         Some(notice)
-    }
-
-    fn offer_renewal(&self, notice: &mut Notice, grant: &Grant) {
-        let id = notice.proposal_id;
-        match RenewalStep::of(self.state, id, self.now) {
-            Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) => {
-                notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote));
-            }
-            _ => {
-                let renewal = ProposalForm::renewal(self.state, id, grant);
-                notice.offer("Propose renewal", renewal.link());
-            }
-        }
     }
 
     /// The delegations that a recent decision has ended by replacing their parent, and that nothing has followed.
@@ -250,7 +263,7 @@ impl Notifier<'_> {
                     "The {} that it was delegated from has been replaced.",
                     self.names.grant_noun()
                 );
-                self.offer_renewal(&mut notice, grant);
+                notice.remedies.push(Remedy::renewal(self.state, id, grant));
                 notices.push(notice);
             }
         }
@@ -260,8 +273,15 @@ impl Notifier<'_> {
     /// Whether it is too early to ask for a renewal, so that a board isn't asked to renew a short approval that it has
     /// just given. Systems without a description keep the whole lead time, because programs read their notices.
     fn is_too_early(&self, id: GrantId, subject: &Subject) -> bool {
-        let mut described = self.state.proposals.described_about(subject.as_str());
-        described.next().is_some() && !is_half_over(self.state, id, self.now)
+        let mut known = self.described.borrow_mut();
+        let is_described = known.entry(subject.clone()).or_insert_with(|| {
+            self.state
+                .proposals
+                .described_about(subject.as_str())
+                .next()
+                .is_some()
+        });
+        *is_described && !is_half_over(self.state, id, self.now)
     }
 
     fn renewal_advice(&self, expiry: &Event<'_>) -> String {
@@ -332,15 +352,13 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// The subject's grants that the group's decisions leave in force at `at`. Frozen and blocked grants are included,
-    /// because they still have to be renewed and reviewed.
+    /// The subject's grants that [are approved](is_approved) at `at`.
     pub(super) fn approved(
         &self,
         subject: &Subject,
         at: Timestamp,
     ) -> impl Iterator<Item = GrantId> {
         let live = live_grants(&self.standings, subject, at).into_iter();
-        live.filter(|grant| matches!(grant.decision, CheckReason::Granted | CheckReason::Frozen))
-            .map(|grant| grant.id)
+        live.filter(is_approved).map(|grant| grant.id)
     }
 }

@@ -36,7 +36,7 @@ impl Notifier<'_> {
     }
 
     /// Whether what a vote asks for has come about anyway, or has been proposed again.
-    fn has_lost_its_purpose(&self, vote: &ProposalState) -> bool {
+    pub(super) fn has_lost_its_purpose(&self, vote: &ProposalState) -> bool {
         let state = self.state;
         let action = &vote.content.action;
         let is_done = matches!(

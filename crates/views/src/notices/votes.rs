@@ -12,6 +12,7 @@ use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::NodeId;
 use althing::authorization::VoteBrief;
+use althing::plan::dormant::is_abandoned;
 use althing::plan::outgrown;
 use althing::plan::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
@@ -99,6 +100,23 @@ impl Notifier<'_> {
             notice.audience = Some(vec![content.proposer]);
         }
         notice
+    }
+
+    /// A rejected vote stays open until its deadline, so no list of decisions tells its proposer before then.
+    pub(super) fn outvoted(&self, event: &Event<'_>) -> Option<Notice> {
+        let vote = event.proposal;
+        if !VoteState::of(self.state, vote).is_rejected()
+            || self.state.tally(vote).reject == 0
+            || is_abandoned(self.state, vote)
+            || self.awaits_correction(vote)
+            || self.has_lost_its_purpose(vote)
+        {
+            return None;
+        }
+        let mut notice = self.about_vote(event);
+        notice.section = Section::Outvoted;
+        notice.urgency = Urgency::Information;
+        Some(notice)
     }
 
     /// Whether a lost vote is on a use that goes on running until the vote is corrected.

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
-use super::board::switch_off;
+use super::board::{interruption, switch_off};
 use super::card::Card;
 use super::icons::Icon;
 use crate::SettledState;
@@ -74,7 +74,7 @@ impl Today<'_> {
                 Section::Disputed | Section::YourVotes | Section::ProposeAgain => {
                     own_votes.push(self.votes(list))
                 }
-                Section::LeftByLift => information.push(self.votes(list)),
+                Section::LeftByLift | Section::Outvoted => information.push(self.votes(list)),
                 Section::OtherVersions => information.push(self.other_versions(list)),
                 _ => tasks.extend(&list.items),
             }
@@ -107,7 +107,7 @@ impl Today<'_> {
                 aside aria-label="The last 30 days" {
                     (self.unauthorized())
                     (self.unjudged())
-                    (super::today::refused(self.state, self.refused))
+                    (super::today::refused(self.names, self.refused))
                     (self.decided())
                     p.foot {
                         a.link href="/calendar.ics" { "Calendar" }
@@ -318,18 +318,30 @@ fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
 }
 
 /// An alert that only this server knows about, such as a ballot that the host left out.
-pub struct LocalAlert {
-    pub sentence: String,
-    pub urgency: Urgency,
-    pub remedies: Vec<Remedy>,
+pub enum LocalAlert {
+    /// Work that is down or about to stop.
+    Interruption(Box<Notice>),
+    Other(String, Urgency),
 }
 
-pub fn local_alerts(alerts: impl ExactSizeIterator<Item = LocalAlert>) -> Markup {
+/// Each alert comes with what an operator needs to know, such as machines and commands. That is folded away.
+pub fn local_alerts(
+    names: &Names<'_>,
+    alerts: impl ExactSizeIterator<Item = (LocalAlert, Option<String>)>,
+) -> Markup {
     let more = alerts.len().saturating_sub(ALARMS);
     html! {
-        @for alert in alerts.take(ALARMS) {
-            @let tone = if alert.urgency == Urgency::Alarm { "bad" } else { "open" };
-            div class={ "notice local " (tone) } { p { (escaped(&alert.sentence)) } (remedies(&alert.remedies)) }
+        @for (alert, details) in alerts.take(ALARMS) {
+            @let details = html! {
+                @if let Some(details) = details { details.operator { summary { "For the operator" } p { (escaped(&details)) } } }
+            };
+            @match alert {
+                LocalAlert::Interruption(notice) => (parts::alerts(&interruption::row(names, &notice, &details))),
+                LocalAlert::Other(sentence, urgency) => {
+                    @let tone = if urgency == Urgency::Alarm { "bad" } else { "open" };
+                    div class={ "notice local " (tone) } { p { (escaped(&sentence)) } (details) }
+                }
+            }
         }
         @if more > 0 { p { "And " (more) " more." } }
     }

@@ -8,11 +8,12 @@ use super::links::{LinkStyle, NavItem, grant_anchor};
 use super::parts;
 use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
+use crate::model::standing::ARTIFACT;
 use crate::proposals::ProposalView;
 use crate::why::{GrantOrigin, WhyView};
 use althing::rules::grants::CheckReason;
 use althing::values::scope::{ScopeDimension, ScopeKey};
-use althing::{GrantId, GrantKind, Timestamp};
+use althing::{GrantId, GrantKind, Scope, Subject, Timestamp};
 
 /// Grants as of `at`, and where each comes from.
 #[must_use]
@@ -71,29 +72,35 @@ pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
             }
         } }
     };
-    question_form(&subject, why, given, &html! {})
+    let origins = why.into_iter().flat_map(|why| why.grants.iter().rev());
+    let grants = origins.flat_map(|it| it.parents.iter().chain([&it.grant]));
+    question_form(
+        &subject,
+        &Vec::from_iter(grants.map(|it| &it.terms.scope)),
+        given,
+        &html! {},
+    )
 }
 
 /// Like [`question`], but for the subject's own page: the subject is fixed, and the reader can choose a day.
-#[doc(hidden)]
-#[must_use]
-pub fn question_about(why: &WhyView, given: &[String], day: &str) -> Markup {
+pub(super) fn question_about(
+    kind: GrantKind,
+    subject: &Subject,
+    scopes: &[&Scope],
+    given: &[String],
+    day: &str,
+) -> Markup {
     let subject = html! {
-        input type="hidden" name="subject" value=(why.check.subject);
-        input type="hidden" name="kind" value=(why.check.kind);
+        input type="hidden" name="subject" value=(subject);
+        input type="hidden" name="kind" value=(kind);
     };
     let day = html! { label { "On " input type="date" name="on" value=(day); } };
-    question_form(&subject, Some(why), given, &day)
+    question_form(&subject, scopes, given, &day)
 }
 
-fn question_form(
-    subject: &Markup,
-    why: Option<&WhyView>,
-    given: &[String],
-    more: &Markup,
-) -> Markup {
+fn question_form(subject: &Markup, scopes: &[&Scope], given: &[String], more: &Markup) -> Markup {
     let action = LinkStyle::Paths.place(NavItem::Authorizations);
-    let choices = why.map(choices).unwrap_or_default();
+    let choices = choices(scopes);
     let is_choice = |pair: &&String| choices.values().any(|pairs| pairs.contains(*pair));
     let others = given.iter().filter(|pair| !is_choice(pair));
     let others = others.map(String::as_str).chain([""]);
@@ -120,15 +127,24 @@ fn question_form(
     }
 }
 
-/// The context keys in a subject's grants, each with its values as `KEY=VALUE`.
-fn choices(why: &WhyView) -> BTreeMap<&ScopeKey, BTreeSet<String>> {
+/// The context keys in these scopes, each with its values as `KEY=VALUE`. Only the first digests are offered, and no
+/// layouts.
+fn choices<'a>(scopes: &[&'a Scope]) -> BTreeMap<&'a ScopeKey, BTreeSet<String>> {
+    const DIGESTS: usize = 20;
+
     let mut choices = BTreeMap::<_, BTreeSet<String>>::new();
-    let grants = why.grants.iter();
-    let grants = grants.flat_map(|it| it.parents.iter().chain([&it.grant]));
-    for (key, dimension) in grants.flat_map(|it| it.terms.scope.dimensions()) {
-        if let ScopeDimension::Values(values) = dimension {
-            let pairs = values.iter().map(|value| format!("{key}={value}"));
-            choices.entry(key).or_default().extend(pairs);
+    for scope in scopes {
+        for (key, dimension) in scope.dimensions() {
+            if !matches!(dimension, ScopeDimension::Values(_)) {
+                continue;
+            }
+            let pairs = choices.entry(key).or_default();
+            let values = match key.as_str() {
+                ARTIFACT if pairs.len() >= DIGESTS => continue,
+                ARTIFACT => scope.artifact_digests(),
+                key => scope.values_of(key),
+            };
+            pairs.extend(values.into_iter().map(|value| format!("{key}={value}")));
         }
     }
     choices

@@ -59,7 +59,12 @@ impl<'a> BallotForm<'a> {
             voter: signer.map(|signer| signer.node),
             if_rejected: vote
                 .and_then(|vote| {
-                    consequences::of_rejecting(state, &Names::of(state), vote, state.at)
+                    consequences::of_rejecting(
+                        state,
+                        &Names::of(state).for_people(),
+                        vote,
+                        state.at,
+                    )
                 })
                 .unwrap_or_default(),
         })

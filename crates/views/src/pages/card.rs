@@ -114,7 +114,7 @@ impl Card {
         let model_files = ProposedFiles::of(state, action, &proposal.content.parameters).files;
         let file_changes = model_files
             .iter()
-            .map(|model| (model.digest, changes(state, action, Some(proposal), model)));
+            .map(|model| (model.digest, changes(names, action, Some(proposal), model)));
         let file_changes = file_changes
             .filter_map(|(digest, changes)| Some((digest, changes?)))
             .collect();

@@ -210,6 +210,7 @@ fn describe_with(
     let mut preview = state.preview(&draft.action);
 
     let mut names = Names::of(state)
+        .for_people()
         .with_people(known.people())
         .with_software(known.may_have_software());
     let facts = SystemFacts::of(&draft.parameters);

@@ -18,6 +18,7 @@ use crate::uses::{ChartDay, by_reason, date, denied_of, sum};
 use crate::wording::integrity::Integrity;
 use crate::wording::members;
 use crate::wording::names::Names;
+use crate::wording::versions::revoked_version;
 use crate::wording::{endings, owners, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
@@ -302,12 +303,15 @@ impl Report<'_> {
                 _ => continue,
             };
 
+            let revoked = revoked_version(self.authorizer.state(), action);
             let undoes = |later: &Action| match (later, later.grants()) {
                 (Action::LiftFreeze { target: lifted }, _) => {
                     action.revokes().is_none() && *lifted == target
                 }
                 (_, Some((_, terms))) => {
-                    action.revokes().is_some() && target.covers(&terms.subject)
+                    action.revokes().is_some()
+                        && target.covers(&terms.subject)
+                        && revoked.is_none_or(|(_, grant)| grant.terms.scope.overlaps(&terms.scope))
                 }
                 _ => false,
             };
@@ -321,6 +325,9 @@ impl Report<'_> {
                 tr {
                     th scope="row" {
                         @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.vote(proposal))) }
+                        @if let Some((id, grant)) = revoked {
+                            small { "only " (said(&self.names.extent(id, &grant.terms.scope))) }
+                        }
                         small { (cause) }
                         // Receipts and logs refer to the system by this identifier.
                         details.terms { summary { "Identifier" } small { (target) } }

@@ -12,9 +12,10 @@ use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
 use crate::model::notices::Notice;
 use crate::model::outcome::Outcome;
-use crate::model::standing::{KINDS, charted, live_grants, stood};
+use crate::model::standing::{KINDS, Status, charted, covers, live_grants, stood};
 use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::model::versions::{Row, Version, Versions};
 use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
 use crate::text::{calendar_distance, escaped, shortened};
@@ -39,13 +40,19 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
         Some(_) => names.vote(event.proposal),
         None => "everything".to_owned(),
     };
+    let version = match action.grants() {
+        Some((_, terms)) if Version::of(&terms.scope).is_stated() => {
+            format!(", {}", names.scope(terms))
+        }
+        _ => String::new(),
+    };
     match event.kind {
         EventKind::VoteEnds(_) => {
             let effect = words::effect(timeline.state, names, event.proposal);
             format!("Vote closes: {effect}")
         }
-        EventKind::GrantStarts => format!("Approval begins: {name}"),
-        EventKind::GrantExpires => format!("Approval ends: {name}"),
+        EventKind::GrantStarts => format!("Approval begins: {name}{version}"),
+        EventKind::GrantExpires => format!("Approval ends: {name}{version}"),
         EventKind::FreezeEnds => format!("Freeze ends: {name}"),
         EventKind::ReviewDue if timeline.is_overdue(event) => format!("Review overdue: {name}"),
         EventKind::ReviewDue => format!("Review due: {name}"),
@@ -146,9 +153,9 @@ impl<'a> Story<'a> {
 
     /// The system's alarms, such as freezes and failed reviews.
     pub fn alarms(&self) -> Vec<Notice> {
-        let mut alarms = self
-            .timeline
-            .notices_about(self.names, &self.events, self.only.as_ref());
+        let mut alarms =
+            self.timeline
+                .notices_about(self.names, &self.events, self.only.as_ref(), None);
         alarms.retain(|notice| {
             notice.topic.is_alarm()
                 && notice
@@ -157,6 +164,21 @@ impl<'a> Story<'a> {
                     .is_none_or(|other| other == self.subject)
         });
         alarms
+    }
+
+    /// One approved grant settles this, and it is usually the latest, so hundreds of releases need not all be read.
+    fn standing_at(&self, standings: &Standings<'_>, at: Timestamp) -> DayStanding {
+        let grants = &self.state.grants;
+        for kind in GrantKind::ALL {
+            let ids = grants.of(*kind, self.subject);
+            let issued =
+                ids.partition_point(|id| grants.get(*id).is_some_and(|it| it.granted_at <= at));
+            let latest = ids[..issued].iter().rfind(|id| self.is_own(**id));
+            if charted(latest.and_then(|id| standings.grant(*id, at))) == DayStanding::Authorized {
+                return DayStanding::Authorized;
+            }
+        }
+        charted(self.live_grants(standings, at))
     }
 
     /// The standings just before and after an event, if they differ.
@@ -170,8 +192,7 @@ impl<'a> Story<'a> {
         }
 
         let just_before = Timestamp::from_micros(event.at.as_micros().checked_sub(1)?)?;
-        let [before, after] =
-            [just_before, event.at].map(|at| charted(self.live_grants(standings, at)));
+        let [before, after] = [just_before, event.at].map(|at| self.standing_at(standings, at));
         (before != after).then_some([before, after])
     }
 
@@ -207,15 +228,38 @@ impl<'a> Story<'a> {
         })
     }
 
-    /// Says when the system will next start or stop.
-    pub fn next_change(&self) -> Markup {
+    /// Says when the system will next start or stop. If it has versions, a stop is that of the version in use.
+    pub fn next_change(&self, versions: &Versions<'_>) -> Markup {
         let mut grants = KINDS
             .map(|kind| self.here.grant_ids(kind, self.subject))
             .concat();
         grants.retain(|id| self.is_own(*id));
-        let next = self
-            .here
-            .next_change(&grants, self.state.at.max(self.state.now));
+        let now = self.state.at.max(self.state.now);
+
+        let is_allowed = versions.live().any(|row| row.status() == Status::Approved);
+        if versions.exist() && is_allowed {
+            let end_of = |row: &Row<'_>| {
+                let mut covering = grants.clone();
+                covering.retain(|id| {
+                    self.timeline
+                        .grant(*id)
+                        .is_some_and(|it| covers(&it.terms.scope, &row.grant.terms.scope))
+                });
+                self.here
+                    .next_change(&covering, now)
+                    .filter(|change| !change.allows)
+            };
+            let in_use = Vec::from_iter(versions.live().filter(|row| row.is_in_use()));
+            let end = in_use.iter().filter_map(|row| Some(end_of(row)?.at)).min();
+            let which = if in_use.len() > 1 { "a" } else { "the" };
+            return html! {
+                @if let Some(at) = end {
+                    p.intro { "Unless someone acts, " (which) " version that is in use here stops on " (parts::utc(at)) "." }
+                }
+            };
+        }
+
+        let next = self.here.next_change(&grants, now);
 
         html! {
             @if let Some(change) = next {
@@ -272,8 +316,12 @@ impl<'a> Story<'a> {
     }
 
     /// What will happen unless someone acts, the next event first.
-    pub fn future(&self) -> Markup {
-        let events = Vec::from_iter(self.events.iter().filter(|event| !event.is_past));
+    pub fn future(&self, is_shown: impl Fn(&Event<'_>) -> bool) -> Markup {
+        let events = Vec::from_iter(
+            self.events
+                .iter()
+                .filter(|event| !event.is_past && is_shown(event)),
+        );
         html! {
             @if !events.is_empty() {
                 div.label { h3 { "Unless someone acts" } }
@@ -282,14 +330,13 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// The past events, latest first, below a `figure`. The `link` is shown next to the heading.
-    pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
+    /// The past events, latest first, below a `figure`.
+    pub fn history(&self, figure: &Markup) -> Markup {
         let mut events = Vec::from_iter(self.events.iter().filter(|event| event.is_past));
         // A corrected vote is listed before its correction, even if it closed later or has the same timestamp.
         events.sort_by_cached_key(|event| (self.date(event), event.at == self.date(event)));
         events.reverse();
         html! {
-            div.label { h3 { (heading) } (link) }
             div.cards {
                 (figure)
                 @if events.is_empty() { p.soft { "The group has decided nothing about it." } }

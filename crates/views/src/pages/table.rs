@@ -97,7 +97,7 @@ pub fn status(status: Status) -> Markup {
 /// A row's status, and what needs attention: "Revoked, may still be running".
 pub(crate) fn statuses(system: &System<'_>) -> Markup {
     let (tone, icon) = match system.review_problem {
-        _ if system.may_be_running => ("bad", Icon::Warning),
+        _ if system.may_be_running || system.is_down => ("bad", Icon::Warning),
         Some(ReviewProblem::Failed) => ("bad", Icon::Warning),
         Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
         _ => look(system.status),
@@ -156,7 +156,7 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
                 (statuses(system))
                 @for grant in system.live(state) {
                     small {
-                        " " (text(&words::extent(&grant.terms.scope, has_conditions(conditions))))
+                        " " (text(&words::extent(&grant.terms.scope, has_conditions(conditions)))) (said(&names.introduced(&grant.terms)))
                         @match end_of(state, grant) { Some(end) => { ", until " (parts::day(end)) }, None => ", no end date" }
                     }
                 }

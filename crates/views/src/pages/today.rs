@@ -4,12 +4,14 @@ use maud::{Markup, html};
 
 use super::links::{LinkStyle, NavItem};
 use super::{parts, uses};
-use crate::model::refusals::Refusal;
+use crate::forms::ProposalForm;
+use crate::model::refusals::{Refusal, Remedy};
 use crate::model::sections::Section;
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use crate::text::{distance, escaped};
-use crate::wording::{refusals, words};
-use althing::{State, Timestamp};
+use crate::wording::names::Names;
+use crate::wording::refusals;
+use althing::{GrantKind, Timestamp};
 
 /// The maximum number of items in a section. A link leads to the page that lists them all.
 const MOST: usize = 20;
@@ -29,24 +31,39 @@ pub fn page(status: &StatusView, links: LinkStyle) -> Markup {
 }
 
 /// What this installation has refused lately.
-pub(super) fn refused(state: &State, all: &[Refusal]) -> Markup {
+pub(super) fn refused(names: &Names<'_>, all: &[Refusal]) -> Markup {
     html! {
         @if !all.is_empty() {
             h3.label { (refusals::heading()) }
             ul.cards #refused {
                 @for refusal in all {
                     li {
-                        p { strong { (refusals::request(state, refusal)) } }
+                        p { strong { (refusals::request(names.state(), refusal)) } }
                         small {
                             (refusals::how_often(refusal)) ", last on " (parts::utc(refusal.last_at)) ". "
-                            (refusals::remarks(state, refusal, words::moment).join(" "))
+                            (escaped(&refusals::remarks(names, refusal).join(" ")))
                         }
-                        @if let Some(command) = refusals::command(state, refusal) { p { code { (command) } } }
+                        (remedy(refusal))
                     }
                 }
             }
         }
     }
+}
+
+fn remedy(refusal: &Refusal) -> Markup {
+    let (label, link) = match &refusal.remedy {
+        Remedy::Vote(id) => ("Go to the vote", LinkStyle::Paths.proposal(*id)),
+        Remedy::Propose(limits) => {
+            let form = ProposalForm::allow(GrantKind::Model, &refusal.subject);
+            (
+                "Propose to allow it",
+                form.and("scope", limits.join("\n")).link(),
+            )
+        }
+        _ => return Markup::default(),
+    };
+    html! { p { a.link href=(link) { (label) } } }
 }
 
 fn list(section: &StatusSection, now: Timestamp, links: LinkStyle) -> Markup {

@@ -1,16 +1,24 @@
 //! A plan as a member reads it before signing.
 
+use std::collections::BTreeSet;
+
+use textwrap::core::display_width;
+
 use super::files::first_files;
-use super::{Detail, changes, effect, effect_of, quotes};
+use super::{Detail, changes, named_effect, named_effect_of, quotes};
 use crate::layout::{self, Column, Table, Text, bold, dim, escaped, green, red, yellow};
 use crate::model::voters::would_pass;
 use crate::wording::afterwards::Afterwards;
+use crate::wording::consequences::speaking_against;
 use crate::wording::names::{Names, with_token};
 use crate::wording::objections::earlier_objections;
-use crate::wording::plan::{WordedPlan, other_vote, vote_of};
+use crate::wording::plan::{WordedPlan, vote_of};
+use crate::wording::warnings::Concern;
+use crate::wording::words::capitalized;
 use althing::authorization::VoteBrief;
-use althing::plan::{Plan, PlanStep, Prospect, Purpose, StatementDraft, Wish};
-use althing::{Decision, State};
+use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft, Wish};
+use althing::rules::state::ProposalState;
+use althing::{Decision, ProposalId, State};
 
 /// Whether a plan says how many approvals its vote would still need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,36 +29,66 @@ pub enum Needs {
     LeftToResult,
 }
 
-/// Shows what will be signed, who proposed it, the files, the changes and finally the warnings.
+/// Shows what will be signed, who proposed it, the files, the changes, the warnings and the other votes that matter.
 pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text {
-    let worded = WordedPlan::of(plan, state, names);
+    let mut worded = WordedPlan::of(plan, state, names);
     let mut text = Text::new();
     for step in &plan.steps {
         text.append(signed(plan, step, state, names));
     }
-    match plan.steps.first() {
-        Some(step) => text.append(first_files(
-            state,
-            &step.action,
-            vote_of(step, state),
-            &plan.model_files,
-        )),
-        None => text.line("It is stopped already."),
-    };
 
+    // Each vote has one place on the screen, so an entry takes the place of its row.
+    let others = other_votes(&worded, state);
+    let has_entry = |id: Option<ProposalId>| others.iter().any(|vote| Some(vote.id) == id);
+    let mut entries = Text::new();
+    for vote in &others {
+        entries.hanging(
+            format!("  {}  ", dim(&layout::id(state, vote.id))),
+            entry(&worded, names, vote),
+        );
+    }
+    worded.afterwards.rows.retain(|row| !has_entry(row.id));
+
+    match plan.steps.first() {
+        Some(step) if is_objection(step) => worded.afterwards = Afterwards::default(),
+        Some(step) => {
+            text.append(first_files(
+                names,
+                &step.action,
+                vote_of(step, state),
+                &plan.model_files,
+            ));
+        }
+        None => {
+            text.line("It is stopped already.");
+        }
+    }
     text.append(outcome(&worded, state, needs));
     for extra in &worded.also_signs {
         text.line(escaped(extra));
     }
-    text.append(other_votes(&worded, state, names));
 
-    for warning in worded.warnings.iter() {
-        text.warning(escaped(&warning.text));
+    // The hints answer the warnings, but not the rules that apply to every proposal.
+    let mut background = Text::new();
+    for warning in worded.warnings.iter().filter(|it| !has_entry(it.vote)) {
+        match warning.concern {
+            Concern::Background => background.warning(escaped(&warning.text)),
+            _ => text.warning(escaped(&warning.text)),
+        };
     }
-    for hint in worded.shown_hints() {
+    for hint in worded.hints_about(None) {
         text.indented(Text::of(escaped(hint)));
     }
+    text.append(background);
+
+    if !entries.is_empty() {
+        text.line("Other open votes:").append(entries);
+    }
     text
+}
+
+fn is_objection(step: &PlanStep) -> bool {
+    matches!(step.decision(), Some(Decision::Reject | Decision::Abstain))
 }
 
 fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
@@ -71,12 +109,13 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
     let action = &step.action;
     let vote = vote_of(step, state);
 
-    let mut terms = Text::of(bold(&effect(state, action, vote, Detail::Full)));
+    let mut terms = Text::of(bold(&named_effect(names, action, vote, Detail::Full)));
     if let Some(brief) = &step.vote {
         terms.append(quotes::debate(names, action.subject(), brief, Detail::Full));
     } else if let Some(StatementDraft::Proposal { content, .. }) = &step.draft {
         terms.append(quotes::case(
             &with_token(&names.person(plan.member), &content.parameters),
+            true,
             quotes::own_title(action.subject(), content.title.as_str()),
             content.description.as_str(),
             Detail::Full,
@@ -89,8 +128,14 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
             terms.quote(&objection, "");
         }
     }
-    for earlier in &step.past {
-        terms.append(quotes::past(names, action, earlier));
+    let warns_of_lift = plan
+        .cautions
+        .iter()
+        .any(|it| matches!(it, Caution::Lifted(_)));
+    if !warns_of_lift {
+        for earlier in speaking_against(state, action, &step.past) {
+            terms.append(quotes::past(names, action, earlier));
+        }
     }
 
     let mut text = Text::of(heading);
@@ -151,13 +196,25 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
 /// approve needs to know beforehand that the vote won't pass.
 fn can_wait_for_result(step: &PlanStep) -> bool {
     let lacks_approvals = matches!(step.prospect, Prospect::NeedsMore { .. });
-    let is_objection = matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
-    step.consequences.is_some() && (lacks_approvals || is_objection)
+
+    step.consequences.is_some() && (lacks_approvals || is_objection(step))
 }
 
 /// What holds after a decision, as a table.
 pub fn afterwards(list: &Afterwards) -> Text {
-    let mut table = Table::new([Column::fixed(""), Column::wrapped(""), Column::wrapped("")]);
+    // A version's name stays beside its digest, as long as that leaves the outcome this much room.
+    const ROOM: usize = 36;
+    let fits = list
+        .rows
+        .iter()
+        .all(|row| display_width(&escaped(&row.what)) + ROOM <= layout::width());
+    let what = if fits {
+        Column::fixed("")
+    } else {
+        Column::wrapped("")
+    };
+
+    let mut table = Table::new([Column::fixed(""), what, Column::wrapped("")]);
     for row in &list.rows {
         let mark = match row.mark {
             Some('+') => green("+"),
@@ -186,40 +243,41 @@ fn tips_the_vote(step: &PlanStep, state: &State) -> bool {
     step.decision() == Some(Decision::Approve) && passes && !passed_before
 }
 
-/// Lists the other open votes that the warnings and the extra signatures mention only by id.
-fn other_votes(worded: &WordedPlan, state: &State, names: &Names<'_>) -> Text {
-    let plan = &worded.plan;
-    let mut ids = Vec::from_iter(plan.cautions.iter().filter_map(other_vote));
-    for extra in &plan.extras {
-        if let (Purpose::FreezeMeanwhile, Some(vote)) = (extra.purpose, &extra.step.vote) {
-            ids.push(vote.proposal);
-        }
-    }
-    for found in plan.steps.iter().flat_map(|step| &step.consequences) {
-        ids.extend(&found.superseded);
-    }
-    ids.sort();
-    ids.dedup();
+/// The other open votes for which a row is not enough: those with a warning or a hint, and stops, which need a reason.
+fn other_votes<'a>(worded: &WordedPlan, state: &'a State) -> Vec<&'a ProposalState> {
+    let warned = BTreeSet::from_iter(worded.warnings.iter().filter_map(|it| it.vote));
+    let open = state.proposals.open().filter(|vote| {
+        warned.contains(&vote.id)
+            || worded.hints_about(Some(vote.id)).next().is_some()
+            || (vote.content.action.grants().is_none()
+                && worded.afterwards.row_of(vote.id).is_some())
+    });
+    open.collect()
+}
 
-    let mut text = Text::new();
-    let votes = ids.into_iter().filter_map(|id| state.proposals.get(id));
-    for vote in votes.filter(|vote| vote.ended.is_none()) {
-        // A row says all about a grant, but not why someone wants a stop.
-        if worded.afterwards.row_of(vote.id).is_some() && !vote.content.action.is_stop() {
-            continue;
-        }
-        if text.is_empty() {
-            text.line("Other open votes:");
-        }
-        let subject = vote.content.action.subject();
-        let mut item = Text::of(effect_of(state, vote, Detail::Brief));
-        item.append(quotes::proposer(
-            names,
-            subject,
-            &VoteBrief::of(vote),
-            Detail::Brief,
-        ));
-        text.hanging(format!("  {}  ", dim(&layout::id(state, vote.id))), item);
+/// Another vote's effect, its proposer's words, and its warnings and commands.
+fn entry(worded: &WordedPlan, names: &Names<'_>, vote: &ProposalState) -> Text {
+    let subject = vote.content.action.subject();
+    let mut text = Text::of(named_effect_of(names, vote, Detail::Brief));
+    text.append(quotes::proposer(
+        names,
+        subject,
+        &VoteBrief::of(vote),
+        Detail::Brief,
+    ));
+
+    if let Some(outlook) = worded
+        .afterwards
+        .row_of(vote.id)
+        .and_then(|row| row.outlook.as_ref())
+    {
+        text.warning(escaped(&capitalized(outlook)) + ".");
+    }
+    for warning in worded.warnings.iter().filter(|it| it.vote == Some(vote.id)) {
+        text.warning(escaped(&warning.text));
+    }
+    for hint in worded.hints_about(Some(vote.id)) {
+        text.indented(Text::of(escaped(hint)));
     }
     text
 }

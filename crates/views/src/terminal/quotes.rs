@@ -32,11 +32,18 @@ pub fn reason(speaker: &str, words: &str, detail: Detail) -> Text {
 }
 
 /// Who proposes something, with its [own title](own_title) and its description.
-pub(super) fn case(proposer: &str, title: Option<&str>, description: &str, detail: Detail) -> Text {
+pub(super) fn case(
+    proposer: &str,
+    is_open: bool,
+    title: Option<&str>,
+    description: &str,
+    detail: Detail,
+) -> Text {
     let has_description = !description.trim().is_empty();
     let mut text = Text::new();
     if let Some(title) = title {
-        text.quote(&format!("{proposer} proposes"), title);
+        let verb = if is_open { "proposes" } else { "proposed" };
+        text.quote(&format!("{proposer} {verb}"), title);
     } else if !has_description {
         text.quote(&format!("proposed by {proposer}"), "");
     }
@@ -55,6 +62,7 @@ pub fn proposer(
 ) -> Text {
     case(
         &names.proposer(vote.proposal, vote.proposer),
+        vote.status == ProposalStatus::Open,
         own_title(subject, vote.title.as_str()),
         vote.description.as_str(),
         detail,
@@ -68,6 +76,7 @@ pub fn byline(proposer: &str, proposal: &Proposal) -> Text {
         Some(title) => reason(&proposer, title, Detail::Full),
         None => case(
             &proposer,
+            false,
             None,
             proposal.description.as_str(),
             Detail::Brief,

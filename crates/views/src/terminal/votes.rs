@@ -1,6 +1,6 @@
 //! An open vote as an item of a status.
 
-use super::{Detail, effect_of, quotes};
+use super::{Detail, named_effect_of, quotes};
 use crate::SettledState;
 use crate::layout::{self, Text, escaped};
 use crate::model::facts::member_name;
@@ -19,14 +19,17 @@ use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalKind, State};
 
 /// What a vote would do, who asked for it, who objects, its warnings, and what it needs from `reader` or others.
+///
+/// `stopped_work` says what the vote would stop at this installation.
 pub fn open_vote(
     state: &SettledState<'_>,
     names: &Names<'_>,
     vote: &ProposalState,
     reader: Option<NodeId>,
+    stopped_work: Text,
 ) -> Text {
     let action = &vote.content.action;
-    let mut text = Text::of(effect_of(state, vote, Detail::Brief));
+    let mut text = Text::of(named_effect_of(names, vote, Detail::Brief));
     let details = details_of_effect(state, names, vote);
     if !details.is_empty() {
         text.line(escaped(details.trim_start()));
@@ -43,7 +46,15 @@ pub fn open_vote(
     }
 
     let list = Warnings::of_vote(state, names, vote);
-    text.append(warnings(state, names, action, list.important()));
+    let replaces_one = action
+        .grants()
+        .is_some_and(|(_, terms)| terms.replaces.len() == 1);
+    let has_outage = replaces_one && !stopped_work.is_empty();
+    let shown = list
+        .important()
+        .filter(|it| !(has_outage && it.concern == Concern::Outage));
+    text.append(stopped_work)
+        .append(warnings(state, names, action, shown));
 
     // A stop is urgent, so only a warning that speaks against it keeps the command from the reader.
     let is_doubtful = if action.is_stop() {

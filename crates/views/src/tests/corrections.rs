@@ -91,7 +91,7 @@ fn a_corrected_request_takes_the_place_of_the_lost_one() {
     let timeline = Timeline::for_system(&state, &subject);
     let nothing = maud::html! {};
     let story = Story::new(&state, &names, &timeline, &subject, None);
-    let latest_first = story.history("", &nothing, &nothing).0;
+    let latest_first = story.history(&nothing).0;
     assert!(latest_first.find("Passed").unwrap() < latest_first.find("Rejected").unwrap());
     assert!(latest_first.contains("A corrected version took its place"));
 }

@@ -114,8 +114,7 @@ fn a_stop_is_green_only_once_every_member_has_confirmed_it() {
             is_readers_doing: true,
             is_stopping,
             is_unenforced,
-            is_allowed_now: false,
-            leaves_only_other_uses: false,
+            allowed_now: None,
         };
         stop.panel().into_string()
     };
@@ -153,7 +152,7 @@ fn a_stop_is_green_only_once_every_member_has_confirmed_it() {
             &idle,
             Outcome::NothingRunning,
             false,
-            "No process was known",
+            "Nothing was seen running",
         ),
     ] {
         let page = panel(own.clone(), other, is_stopping, false);
@@ -190,7 +189,7 @@ fn a_board_with_only_passkeys_asks_no_member_for_a_confirmation() {
     assert!(lacks_confirmation(&silent, false));
     assert_eq!(
         confirmations(&names, &silent),
-        "stopped at 0 of 1 member; no confirmation from the board's server"
+        "stopped at 0 of 1 member; the stop is not confirmed by the board's server"
     );
     assert!(!lacks_confirmation(&board(Outcome::Stopped, 1), false));
     assert!(lacks_confirmation(&board(Outcome::StillRunning, 1), true));
@@ -201,6 +200,6 @@ fn a_board_with_only_passkeys_asks_no_member_for_a_confirmation() {
     assert!(lacks_confirmation(&two, true));
     assert_eq!(
         confirmations(&names, &two),
-        "no process was known at lab; no confirmation from member-0; cannot confirm with only a passkey or voting key: member-1"
+        "nothing was seen running at lab; the stop is not confirmed by member-0; cannot confirm with only a passkey or voting key: member-1"
     );
 }

@@ -21,6 +21,7 @@ mod status;
 mod system_uses;
 mod timeline;
 mod use_life;
+mod versions;
 
 use althing::rules::statements::Proposal;
 use althing::testing::TestGroup;

@@ -105,7 +105,7 @@ fn a_freeze_warns_says_when_it_has_ended_and_keeps_its_reason() {
     for label in [">Approved<", ">Frozen<", ">Unfrozen<"] {
         assert!(figure.0.contains(label), "{}", figure.0);
     }
-    let history = story.history("History", &Default::default(), &figure).0;
+    let history = story.history(&figure).0;
     assert!(
         history.contains("Misses infants.") && history.contains("Freeze ends: sepsis"),
         "{history}"
@@ -254,7 +254,8 @@ fn an_approval_that_begins_during_a_freeze_stops_nothing() {
     let timeline = Timeline::of(&state);
     let subject = actions::model("sepsis");
     let story = Story::new(&state, &names, &timeline, &subject, None);
-    let text = story.next_change().into_string() + &story.future().into_string();
+    let text = story.next_change(&Default::default()).into_string()
+        + &story.future(|_| true).into_string();
     assert!(
         text.contains("may run from") && !text.contains("must stop"),
         "{text}"
@@ -484,7 +485,7 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
     for weights in [&[two][..], &[]] {
         let warning = told(weights, &[running]);
         assert!(
-            warning.contains("stops at the deciding vote") && warning.contains("do not replace"),
+            warning.contains("stops at the deciding vote") && warning.contains("don't replace"),
             "{warning}"
         );
     }

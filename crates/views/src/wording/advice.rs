@@ -5,7 +5,7 @@ use std::fmt;
 use super::refusals::scope_option;
 use crate::input;
 use crate::layout::{self, shell_word};
-use crate::model::renewal_step::RenewalStep;
+use crate::model::renewal_step::{RenewalStep, replacement};
 use althing::plan::renewal::{delegations, ends_at, longest_parent, term};
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
@@ -29,6 +29,18 @@ impl Advice {
     /// For a text that goes on after the command.
     pub fn sentence(&self) -> String {
         format!("{}: `{}`.", self.lead, self.command)
+    }
+
+    /// How to continue a grant whose replacement would stop its delegates. That happens at the deciding vote, so this
+    /// names no later date.
+    pub(crate) fn instead_of_replacing(state: &State, id: GrantId, now: Timestamp) -> Option<Self> {
+        let name = layout::name(state, &state.grants.get(id)?.terms.subject);
+        let step = match RenewalStep::of(state, id, now)? {
+            RenewalStep::SecondGrant(_) => "add a second grant instead of replacing this one",
+            _ => "do this before its grant is replaced",
+        };
+        let lead = format!("To keep the delegates of {name} running, {step}");
+        Some(Self::new(lead, Self::to_continue(state, id, now)?.command))
     }
 
     /// How to continue a grant that is about to end, or has ended. `None` if the group has revoked it.
@@ -63,6 +75,15 @@ impl Advice {
             RenewalStep::SecondGrant(grant) if delegations(state, grant, now).is_empty() => {
                 Self::new(
                     "To allow it again as it is",
+                    second_grant(state, grant, now)?,
+                )
+            }
+            RenewalStep::SecondGrant(grant) if replacement(state, grant, now).is_some() => {
+                Self::new(
+                    format!(
+                        "To keep the delegates of {} running, reject its open replacement, and add a second grant",
+                        name(grant)?
+                    ),
                     second_grant(state, grant, now)?,
                 )
             }

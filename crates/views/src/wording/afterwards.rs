@@ -4,8 +4,10 @@ use serde::Serialize;
 
 use super::changes;
 use super::names::Names;
+use super::terms::{Detail, named_effect_of};
 use super::words::{self, allows_any_tool};
 use crate::layout;
+use crate::model::versions::{Position, Version};
 use althing::plan::dormant::is_dormant;
 use althing::plan::{Consequences, GrantChange, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
@@ -36,6 +38,28 @@ pub struct AfterwardsRow {
     pub what: String,
     /// What becomes of it.
     pub outcome: String,
+    #[serde(skip)]
+    place: Place,
+    /// The outcome of an open vote that is going to pass, for a place that has its id already.
+    #[serde(skip)]
+    pub(crate) outlook: Option<String>,
+}
+
+/// The order in which people read the rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
+    Version(Position),
+    OtherSubject,
+    OpenVote,
+}
+
+impl Place {
+    fn of(names: &Names<'_>, action: &Action, grant: &GrantChange) -> Self {
+        if !names.is_for_people() || !is_own(action, &grant.terms) {
+            return Self::OtherSubject;
+        }
+        Self::Version(names.version_index().position(&grant.terms, grant.grant))
+    }
 }
 
 impl Afterwards {
@@ -49,17 +73,34 @@ impl Afterwards {
         now: Timestamp,
     ) {
         let state = names.state();
+        let mut extended = None;
+        if names.is_for_people() {
+            extended = changes::extended_grant(found);
+        }
+
         for (index, change) in found.changes.iter().enumerate() {
+            if extended.is_some_and(|old| old.grant == change.grant) {
+                continue;
+            }
             if index >= SHOWN_CHANGES && !is_own(action, &change.terms) {
                 self.omitted += 1;
                 continue;
             }
-            self.rows.push(AfterwardsRow {
+            let mut row = AfterwardsRow {
                 mark: Some(changes::sign(change)),
                 id: change.grant,
                 what: extent(names, action, change.kind, &change.terms, change.grant),
                 outcome: changes::outcome(state, names, action, change, found, decides_now),
-            });
+                place: Place::of(names, action, change),
+                outlook: None,
+            };
+            if let (Some(old), None) = (extended, change.grant)
+                && let Some(end) = changes::last_end(&old.before)
+            {
+                row.id = old.grant;
+                row.outcome += &format!(", instead of {}", names.moment(end));
+            }
+            self.rows.push(row);
         }
 
         let grants = found.unchanged.iter().rev();
@@ -74,12 +115,23 @@ impl Afterwards {
             .into_iter()
             .filter_map(|vote| open_vote(names, action, vote, found, now));
         for row in grants.chain(votes) {
+            // The row of a vote's grant already says what becomes of that vote.
+            if names.is_for_people()
+                && row.mark.is_none()
+                && self.rows.iter().any(|it| it.id == row.id)
+            {
+                continue;
+            }
             let others = self.rows.iter().filter(|row| row.mark.is_none());
             if row.mark.is_none() && others.count() >= SHOWN_OTHERS {
                 self.omitted += 1;
             } else {
                 self.rows.push(row);
             }
+        }
+
+        if names.is_for_people() {
+            self.rows.sort_by_key(|row| row.place);
         }
     }
 
@@ -106,6 +158,13 @@ fn extent(
         } else {
             changes::grant_name(names, kind, terms, id)
         };
+    text += &names.version_tag(terms);
+    if names.is_for_people()
+        && Version::of(&terms.scope).has_files()
+        && names.version_index().introduction(terms).is_none()
+    {
+        text += " (new)";
+    }
     if allows_any_tool(kind, terms) {
         text += ", any tool";
     }
@@ -122,18 +181,23 @@ fn unchanged_grant(
     let id = grant.grant?;
     names.state().grants.get(id)?;
     let start = grant.after.first()?.from;
-    let outcome = if start > found.decided_at {
+    let mut outcome = if start > found.decided_at {
         format!("allowed from {}", names.moment(start))
     } else if grant.denials.is_empty() {
         "stays allowed".to_owned()
     } else {
         "stays approved, but is denied here".to_owned()
     };
+    if names.needs_id(id) {
+        outcome += &format!(" ({} {})", names.grant_noun(), id.short());
+    }
     Some(AfterwardsRow {
         mark: None,
         id: Some(id),
         what: extent(names, action, grant.kind, &grant.terms, Some(id)),
-        outcome: format!("{outcome} ({} {})", names.grant_noun(), id.short()),
+        outcome,
+        place: Place::of(names, action, grant),
+        outlook: None,
     })
 }
 
@@ -148,36 +212,28 @@ fn open_vote(
     let vote = state.proposals.get(forecast.proposal)?;
     let what = match vote.content.action.grants() {
         Some((kind, terms)) => extent(names, action, kind, terms, None),
-        None if names.is_for_terminal() => match vote.content.action.revokes() {
-            Some(_) => "a revocation".to_owned(),
-            None => vote.content.action.kind().to_string(),
-        },
+        None if names.is_for_terminal() => named_effect_of(names, vote, Detail::Brief),
         None => words::effect(state, names, vote),
     };
 
-    let id = vote.id.short();
     let mut grants = found.changes.iter().chain(&found.unchanged);
     let grant = grants.find(|grant| grant.grant == Some(vote.id));
     let start = grant.and_then(|grant| Some(grant.after.first()?.from));
-    let outcome = match (forecast.passes_at, start) {
+    let outcome = |vote: &str| match (forecast.passes_at, start) {
         (Some(at), Some(start)) if start > at.max(found.decided_at) => {
-            format!(
-                "allowed from {}, after the open vote {id} passes",
-                names.moment(start)
-            )
+            format!("allowed from {}, after {vote} passes", names.moment(start))
         }
-        (Some(at), Some(_)) => format!(
-            "allowed {}, when the open vote {id} passes",
-            layout::distance(now, at)
-        ),
-        (Some(at), None) => format!("the open vote {id} passes {}", layout::distance(now, at)),
-        (None, _) if forecast.is_lost => format!("the open vote {id} can't pass as it is"),
-        (None, _) => format!("depends on the open vote {id}"),
+        (Some(at), Some(_)) => format!("allowed {}, when {vote} passes", layout::distance(now, at)),
+        (Some(at), None) => format!("{vote} passes {}", layout::distance(now, at)),
+        (None, _) if forecast.is_lost => format!("{vote} can't pass as it is"),
+        (None, _) => format!("depends on {vote}"),
     };
     Some(AfterwardsRow {
         mark: forecast.passes_at.map(|_| '!'),
         id: Some(vote.id),
         what: what.trim_end_matches('.').to_owned(),
-        outcome,
+        outcome: outcome(&format!("the open vote {}", vote.id.short())),
+        place: Place::OpenVote,
+        outlook: forecast.passes_at.map(|_| outcome("that vote")),
     })
 }

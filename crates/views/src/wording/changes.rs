@@ -4,10 +4,13 @@ use serde_json::{Map, Value};
 
 use super::names::Names;
 use super::reasons::in_quotes;
+use super::versions::revoked_grant;
 use super::words::{self, listed};
-use crate::layout::duration;
+use crate::layout::{self, duration};
 use crate::model::inventory::short_name;
 use crate::model::standing::covers;
+use crate::model::versions::Version;
+use crate::text;
 use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
 use althing::plan::renewal::delegations;
 use althing::plan::{Consequences, GrantChange, only_retires};
@@ -21,7 +24,7 @@ fn allows(periods: &[Period], at: Timestamp) -> bool {
 }
 
 /// The end of the last period; `None` if it has no end, or if there are no periods.
-fn last_end(periods: &[Period]) -> Option<Timestamp> {
+pub(super) fn last_end(periods: &[Period]) -> Option<Timestamp> {
     periods.last()?.until
 }
 
@@ -43,6 +46,18 @@ fn takes_over(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
         && covers(&new.terms.scope, &old.terms.scope)
 }
 
+/// The grant that a decision only extends: it keeps its scope, and gets neither a gap nor an earlier end.
+pub(super) fn extended_grant(found: &Consequences) -> Option<&GrantChange> {
+    let new = found.changes.iter().find(|change| change.grant.is_none())?;
+    found.changes.iter().find(|old| {
+        let is_longer = last_end(&old.before).is_some_and(|end| allows(&new.after, end));
+        old.grant.is_some_and(|id| new.terms.replaces.contains(&id))
+            && old.terms.scope == new.terms.scope
+            && takes_over(new, old, found.decided_at)
+            && is_longer
+    })
+}
+
 pub(super) fn grant_name(
     names: &Names<'_>,
     kind: GrantKind,
@@ -50,7 +65,7 @@ pub(super) fn grant_name(
     id: Option<GrantId>,
 ) -> String {
     if names.is_for_terminal() {
-        return names.terminal_grant(terms);
+        return layout::grant(names.state(), terms);
     }
     let subject = &terms.subject;
     let own = id.or(terms.replaces.first().copied()).filter(|id| {
@@ -135,6 +150,9 @@ pub(super) fn outcome(
             let other =
                 others.find(|it| it.kind == change.kind && takes_over(it, change, decided_at));
             match other.and_then(|other| other.grant) {
+                Some(other) if !names.needs_id(other) => {
+                    format!("one {noun} ends {when}, but another still allows it")
+                }
                 Some(other) => format!(
                     "one {noun} ends {when}, but {} still allows it",
                     other.short()
@@ -213,7 +231,12 @@ pub(super) fn warnings(
     if let Some(code) = &found.failure {
         let when = if found.waits { " at its deadline" } else { "" };
         return vec![format!(
-            "This can no longer be carried out{when}, whatever the votes ({code})."
+            "This can no longer be carried out{when}, whatever the votes ({}).",
+            if names.is_for_people() {
+                text::failure(code)
+            } else {
+                code
+            }
         )];
     }
 
@@ -360,6 +383,11 @@ fn interruption(
         ));
     }
 
+    let place = if old.terms.scope.is_unrestricted() {
+        String::new()
+    } else {
+        format!(" {limits}")
+    };
     let gap = match new.after.first() {
         Some(first) if first.from > at => {
             format!(
@@ -370,8 +398,7 @@ fn interruption(
         _ => String::new(),
     };
     Some(format!(
-        "{system} stops {when} wherever it runs under the {noun} that holds {limits}.{gap} If that is still in \
-         use, do not replace the {noun}."
+        "{system} stops {when} wherever it runs{place}.{gap} To avoid an outage there, don't replace that {noun}."
     ))
 }
 
@@ -446,11 +473,11 @@ fn overlap(
         return None;
     }
 
+    let id = old.grant?;
     Some(format!(
-        "The {} {} stays in force unless this one replaces it. It holds {}.",
-        names.grant_noun(),
-        old.grant?.short(),
-        names.extent(old.grant?, &old.terms.scope)
+        "Unless this one replaces it, {} {} stays in force.",
+        names.grant_that_holds(id),
+        names.extent(id, &old.terms.scope)
     ))
 }
 
@@ -475,8 +502,24 @@ fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option
         None => words::limits(&grant.terms.scope),
     };
     if names.is_for_terminal() || !names.uses(kind, &terms.subject).are_several() {
-        let limits = listed(found.unchanged.iter().map(extent))?;
-        return Some(format!("{system} stays approved {limits}."));
+        let mut others = Vec::from_iter(&found.unchanged);
+        let mut what = system;
+        if let Some((_, revoked)) = revoked_grant(names.state(), action) {
+            let scope = &revoked.terms.scope;
+            let version = Version::of(scope);
+            let is_same = |other: &&GrantChange| {
+                version.is_stated() && Version::of(&other.terms.scope) == version
+            };
+            // A member who reads which version ends expects the other versions to stay, but not that version itself.
+            if names.is_for_terminal() || (names.is_for_people() && version.is_stated()) {
+                others.retain(|other| is_same(other) || other.terms.scope.overlaps(scope));
+                if others.iter().all(is_same) {
+                    "The same version".clone_into(&mut what);
+                }
+            }
+        }
+        let limits = listed(others.into_iter().map(extent))?;
+        return Some(format!("{what} stays approved {limits}."));
     }
 
     let others = found.unchanged.iter().map(|grant| {

@@ -4,18 +4,22 @@ use serde_json::{Map, Value};
 
 use super::names::Names;
 use super::reasons::{REASON_CHARS, in_quotes};
+use super::versions::revoked_version;
 use super::words;
 use crate::layout;
 use crate::model::defeat::correction;
 use crate::model::outcome::Outcome;
 pub(crate) use crate::model::standing::covers;
-use crate::model::standing::end_of;
+use crate::model::standing::{end_of, stood};
 use crate::model::switch_off::{is_in_use, is_running};
+use crate::model::versions::Version;
 use crate::text::plural;
 use althing::authorization::{Standings, VoteBrief};
 use althing::plan::stale::lifted_at;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, Grant, GrantId, ProposalKind, ProposalStatus, State, Timestamp};
+use althing::{
+    Action, Decision, Grant, GrantId, GrantTerms, ProposalKind, ProposalStatus, State, Timestamp,
+};
 
 /// Whether a corrected version of this rejected proposal has passed. If so, the rejection needs no warning.
 pub(super) fn is_corrected(names: &Names<'_>, vote: &VoteBrief) -> bool {
@@ -55,52 +59,98 @@ pub(crate) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
 
 /// Introduces an earlier decision: "The group froze triage on 3 Apr 2027 (3f2a91c0)".
 pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
-    let verb = match (vote.status, vote.kind) {
-        (ProposalStatus::Rejected, _) => "rejected a proposal for".to_owned(),
-        (_, ProposalKind::EmergencyFreeze) => "froze".to_owned(),
-        _ => format!("revoked {} of", names.a_grant()),
-    };
+    let state = names.state();
     let system = match action.subject().unwrap_or_default().as_str() {
         "*" => "everything".to_owned(),
         _ => names.grant(vote.proposal),
     };
-    let (day, id) = (names.day(vote.ends_at), vote.proposal.short());
-    if is_ended_freeze(names.state(), vote) {
-        let freeze = names.state().proposals.get(vote.proposal);
-        let end = match freeze.and_then(|freeze| lifted_at(names.state(), freeze)) {
-            Some(at) => format!("was lifted on {}", names.day(at)),
-            None => "has ended".to_owned(),
+    let when = format!("{} ({})", names.day(vote.ends_at), vote.proposal.short());
+    let past = state.proposals.get(vote.proposal);
+
+    if vote.kind == ProposalKind::EmergencyFreeze {
+        let earlier = format!("An earlier freeze of {system}, from {when},");
+        return match past.and_then(|freeze| lifted_at(state, freeze)) {
+            Some(at) => format!("{earlier} was lifted on {}", names.day(at)),
+            None if past.is_some_and(|freeze| has_run_out(state, freeze)) => {
+                format!("{earlier} has ended")
+            }
+            None => format!("The group froze {system} on {when}"),
         };
-        return format!("An earlier freeze of {system}, from {day} ({id}), {end}");
     }
-    let heading = format!("The group {verb} {system} on {day} ({id})");
-    match is_about_other_files(names.state(), action, vote) {
-        Some(true) => heading + ", for other files",
-        _ => heading,
+
+    let past = past.map(|past| &past.content.action);
+    if vote.status == ProposalStatus::Rejected {
+        return match past.and_then(Action::grants) {
+            Some((_, terms)) if names.is_for_people() && Version::of(&terms.scope).is_stated() => {
+                format!(
+                    "The group rejected a proposal for {system} {} on {when}",
+                    words::limits(&terms.scope)
+                )
+            }
+            _ => format!("The group rejected a proposal for {system} on {when}"),
+        };
+    }
+    match past.and_then(|past| revoked_version(state, past)) {
+        Some((id, grant)) if names.is_for_people() => {
+            format!(
+                "On {when}, the group revoked {system} {}",
+                names.extent(id, &grant.terms.scope)
+            )
+        }
+        _ => format!(
+            "The group revoked {} of {system} on {when}",
+            names.a_grant()
+        ),
     }
 }
 
-/// Whether a rejection or revocation was about none of the files that `action` approves. `None` unless both are about
-/// a single grant.
-fn is_about_other_files(state: &State, action: &Action, vote: &VoteBrief) -> Option<bool> {
-    let past = &state.proposals.get(vote.proposal)?.content.action;
-    let terms = match past.revokes() {
-        Some((_, revoked)) => &state.grants.get(revoked.grant_id?)?.terms,
-        None => past.grants()?.1,
-    };
-    let old = terms.scope.artifact_digests();
-    let new = action.grants()?.1.scope.artifact_digests();
-    Some(!old.is_empty() && !new.is_empty() && old.is_disjoint(&new))
+fn has_run_out(state: &State, freeze: &ProposalState) -> bool {
+    match (&freeze.content.action, &freeze.ended) {
+        (
+            Action::EmergencyFreeze {
+                duration_seconds, ..
+            },
+            Some(decision),
+        ) => decision.at.saturating_add(*duration_seconds) <= state.now,
+        _ => false,
+    }
 }
 
-/// Whether a vote froze something that is no longer frozen, by that vote or by a later one.
-fn is_ended_freeze(state: &State, vote: &VoteBrief) -> bool {
-    let proposal = state.proposals.get(vote.proposal);
-    let Some(Action::EmergencyFreeze { target, .. }) = proposal.map(|it| &it.content.action) else {
-        return false;
+/// Those of the `past` decisions, the latest first, that speak against signing `action`.
+pub(crate) fn speaking_against<'a>(
+    state: &State,
+    action: &Action,
+    past: &'a [VoteBrief],
+) -> Vec<&'a VoteBrief> {
+    let mut found = Vec::new();
+    for (position, brief) in past.iter().enumerate() {
+        let Some(vote) = state.proposals.get(brief.proposal) else {
+            continue;
+        };
+        let is_freeze = brief.kind == ProposalKind::EmergencyFreeze;
+        let was_lifted = lifted_at(state, vote).is_some();
+
+        let matters = match action.grants() {
+            Some(_) if is_freeze => !was_lifted,
+            Some((_, terms)) => !is_renewal_of_another(state, terms, &vote.content.action),
+            // A late member's stop would undo the lift.
+            None if action.is_stop() => position == 0 && was_lifted,
+            None => is_freeze && !was_lifted && !has_run_out(state, vote),
+        };
+        if matters {
+            found.push(brief);
+        }
+    }
+    found
+}
+
+/// Whether `terms` only renew a live grant, which an earlier revocation has therefore left alone.
+fn is_renewal_of_another(state: &State, terms: &GrantTerms, earlier: &Action) -> bool {
+    let is_renewed = |id: &GrantId| {
+        let old = state.grants.get(*id);
+        old.is_some_and(|old| old.terms.scope == terms.scope) && stood(state, *id, None)
     };
-    let mut in_force = state.grants.freezes(state.now);
-    vote.status == ProposalStatus::Passed && !in_force.any(|(frozen, _)| frozen == target)
+    earlier.revokes().is_some() && terms.replaces.iter().any(is_renewed)
 }
 
 /// A [`past_heading`], followed by the winning side's reason.

@@ -3,6 +3,7 @@
 //! The verb and the term are computed from the signed action. Nothing that a proposer types can take their place.
 
 use super::names::{Names, PersonName, shows_identifier};
+use super::versions::revoked_version;
 use super::{shared_model, words};
 use crate::layout::duration;
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
@@ -266,7 +267,7 @@ impl Effect {
         effect.facts.conditions = conditions_with(state, names, action, parameters, Some(vote));
         let is_conditional = has_conditions(&effect.facts.conditions);
         (effect.term, effect.sentence) =
-            term_of_approval(state, vote, verb, kind, terms, is_conditional);
+            term_of_approval(names, vote, verb, kind, terms, is_conditional);
 
         if is_in_use(parameters) {
             effect.sentence.end += match vote.ended {
@@ -301,6 +302,19 @@ impl Effect {
             Some(found) => Self::on_use(names, Verb::Revoke, kind, &found.at_vote(state, vote)),
             None => Self::on_subject(names, Verb::Revoke, &[kind], &terms.subject),
         };
+
+        if let Some((_, grant)) = revoked_version(state, &vote.content.action) {
+            let limits = words::appended_limits(&grant.terms.scope);
+            effect.term = format!("one version{limits}{}", names.version_tag(&grant.terms));
+            let verb = if vote.status == ProposalStatus::Passed {
+                "has lost"
+            } else {
+                "loses"
+            };
+            effect.sentence.stressed = format!("One version {verb} its approval:");
+            effect.sentence.end = format!(" {}.", names.scope(&grant.terms));
+            return effect;
+        }
 
         let (term, extent) = match terms.grant_id {
             None if kind == GrantKind::Delegation => {
@@ -399,14 +413,14 @@ fn ends_earlier(state: &State, vote: &ProposalState, terms: &GrantTerms) -> bool
 
 /// The short term and the full sentence.
 fn term_of_approval(
-    state: &State,
+    names: &Names<'_>,
     vote: &ProposalState,
     verb: Verb,
     kind: GrantKind,
     terms: &GrantTerms,
     is_conditional: bool,
 ) -> (String, Sentence) {
-    let parent_end = end_through_parent(state, &vote.content.action, Some(vote));
+    let parent_end = end_through_parent(names.state(), &vote.content.action, Some(vote));
     let end = parent_end.map(|(_, end)| end).or(terms.expires_at);
     let (mut term, link, stressed, mut rest) = match (end, terms.duration_seconds) {
         (Some(end), _) => (
@@ -443,6 +457,7 @@ fn term_of_approval(
         ", "
     };
     rest += &words::extent(&terms.scope, is_conditional);
+    rest += &names.introduced_earlier(terms, Some(vote));
     if is_limited && is_conditional {
         rest += &format!(", {}", words::UNDER_CONDITIONS);
     }
@@ -457,6 +472,7 @@ fn term_of_approval(
     };
     let mut start = format!("May {does} {link} ");
     term += &words::appended_limits(&terms.scope);
+    term += &names.version_tag(terms);
     if verb.keeps_terms() {
         term += ", as before";
         start = format!("Only the facts change. As before, it may {does} {link} ");

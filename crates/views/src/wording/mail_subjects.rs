@@ -1,6 +1,7 @@
 //! Subject lines that name the system and the news, so that people can tell mails apart and find them again.
 
 use super::names::Names;
+use super::versions::revoked_grant;
 use super::words;
 use crate::model::conditions::ConditionChange;
 use crate::model::notices::{Notice, Topic};
@@ -29,7 +30,7 @@ pub fn of_notice(state: &State, names: &Names<'_>, notice: &Notice) -> String {
         Some(_) => names.vote(vote),
         None => "everything".to_owned(),
     };
-    let limits = limits(state, &vote.content.action);
+    let limits = limits(names, &vote.content.action);
     match (notice.topic, matter(state, vote, &name)) {
         (Topic::Decided, Some(_)) => decision(state, vote, &name) + &limits,
         (_, Some(matter)) => format!("{lead} {matter}{limits}"),
@@ -47,13 +48,14 @@ pub fn of_notice(state: &State, names: &Names<'_>, notice: &Notice) -> String {
 
 /// The limits of the grant that an action issues or revokes, as they follow its subject's name. Without them, the
 /// revocation of one version would read as that of the whole model.
-pub fn limits(state: &State, action: &Action) -> String {
-    let revoked = action.revokes().and_then(|(_, terms)| terms.grant_id);
-    let terms = match revoked.and_then(|id| state.grants.get(id)) {
-        Some(grant) => Some(&grant.terms),
+pub fn limits(names: &Names<'_>, action: &Action) -> String {
+    let terms = match revoked_grant(names.state(), action) {
+        Some((_, grant)) => Some(&grant.terms),
         None => action.grants().map(|(_, terms)| terms),
     };
-    terms.map_or_else(String::new, |terms| words::appended_limits(&terms.scope))
+    terms.map_or_else(String::new, |terms| {
+        words::appended_limits(&terms.scope) + &names.version_tag(terms)
+    })
 }
 
 /// How a vote on the system or use called `name` has ended.

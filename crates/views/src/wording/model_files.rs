@@ -4,13 +4,14 @@
 
 use serde_json::{Map, Value};
 
+use super::names::Names;
 use super::words::shortened;
 use crate::text::plural;
 use althing::model_files::{
     Differences, FileList, Mismatch, ModelContents, ModelFiles, ProposedFiles,
 };
 use althing::rules::state::ProposalState;
-use althing::{Action, Digest, State};
+use althing::{Action, Digest};
 
 /// How many files are named before the rest are only counted.
 pub(crate) const SHOWN_FILES: usize = 10;
@@ -19,31 +20,41 @@ pub(crate) const SHOWN_FILES: usize = 10;
 pub(crate) const NAME_CHARS: usize = 160;
 
 pub(crate) const WRONG_LIST: &str = "The file list in this proposal does not match the digest that it would approve, \
-    so the list is not shown. Ask the proposer for the files, and compare them with `althing artifact PATH`.";
+    so the list is not shown. Ask the proposer for the files, and have their digest checked.";
 
 const COMPARE_BY_HAND: &str =
     "`althing artifact FOLDER --json` lists each file's SHA-256, to compare with an approved copy";
 
-pub(super) fn bare_digest(digest: Digest) -> String {
+pub(super) fn bare_digest(names: &Names<'_>, digest: Digest) -> String {
+    let advice = if names.is_for_board() {
+        "Ask the proposer to check it."
+    } else {
+        "Check it with `althing artifact PATH`, or propose with --artifact PATH."
+    };
     format!(
         "Nothing shows how the digest {} was made. If it is a file's plain SHA-256, as from sha256sum or a download \
-         page, `althing run` will never match it. Check it with `althing artifact PATH`, or propose with --artifact PATH.",
+         page, Althing will never match it. {advice}",
         digest.short()
     )
 }
 
 /// The warnings about a proposal's files.
 pub(super) fn doubts(
-    state: &State,
+    names: &Names<'_>,
     action: &Action,
     parameters: &Map<String, Value>,
 ) -> Vec<String> {
-    let proposed = ProposedFiles::of(state, action, parameters);
+    let proposed = ProposedFiles::of(names.state(), action, parameters);
     let mut sentences = Vec::new();
     if proposed.has_wrong_list {
         sentences.push(WRONG_LIST.to_owned());
     }
-    sentences.extend(proposed.bare_digests.iter().copied().map(bare_digest));
+    sentences.extend(
+        proposed
+            .bare_digests
+            .iter()
+            .map(|digest| bare_digest(names, *digest)),
+    );
     sentences
 }
 
@@ -93,20 +104,22 @@ fn names<'a>(all: impl ExactSizeIterator<Item = &'a str>) -> String {
 
 /// What a proposed folder changes, if it follows one whose files are listed.
 pub fn changes(
-    state: &State,
+    names: &Names<'_>,
     action: &Action,
     vote: Option<&ProposalState>,
     model: &ModelFiles,
 ) -> Option<String> {
+    let state = names.state();
     let found = Differences::from_previous(state, action, vote, model)?;
     let new = model.digest.short();
     let old = found.digest.short();
+    let name = match state.grants.get(found.grant) {
+        Some(grant) if names.is_for_people() => names.version_tag(&grant.terms),
+        _ => format!(" (grant {})", found.grant.short()),
+    };
     Some(match lists(&found, "removed").as_str() {
         "" => format!("Folder {new} has the same files as before."),
-        lists => format!(
-            "Compared with {old} (grant {}); {lists}.",
-            found.grant.short()
-        ),
+        lists => format!("Compared with {old}{name}; {lists}."),
     })
 }
 

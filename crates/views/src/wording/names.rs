@@ -4,11 +4,12 @@
 
 mod surface;
 mod uses;
+mod versions;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 
 use serde_json::{Map, Value};
 use unicode_normalization::UnicodeNormalization as _;
@@ -18,6 +19,7 @@ use crate::model::inventory::short_name;
 use crate::model::standing::KINDS;
 use crate::model::subjects::subject_for;
 use crate::model::system_uses::UseIndex;
+use crate::model::versions::VersionIndex;
 use crate::settled::former_names::FormerNames;
 use crate::{input, layout};
 use althing::plan::TOKEN_NAME;
@@ -143,12 +145,16 @@ pub struct Names<'a> {
     /// The only system whose given name is needed. See [`Names::about`].
     only: Option<Subject>,
     uses: UseIndex<'a>,
+    versions: VersionIndex<'a>,
+    version_titles: Mutex<BTreeMap<Subject, versions::Titles>>,
     people: BTreeMap<NodeId, String>,
     /// The display names that members had before they were renamed.
     former: FormerNames,
     /// The fingerprints of the keys whose invitations were cancelled.
     cancelled_keys: BTreeSet<Digest>,
     is_for_terminal: bool,
+    /// False for text that may end up in JSON.
+    is_for_people: bool,
     /// False only if the installation knows that no software is connected.
     may_have_software: bool,
 }
@@ -251,7 +257,7 @@ pub fn appearance(name: &str) -> Cow<'_, str> {
 }
 
 impl<'a> Names<'a> {
-    pub(super) const fn state(&self) -> &'a State {
+    pub const fn state(&self) -> &'a State {
         self.state
     }
 
@@ -288,10 +294,13 @@ impl<'a> Names<'a> {
             systems: OnceLock::new(),
             only: None,
             uses: UseIndex::of(state),
+            versions: VersionIndex::of(state),
+            version_titles: Mutex::default(),
             people,
             former,
             cancelled_keys: BTreeSet::new(),
             is_for_terminal: false,
+            is_for_people: false,
             may_have_software: true,
         }
     }

@@ -23,9 +23,8 @@ pub fn deed(names: &Names<'_>, stop: &Action) -> String {
     }
     match stop.revokes().and_then(|(_, terms)| terms.grant_id) {
         Some(id) => format!(
-            "revoke {} {} of {name} permanently",
-            names.grant_noun(),
-            id.short()
+            "revoke {} of {name} permanently",
+            names.grant_in_sentence(id)
         ),
         None => format!("revoke {name} permanently"),
     }

@@ -7,8 +7,8 @@ use super::effect::{Verb, verb_of_approval};
 pub use super::endings::unenforced;
 use super::mail_subjects;
 use super::names::Names;
+use super::versions::revoked_version;
 use super::words::{self, moment};
-use crate::SettledState;
 use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
 use crate::model::defeat::correction;
@@ -21,8 +21,11 @@ use crate::model::standing::end_of;
 use crate::model::switch_off::{Ending, StoppedUse, correction_deadline, passed_stops};
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
+use crate::model::versions::Version;
+use crate::{SettledState, layout};
 use althing::authorization::VoteBrief;
 use althing::guards::gives_way;
+use althing::plan::renewal::last_renewal;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
@@ -83,6 +86,11 @@ impl<'a> Ownership<'a> {
 
     /// What became of the request, and where its use stands now.
     pub fn outcome(&self) -> String {
+        self.outcome_after(self.request)
+    }
+
+    /// Where the use stands. If it has several approvals, this describes the one from `vote`.
+    fn outcome_after(&self, vote: &ProposalState) -> String {
         let Some(owned) = &self.owned else {
             return match Outcome::of(self.request) {
                 Outcome::Passed => "It was approved, and the board has since named another owner. No more mail is sent about it.".to_owned(),
@@ -90,7 +98,12 @@ impl<'a> Ownership<'a> {
             };
         };
 
-        let id = self.current_grant(owned);
+        let own = last_renewal(self.state, vote.id);
+        let id = if owned.approvals(self.state, self.state.at).contains(&own) {
+            Some(own)
+        } else {
+            self.current_grant(owned)
+        };
         match id.and_then(|id| self.state.grants.get(id).zip(self.status(id))) {
             Some((grant, Status::Approved | Status::Scheduled)) => self.approval(grant),
             Some((_, status)) => format!(
@@ -186,7 +199,11 @@ impl<'a> Ownership<'a> {
             .as_ref()
             .map_or("", |owned| &owned.facts.conditions);
         let extent = words::extent(&grant.terms.scope, has_conditions(conditions));
-        let mut text = format!("{} is approved {extent}", self.name);
+        let mut text = format!(
+            "{} is approved {extent}{}",
+            self.name,
+            self.introduced(grant)
+        );
         text.extend(
             grant
                 .terms
@@ -200,6 +217,21 @@ impl<'a> Ownership<'a> {
             text += &format!(" {CONDITIONS}: {conditions}");
         }
         text
+    }
+
+    /// The name of a grant's version, unless that comes from another use's proposal.
+    fn introduced(&self, grant: &Grant) -> String {
+        let introduction = self.names.version_index().introduction(&grant.terms);
+        match introduction.zip(self.owned.as_ref()) {
+            Some((vote, owned)) if owned.grants.contains(&vote.id) => {
+                self.names.introduced(&grant.terms)
+            }
+            _ => String::new(),
+        }
+    }
+
+    fn version(&self, grant: &Grant) -> String {
+        layout::scope(&grant.terms.scope) + &self.introduced(grant)
     }
 
     fn decision(&self, vote: &ProposalState) -> String {
@@ -345,7 +377,7 @@ impl<'a> Ownership<'a> {
             text += &format!(" The vote on its correction is still open, until {deadline}.");
         }
         if self.owned.is_some() {
-            text += &format!(" {}", self.outcome());
+            text += &format!(" {}", self.outcome_after(vote));
         }
         Some(OwnerNews {
             key: format!("decided:{}", vote.id),
@@ -403,6 +435,7 @@ impl<'a> Ownership<'a> {
             self.name,
             moment(stop.decided_at)
         );
+        let revoked = revoked_version(self.state, &vote.content.action);
         let vote = VoteBrief::of(vote);
         text += &match prevailing_reason(&vote) {
             Some(reason) => format!(" The reason given: “{reason}”"),
@@ -416,6 +449,24 @@ impl<'a> Ownership<'a> {
         let is_moot =
             stop.cause == Ending::Freeze && newest_live(self.state, owned, self.state.at).is_none();
         let heading = "The board has decided on a stop";
+        if let Some((_, revoked)) = revoked
+            && !stop.is_in_force
+        {
+            let mut approvals = owned
+                .approvals(self.state, self.state.at)
+                .into_iter()
+                .filter_map(|id| self.state.grants.get(id));
+            if !approvals.any(|other| other.terms.scope == revoked.terms.scope) {
+                text += &format!(
+                    " That concerns only this version: {}. {SWITCH_OFF}",
+                    self.version(revoked)
+                );
+                return OwnerNews {
+                    headline: format!("One version of {} must stop", self.name),
+                    ..self.must_stop(stop, heading, text)
+                };
+            }
+        }
         if !stop.is_in_force || is_moot {
             return OwnerNews {
                 key: format!("stop:{}", stop.decision),
@@ -497,17 +548,24 @@ is_review_due: false,
         let at = moment(notice.at);
         let day = words::day(notice.at);
 
+        let version = match self.state.grants.get(notice.proposal_id) {
+            Some(grant) if Version::of(&grant.terms.scope).is_stated() => {
+                format!(" It is the one for {}.", self.version(grant))
+            }
+            _ => String::new(),
+        };
+
         let (headline, text) = match notice.topic {
             Topic::Expiring => (
                 format!("An approval of {name} ends on {day}"),
                 format!(
-                    "An approval of {name} ends on {at}. If you still need it, ask the board to renew it."
+                    "An approval of {name} ends on {at}.{version} If you still need it, ask the board to renew it."
                 ),
             ),
             Topic::Expired => (
                 format!("An approval of {name} has ended"),
                 format!(
-                    "An approval of {name} ended on {at}. Switch off what it allowed, and tell the board when it is off."
+                    "An approval of {name} ended on {at}.{version} Switch off what it allowed, and tell the board when it is off."
                 ),
             ),
             Topic::ReviewDue => (

@@ -12,7 +12,7 @@ use super::names::Names;
 use super::objections::earlier_objections;
 use super::progress::{self, OUTGROWN};
 use super::reasons::in_quotes;
-use super::warnings::{self, Concern, ProposedTerms, Warnings};
+use super::warnings::{self, Concern, ProposedTerms, Warning, Warnings};
 use super::{changes, consequences};
 use crate::layout;
 use crate::text::plural;
@@ -20,9 +20,7 @@ use althing::authorization::{Standings, VoteBrief};
 use althing::plan::renewal::delegations;
 use althing::plan::{Consequences, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, ProposalStatus, State, Timestamp};
-
-pub(crate) use cautions::other_vote;
+use althing::{Action, Decision, ProposalId, ProposalStatus, State, Timestamp};
 
 /// A plan's data, with its sentences.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -51,9 +49,9 @@ pub struct WordedPlan {
 #[serde(transparent)]
 struct Hint {
     text: String,
-    /// Whether the offers that follow an incomplete freeze have the same command.
+    /// The other vote that it is about.
     #[serde(skip)]
-    is_offered_later: bool,
+    vote: Option<ProposalId>,
 }
 
 impl WordedPlan {
@@ -85,23 +83,47 @@ impl WordedPlan {
         worded
     }
 
-    /// The hints that a terminal shows.
-    pub fn shown_hints(&self) -> impl Iterator<Item = &String> {
-        let shown = self.hints.iter().filter(|hint| !hint.is_offered_later);
-        shown.map(|hint| &hint.text)
+    pub fn hints(&self) -> impl Iterator<Item = &String> {
+        self.hints.iter().map(|hint| &hint.text)
+    }
+
+    /// The hints about another vote, or with `None`, those about this one.
+    pub(crate) fn hints_about(&self, vote: Option<ProposalId>) -> impl Iterator<Item = &String> {
+        let own = self.hints.iter().filter(move |hint| hint.vote == vote);
+        own.map(|hint| &hint.text)
     }
 
     fn hint(&mut self, text: String) {
+        self.hints.push(Hint { text, vote: None });
+    }
+
+    fn hint_about(&mut self, vote: ProposalId, text: String) {
         self.hints.push(Hint {
             text,
-            is_offered_later: false,
+            vote: Some(vote),
+        });
+    }
+
+    /// Adds a warning that a terminal prints under another vote's id.
+    fn note_under(&mut self, vote: ProposalId, concern: Concern, text: &str) {
+        self.warnings.insert(Warning {
+            concern,
+            text: text.to_owned(),
+            vote: Some(vote),
         });
     }
 
     fn add_step(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
         self.add_background(step, state, names);
         let margin = Margin::after(state, &self.plan, step);
-        self.verdict.extend(verdict(step, &margin, names));
+        // A count of missing approvals would promise what the warning about the failure denies.
+        let fails = step
+            .consequences
+            .as_ref()
+            .is_some_and(|it| it.failure.is_some());
+        if !(fails && matches!(step.prospect, Prospect::NeedsMore { .. })) {
+            self.verdict.extend(verdict(step, &margin, names));
+        }
 
         let Some(mut found) = step.consequences.clone() else {
             return;
@@ -114,11 +136,14 @@ impl WordedPlan {
         self.add_changes(step, &found, state, names);
         self.add_hints(&step.action, &found, state);
 
-        // A terminal lists the grants that a revocation leaves. Only one of another kind is a surprise.
-        if let Some((kind, _)) = step.action.revokes()
-            && names.is_for_terminal()
-        {
-            found.unchanged.retain(|grant| grant.kind != kind);
+        if names.is_for_terminal() {
+            for id in std::mem::take(&mut found.superseded) {
+                self.note_under(
+                    id,
+                    Concern::Consequence,
+                    "If this passes first, it ends the voting on that.",
+                );
+            }
         }
         self.add_warnings(step, &found, &margin, state, names);
     }
@@ -243,7 +268,7 @@ impl WordedPlan {
 
         for id in &terms.replaces {
             if !delegations(state, *id, now).is_empty()
-                && let Some(advice) = Advice::to_continue(state, *id, now)
+                && let Some(advice) = Advice::instead_of_replacing(state, *id, now)
             {
                 self.hint(advice.to_string());
             }
@@ -260,26 +285,38 @@ impl WordedPlan {
 
     fn add_extra(&mut self, extra: &ExtraStep, state: &State, names: &Names<'_>) {
         let step = &extra.step;
-        let id = step.vote.as_ref().map(|vote| vote.proposal.short());
-        let id = id.unwrap_or_default();
+        let vote = step.vote.as_ref().map(|vote| vote.proposal);
+        let id = vote.map(|id| id.short()).unwrap_or_default();
+        let (any_vote, freeze) = if names.is_for_terminal() {
+            ("that vote".to_owned(), "that freeze".to_owned())
+        } else {
+            (id.clone(), format!("the open freeze {id}"))
+        };
 
         let sentence = match extra.purpose {
             Purpose::KeepRevoked => format!(
-                "You also abstain on {id}, which you had approved, because it would undo this revocation."
+                "You also abstain on {any_vote}, which you had approved, because it would undo this revocation."
             ),
             Purpose::FreezeMeanwhile => {
                 let rule = warnings::background(state, names, &step.action, self.plan.at);
                 self.warnings.add(Concern::Background, rule);
                 let details = freeze_details(step, self.plan.at, names);
-                format!("You also approve the open freeze {id}{details}")
+                format!("You also approve {freeze}{details}")
             }
             Purpose::RepeatAdmission => format!(
                 "{OUTGROWN} This ledger shows no objection, so you also propose the same admission to today's \
                  members, and approve it."
             ),
-            _ => format!("You also approve {id}, which is identical to a stop that you approve."),
+            _ => format!(
+                "You also approve {any_vote}, which is identical to a stop that you approve."
+            ),
         };
-        self.also_signs.push(sentence);
+        match vote {
+            Some(vote) if names.is_for_terminal() => {
+                self.note_under(vote, Concern::ExtraSignature, &sentence)
+            }
+            _ => self.also_signs.push(sentence),
+        }
     }
 }
 

@@ -26,7 +26,12 @@ pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) 
         VoteState::Waiting => waiting(state, names, vote),
         VoteState::LeftByLift => {
             let needs = waiting(state, names, vote);
-            format!("{needs} Since the lift, nobody is asked to approve it.")
+            let verb = if vote.content.action.revokes().is_some() {
+                "revoke"
+            } else {
+                "freeze"
+            };
+            format!("The lift let it run again, but approving this would still {verb} it. {needs}")
         }
         VoteState::DecidedSince => format!("The group has decided on this since, {UNASKED}."),
         VoteState::NothingToRevoke => format!("This has been revoked already, {UNASKED}."),
@@ -50,6 +55,17 @@ pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) 
         format!("Frozen already by another vote, which this one could only extend. {sentence}")
     } else {
         format!("Not frozen yet. {sentence}")
+    }
+}
+
+/// What a waiting vote [`needs`], in the few words of a row.
+pub(crate) fn in_brief(state: &SettledState<'_>, vote: &ProposalState) -> String {
+    match state.prospect(vote) {
+        Prospect::NeedsMore {
+            approvals: Some(count),
+            ..
+        } => format!("needs {count} more"),
+        _ => format!("closes on {}", words::day(vote.deadline)),
     }
 }
 
@@ -86,6 +102,14 @@ fn waiting(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) ->
     if let Some(refusal) = state.failure_of(vote, state.at) {
         return failure(&refusal);
     }
+    if names_deadline(state, vote)
+        && let Some(first) = forestalling_vote(state, vote)
+    {
+        return format!(
+            "Another vote settles this first, on {}. This one matters only if enough members approve to pass it before then.",
+            names.moment(first.deadline)
+        );
+    }
     // A successor has no vote on the removal, and the member who has left may never answer.
     let is_removal = matches!(vote.content.action, Action::RemoveNode { .. });
     if is_removal && has_other_members(state, vote) {
@@ -94,6 +118,29 @@ fn waiting(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) ->
         );
     }
     needs
+}
+
+/// The vote that is going to pass before this one's deadline, after which this one can't be carried out.
+fn forestalling_vote<'a>(
+    state: &'a SettledState<'_>,
+    vote: &ProposalState,
+) -> Option<&'a ProposalState> {
+    let mut others = state.proposals.open_about(&vote.content.action.subject()?);
+    let first = others.find(|other| other.deadline < vote.deadline && state.will_pass(other))?;
+    state.future().state().failure_of(vote, vote.deadline)?;
+    Some(first)
+}
+
+/// Whether the approvals that a waiting vote [`needs`] may pass it only at its deadline, so that the sentence has a date.
+pub fn names_deadline(state: &SettledState<'_>, vote: &ProposalState) -> bool {
+    match state.prospect(vote) {
+        Prospect::PassesAtDeadline { .. } | Prospect::Lapses { .. } => true,
+        Prospect::NeedsMore {
+            approvals: Some(count),
+            from,
+        } => !Margin::of(state, vote).is_closed_by(count, &from),
+        _ => false,
+    }
 }
 
 fn failure(refusal: &Refusal) -> String {

@@ -1,10 +1,11 @@
 //! Sentences and commands about recently refused requests. The names and contexts come from callers, so they are
 //! untrusted.
 
+use super::names::Names;
 use crate::layout::{self, shell_word};
 use crate::model::refusals::{Refusal, Remedy};
+use althing::State;
 use althing::records::DeniedAttempts;
-use althing::{State, Timestamp};
 
 pub fn heading() -> String {
     format!("Refused in the last {} days", DeniedAttempts::DAYS)
@@ -26,8 +27,9 @@ pub fn how_often(refusal: &Refusal) -> String {
     }
 }
 
-/// Explains a refusal that is due to more than a missing grant. `time` formats times for the calling interface.
-pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) -> Vec<String> {
+/// Explains a refusal that is due to more than a missing grant.
+pub fn remarks(names: &Names<'_>, refusal: &Refusal) -> Vec<String> {
+    let state = names.state();
     let mut remarks = Vec::new();
     let revocation = refusal.revoked_by.and_then(|id| state.proposals.get(id));
     if let Some(vote) = revocation
@@ -36,8 +38,11 @@ pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) 
         // The grant may have been for another version than the refused one.
         let what = terms
             .grant_id
-            .map_or_else(|| "it".to_owned(), |id| format!("grant {}", id.short()));
-        remarks.push(format!("The group revoked {what} on {}.", time(end.at)));
+            .map_or_else(|| "it".to_owned(), |id| names.grant_in_sentence(id));
+        remarks.push(format!(
+            "The group revoked {what} on {}.",
+            names.moment(end.at)
+        ));
     }
     if !refusal.unstated.is_empty() {
         let keys = refusal.unstated.join(", ");

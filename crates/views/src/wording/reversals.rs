@@ -1,7 +1,8 @@
 //! Sentences about a vote that undoes another.
 
 use super::names::Names;
-use super::warnings::other_vote;
+use super::words::capitalized;
+
 use crate::layout;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, State, Subject};
@@ -16,35 +17,35 @@ pub(super) fn would_undo(decision: &ProposalState) -> String {
 }
 
 /// Warns the signer of a plan that the vote `other` undoes, or may undo, the plan's decision. An open vote on a grant
-/// needs no sentence, here or in [`undoes`], because the plan lists it.
-pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> Option<String> {
-    let vote = other_vote(state, names, other.id);
+/// needs no sentence, here or in [`undoes`], because the plan lists it. `vote` is what the sentence calls it.
+pub(super) fn undone_by(names: &Names<'_>, vote: &str, other: &ProposalState) -> Option<String> {
+    let opening = capitalized(vote);
     Some(match (other.content.action.grants(), &other.ended) {
         (Some(_), Some(_)) => format!(
-            "Vote {vote} has passed meanwhile, and goes on allowing what this replaces. To end that too, revoke the {} {}.",
+            "{opening} has passed meanwhile, and goes on allowing what this replaces. To end that too, revoke the {} {}.",
             names.grant_noun(),
             other.id.short()
         ),
         (Some(_), None) => return None,
         (None, _) => format!(
-            "Vote {vote} also changes {}, and stays open. If it passes, it overwrites this.",
+            "{opening} also changes {}, and stays open. If it passes, it overwrites this.",
             changed(names, other)
         ),
     })
 }
 
 /// Warns the signer of a plan that the plan's decision undoes, or may undo, the vote `other`.
-pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) -> Option<String> {
-    let vote = other_vote(state, names, other.id);
+pub(super) fn undoes(names: &Names<'_>, vote: &str, other: &ProposalState) -> Option<String> {
+    let opening = capitalized(vote);
     Some(match (other.content.action.grants(), &other.ended) {
-        (Some(_), Some(_)) => format!("This allows again what vote {vote} has replaced."),
+        (Some(_), Some(_)) => format!("This allows again what {vote} has replaced."),
         (Some(_), None) => return None,
         (None, Some(_)) => format!(
-            "Vote {vote} has changed {} since this was proposed. This overwrites that change.",
+            "{opening} has changed {} since this was proposed. This overwrites that change.",
             changed(names, other)
         ),
         (None, None) => format!(
-            "Vote {vote} also changes {}. If it passes first, this overwrites it.",
+            "{opening} also changes {}. If it passes first, this overwrites it.",
             changed(names, other)
         ),
     })

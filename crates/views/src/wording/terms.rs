@@ -4,6 +4,8 @@ use crate::layout::{self, escaped};
 use crate::model::conditions::{conditions_with, has_conditions};
 use crate::model::standing::end_through_parent;
 use crate::model::system_uses::UseIndex;
+use crate::model::versions::Version;
+use crate::wording::names::Names;
 use crate::wording::words::{UNDER_CONDITIONS, allows_any_tool};
 use althing::guards::is_misfiled;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -19,14 +21,29 @@ pub enum Detail {
     Brief,
 }
 
-/// The [`effect`] of a proposal in the ledger.
+/// The effect of a proposal in the ledger, for programs and logs. It names no version.
 pub fn effect_of(state: &State, vote: &ProposalState, detail: Detail) -> String {
-    effect(state, &vote.content.action, Some(vote), detail)
+    described(state, None, &vote.content.action, Some(vote), detail)
+}
+
+/// The [`named_effect`] of a proposal in the ledger.
+pub fn named_effect_of(names: &Names<'_>, vote: &ProposalState, detail: Detail) -> String {
+    named_effect(names, &vote.content.action, Some(vote), detail)
 }
 
 /// An action's effect in words: "Allow the model fraud, environment=prod, files d1992f76, for 90 days."
-pub fn effect(
+pub fn named_effect(
+    names: &Names<'_>,
+    action: &Action,
+    vote: Option<&ProposalState>,
+    detail: Detail,
+) -> String {
+    described(names.state(), Some(names), action, vote, detail)
+}
+
+fn described(
     state: &State,
+    names: Option<&Names<'_>>,
     action: &Action,
     vote: Option<&ProposalState>,
     detail: Detail,
@@ -36,26 +53,38 @@ pub fn effect(
         let is_conditional =
             detail == Detail::Full && vote.is_some_and(|vote| comes_with_conditions(state, vote));
         parts.extend(limits(kind, terms, detail, is_conditional));
-        parts.extend(period(state, action, terms, vote));
+        let mut text = parts.join(", ");
+        text.extend(names.map(|names| names.introduced_earlier(terms, vote)));
         return format!(
-            "Allow {}.{}",
-            parts.join(", "),
-            relatives(state, action, terms)
+            "Allow {text}, {}.{}",
+            period(state, action, terms, vote).join(", "),
+            relatives(state, names, action, terms)
         );
     }
     if let Some((kind, terms)) = action.revokes() {
-        return revocation(state, kind, terms, detail);
+        return revocation(state, names, kind, terms, detail);
     }
 
     match action {
         Action::EmergencyFreeze {
             target,
             duration_seconds,
-        } => format!(
-            "Freeze {} for {}.",
-            frozen(state, target, detail),
-            layout::duration(*duration_seconds)
-        ),
+        } => {
+            let mut freezes = state.grants.freezes(state.now);
+            let is_extension = names.is_some()
+                && vote.is_none_or(|vote| vote.ended.is_none())
+                && freezes.any(|(frozen, _)| frozen == target);
+            let start = if is_extension {
+                " from the decision"
+            } else {
+                ""
+            };
+            format!(
+                "Freeze {} for {}{start}.",
+                frozen(state, target, detail),
+                layout::duration(*duration_seconds)
+            )
+        }
         Action::LiftFreeze { target } => {
             format!("Lift the freeze on {}.", frozen(state, target, detail))
         }
@@ -126,7 +155,7 @@ fn limits(
         parts.push("any tool".to_owned());
     }
     match layout::files(&terms.scope).as_str() {
-        "" if is_full && kind == GrantKind::Model => parts.push("any files".to_owned()),
+        "" if is_full && kind == GrantKind::Model => parts.push("no files named".to_owned()),
         "" => {}
         files => parts.push(format!("files {files}")),
     }
@@ -172,7 +201,12 @@ fn period(
 }
 
 /// The sentences about the grants that a new one is delegated from, or replaces.
-fn relatives(state: &State, action: &Action, terms: &GrantTerms) -> String {
+fn relatives(
+    state: &State,
+    names: Option<&Names<'_>>,
+    action: &Action,
+    terms: &GrantTerms,
+) -> String {
     let of_another = |id| match state.grants.get(id) {
         Some(grant) if grant.terms.subject != terms.subject => {
             format!(" of {}", layout::name(state, &grant.terms.subject))
@@ -186,12 +220,29 @@ fn relatives(state: &State, action: &Action, terms: &GrantTerms) -> String {
         text += &format!(" Delegated from {}.", grant(*parent));
     }
     for replaced in &terms.replaces {
-        text += &format!(" Replaces {}.", grant(*replaced));
+        text += &format!(" Replaces {}", grant(*replaced));
+        if let (Some(names), Some(old)) = (names, state.grants.get(*replaced))
+            && Version::of(&old.terms.scope).has_files()
+            && old.terms.scope.artifact_digests() != terms.scope.artifact_digests()
+        {
+            text += &format!(
+                ", files {}{}",
+                layout::files(&old.terms.scope),
+                names.version_tag(&old.terms)
+            );
+        }
+        text += ".";
     }
     text
 }
 
-fn revocation(state: &State, kind: GrantKind, terms: &RevocationTerms, detail: Detail) -> String {
+fn revocation(
+    state: &State,
+    names: Option<&Names<'_>>,
+    kind: GrantKind,
+    terms: &RevocationTerms,
+    detail: Detail,
+) -> String {
     let holder = holder(state, kind, &terms.subject, detail);
     let Some(id) = terms.grant_id else {
         return match kind {
@@ -207,9 +258,15 @@ fn revocation(state: &State, kind: GrantKind, terms: &RevocationTerms, detail: D
             .into_iter()
             .flat_map(|it| limits(kind, &it.terms, detail, false)),
     );
-    format!(
-        "Revoke grant {} of {}.",
-        layout::id(state, id),
-        parts.join(", ")
-    )
+    let mut what = parts.join(", ");
+    what.extend(
+        names
+            .zip(grant)
+            .map(|(names, grant)| names.introduced(&grant.terms)),
+    );
+
+    if detail == Detail::Brief && names.is_some_and(|names| !names.needs_id(id)) {
+        return format!("Revoke one grant of {what}.");
+    }
+    format!("Revoke grant {} of {what}.", layout::id(state, id))
 }

@@ -10,6 +10,7 @@ use super::policy;
 use super::reasons::in_quotes;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
+use crate::model::versions::Version;
 use althing::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
 use althing::rules::preview::percent;
@@ -87,38 +88,37 @@ pub(super) fn has_replicas(state: &State) -> bool {
 pub(super) fn other_vote(state: &State, names: &Names<'_>, id: ProposalId) -> String {
     match state.proposals.get(id) {
         Some(vote) if !names.is_for_terminal() => format!(
-            "{} ({}, by {})",
+            "vote {} ({}, by {})",
             id.short(),
             in_quotes(vote.content.title.as_str()),
             names.person(vote.content.proposer)
         ),
-        _ => id.short(),
+        _ => format!("vote {}", id.short()),
     }
 }
 
 /// Warns the voters on a stop that a later decision speaks against it.
 pub(super) fn opposed(names: &Names<'_>, decision: &ProposalState) -> String {
     let action = &decision.content.action;
-    let noun = names.grant_noun();
     let revoked = action.revokes().and_then(|(_, terms)| terms.grant_id);
     let deed = match (action, revoked) {
         (Action::LiftFreeze { target }, _) => {
             format!("lifted the freeze on {}", names.target(target))
         }
-        (_, Some(grant)) => format!("chose to revoke only {noun} {}", grant.short()),
-        (_, None) => format!("passed {noun} {}", decision.id.short()),
+        (_, Some(grant)) => format!("chose to revoke only {}", names.grant_in_sentence(grant)),
+        (_, None) => format!("passed {}", names.grant_in_sentence(decision.id)),
     };
     let at = decision
         .ended
         .as_ref()
         .map_or(decision.deadline, |end| end.at);
     format!(
-        "The group {deed} at {}, after this was proposed.",
+        "The group {deed} at {}, after this was proposed, so the others may no longer want this.",
         names.moment(at)
     )
 }
 
-pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) -> String {
+pub(super) fn wider_vote(names: &Names<'_>, vote: &str, wider: &WiderVote) -> String {
     let outlook = match wider.passes_at {
         Some(at) => format!(
             "It passes on {} unless enough members reject it.",
@@ -126,8 +126,8 @@ pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) ->
         ),
         None => "It is not going to pass without more approvals.".to_owned(),
     };
-    let vote = other_vote(state, names, wider.proposal);
-    format!("Vote {vote} would allow more than this, and stays open. {outlook}")
+    let vote = words::capitalized(vote);
+    format!("{vote} would allow more than this, and stays open. {outlook}")
 }
 
 /// Warns if a new name resembles a known one, because a misspelled name would create a separate system.
@@ -166,16 +166,15 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
     });
     let (id, old) = narrower.last()?;
     let mut warning = format!(
-        "This allows more than the {} {}, which holds only {}.",
-        names.grant_noun(),
-        id.short(),
-        words::limits(old)
+        "This allows more than {} only {}.",
+        names.grant_that_holds(id),
+        names.extent(id, old)
     );
 
     // A changed limit is deliberate, and may well come from a renewal. Only one that is left out needs advice.
     let is_stated = |key| terms.scope.dimensions().any(|(stated, _)| stated == key);
     if !old.dimensions().all(|(key, _)| is_stated(key)) {
-        warning += &format!(" To keep its limits, {}", renew_instead(names, id));
+        warning += &format!(" To keep its limits, {}", renew_instead(names, id, terms));
     }
     Some(warning)
 }
@@ -188,16 +187,20 @@ fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<S
     let mut replaced = terms.replaces.iter().filter(|id| state.grants.stands(**id));
     let (id, end) = replaced.find_map(|id| Some((*id, state.grants.get(*id)?.expires_at?)))?;
     Some(format!(
-        "This has no end date, but the {} {} that it replaces ends on {}. To keep its term, {}",
+        "This has no end date, but the {} that it replaces ends on {}. To keep its term, {}",
         names.grant_noun(),
-        id.short(),
         names.moment(end),
-        renew_instead(names, id)
+        renew_instead(names, id, terms)
     ))
 }
 
-fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
-    if names.is_for_terminal() {
+fn renew_instead(names: &Names<'_>, grant: GrantId, terms: &GrantTerms) -> String {
+    let new = Version::of(&terms.scope);
+    let old = names.state().grants.get(grant);
+    // A renewal would keep the old version.
+    if new.is_stated() && old.is_some_and(|old| Version::of(&old.terms.scope) != new) {
+        "the proposal has to state that too.".to_owned()
+    } else if names.is_for_terminal() {
         let id = grant.short();
         format!(
             "repeat the old options here, or run `althing propose renew {id}` instead, which ends that grant at the deciding vote."
@@ -256,8 +259,13 @@ fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<Strin
                 "The {noun} {short} has already been replaced by {by}. Passing this adds another {noun}, and does not end {by}."
             )
         } else {
+            let how = if state.grants.revoked_by(*old).is_some() {
+                "revoked"
+            } else {
+                "replaced by one that has ended too"
+            };
             format!(
-                "The {noun} {short} has already been revoked or replaced. Passing this gives a new {noun} in its place."
+                "The {noun} {short} has already been {how}. Passing this gives a new {noun} in its place."
             )
         },
     )
@@ -274,9 +282,14 @@ fn escaped_revocation(state: &State, names: &Names<'_>, terms: &GrantTerms) -> O
             .and_then(|(_, revoked)| revoked.grant_id);
         open.ended.is_none() && revoked.is_some_and(|id| terms.replaces.contains(&id))
     })?;
-    let short = revocation.id.short();
+    // A terminal lists that vote.
+    let vote = if names.is_for_terminal() {
+        "An open vote".to_owned()
+    } else {
+        format!("Vote {}", revocation.id.short())
+    };
     Some(format!(
-        "Vote {short} revokes the {} that this replaces. Once this has passed, that vote stops nothing.",
+        "{vote} revokes the {} that this replaces. Once this has passed, that vote stops nothing.",
         names.grant_noun()
     ))
 }

@@ -13,6 +13,7 @@ use crate::model::register::{changed_facts, keeps_terms};
 use crate::model::renewal::added_term;
 pub(crate) use crate::model::standing::ARTIFACT;
 use crate::model::standing::{end_of, end_through_parent};
+use crate::model::versions::Version;
 pub use crate::text::shortened;
 use crate::text::{act, time};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -185,7 +186,8 @@ fn described(
         let parent_end = end_through_parent(state, action, vote);
         let name = names.action(action, parameters, vote);
         let conditions = conditions_with(state, names, action, parameters, vote);
-        let extent = extent(&terms.scope, has_conditions(&conditions));
+        let extent = extent(&terms.scope, has_conditions(&conditions))
+            + &names.introduced_earlier(terms, vote);
         let mut text = granted(&name, kind, terms, &extent, parent_end.map(|(_, end)| end));
         if let Action::Delegation { parent, .. } = action {
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
@@ -322,6 +324,13 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
             names.grant(id),
             names.extent(id, &grant.terms.scope)
         ),
+        Some(grant) if names.is_for_people() && Version::of(&grant.terms.scope).is_stated() => {
+            format!(
+                "One version of {} loses its approval: {}.",
+                names.grant(id),
+                names.scope(&grant.terms)
+            )
+        }
         Some(grant) => format!(
             "Revoke only this approval: {}",
             granted(

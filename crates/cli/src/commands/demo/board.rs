@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, Read as _};
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::Parser as _;
 use serde::Serialize;
@@ -65,6 +65,9 @@ const APPROVED: [(ProposalKind, &str); 5] = [
     ),
 ];
 
+/// The system with several versions, of which the second is running.
+const RELEASED: &str = "discharge-letters";
+
 const EVALUATION: &str =
     "The adult model has run for two months. This version was retrained for children.
 
@@ -92,6 +95,10 @@ impl CommandReport for BoardReport {
             bold(&self.url)
         )
     }
+}
+
+fn version_folder(dir: &Path, version: u32) -> PathBuf {
+    dir.join(format!("{RELEASED}-{version}"))
 }
 
 fn failed(error: impl Error) -> CliError {
@@ -153,7 +160,8 @@ pub(super) fn serve(
                 &format!("http://{address}"),
                 &MEMBERS[1..],
                 "chest-x-ray-reader",
-            );
+            )
+            .and_then(|live| live.with_version(dir, RELEASED, &version_folder(dir, 2)));
             match &live {
                 Ok(live) => output.report(&BoardReport {
                     url: format!(
@@ -275,6 +283,8 @@ impl Board<'_> {
             )?;
         }
 
+        self.release_versions()?;
+
         let screening = (
             AuthorizeModel,
             "Applicant screening|Human resources|Ranks job applications|high",
@@ -349,6 +359,35 @@ impl Board<'_> {
             ],
             &PASSES[..2],
         )
+    }
+
+    /// Gives one system three versions. The first replaces its approval that names no files.
+    fn release_versions(&self) -> Result<(), CliError> {
+        for (version, days_ago) in [(1, 32), (2, 27), (3, 21)] {
+            let folder = version_folder(self.dir, version);
+            let write = || {
+                fs::create_dir(&folder)?;
+                fs::write(
+                    folder.join("weights"),
+                    format!("stand-in weights {version}"),
+                )
+            };
+            write().map_err(|error| CliError::file(&folder, &error))?;
+
+            let folder = folder.to_string_lossy();
+            let title = format!("Discharge letters {version}.0");
+            let mut propose = vec!["propose", "authorize-model", RELEASED, "--as", "medicine"];
+            propose.extend(["--artifact", &folder, "--title", &title]);
+            propose.extend(["--scope", "environment=prod", "--duration", "180d"]);
+            if version == 1 {
+                propose.extend(["--replaces", RELEASED]);
+            }
+            self.run(days_ago, &propose)?;
+            for (member, ..) in PASSES {
+                self.run(days_ago, &["vote", RELEASED, "approve", "--as", member])?;
+            }
+        }
+        Ok(())
     }
 
     fn record_use(&self) -> Result<(), CliError> {

@@ -11,7 +11,7 @@ use super::members::{Host, hand_over_machine_key};
 pub(super) struct Live {
     /// The process that stands in for the model.
     pub(super) model: u32,
-    _processes: Vec<Host>,
+    processes: Vec<Host>,
 }
 
 impl Live {
@@ -34,28 +34,36 @@ impl Live {
             processes.push(server);
         }
 
-        // The stand-in model reads from a pipe, so it exits when the demo does, even after a crash.
-        let run = [
-            "run",
-            subject,
-            "--context",
-            "environment=prod",
-            "--",
-            "sh",
-            "-c",
-            "echo $$; exec cat",
-        ];
-        let (wrapper, line) = started(
-            althing(dir, &dir.join("keys"))?
-                .args(run)
-                .stdin(Stdio::piped()),
-        )?;
+        let (wrapper, model) = stand_in(dir, &[subject])?;
         processes.push(wrapper);
-        Ok(Self {
-            model: line.trim().parse().map_err(io::Error::other)?,
-            _processes: processes,
-        })
+        Ok(Self { model, processes })
     }
+
+    /// Also runs one version of another model.
+    pub(super) fn with_version(
+        mut self,
+        dir: &Path,
+        subject: &str,
+        folder: &Path,
+    ) -> io::Result<Self> {
+        let (wrapper, _) = stand_in(dir, &[subject, "--artifact", &folder.to_string_lossy()])?;
+        self.processes.push(wrapper);
+        Ok(self)
+    }
+}
+
+/// Starts a wrapper, and returns it with the id of its model's process.
+fn stand_in(dir: &Path, arguments: &[&str]) -> io::Result<(Host, u32)> {
+    let mut run = althing(dir, &dir.join("keys"))?;
+    run.arg("run")
+        .args(arguments)
+        .args(["--context", "environment=prod"]);
+    // The stand-in model reads from a pipe, so it exits when the demo does, even after a crash.
+    run.args(["--", "sh", "-c", "echo $$; exec cat"])
+        .stdin(Stdio::piped());
+
+    let (wrapper, line) = started(&mut run)?;
+    Ok((wrapper, line.trim().parse().map_err(io::Error::other)?))
 }
 
 fn althing(home: &Path, keys: &Path) -> io::Result<Command> {

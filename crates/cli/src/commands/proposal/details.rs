@@ -3,6 +3,7 @@
 use althing::authorization::VoteBrief;
 use althing::model_files::ProposedFiles;
 use althing::plan::Consequences;
+use althing::plan::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, bold, escaped, fields};
@@ -27,7 +28,7 @@ pub(super) fn text(
     let action = &vote.content.action;
     let brief = VoteBrief::of(vote);
 
-    let mut text = Text::of(bold(&terminal::effect_of(state, vote, Detail::Full)));
+    let mut text = Text::of(bold(&terminal::named_effect_of(&names, vote, Detail::Full)));
     text.append(quotes::proposer(
         &names,
         action.subject(),
@@ -56,7 +57,7 @@ pub(super) fn text(
 
     text.gap();
     for model in &files.files {
-        if let Some(changes) = model_files::changes(state, action, Some(vote), model) {
+        if let Some(changes) = model_files::changes(&names, action, Some(vote), model) {
             text.line(escaped(&changes));
         }
     }
@@ -124,7 +125,9 @@ fn warnings(
 
     let mut changes = Afterwards::default();
     changes.add(names, action, found, false, state.at);
-    if action.grants().is_some() && changes.rows.len() > 1 {
+    if changes.rows.iter().any(|row| row.id.is_some())
+        && (action.grants().is_some() || is_for_one_grant(action))
+    {
         text.line("If it passes:")
             .indented(terminal::afterwards(&changes));
     }

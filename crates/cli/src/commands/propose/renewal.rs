@@ -8,7 +8,7 @@ use super::files::NamedFiles;
 use super::remote::whole_id;
 use super::terms::{name_error, scope_of, typed_scope};
 use crate::commands::planning::PlanArgs;
-use crate::error::{CliError, ErrorLayout};
+use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::resolve;
 use crate::session::CliSession;
@@ -19,8 +19,7 @@ use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantId, State, Subject, SubjectName};
 use althing_views::input;
-use althing_views::layout::{self, Text, dim};
-use althing_views::model::standing::end_of;
+use althing_views::layout::{self};
 use althing_views::wording::renewals::default_title;
 
 /// Arguments of `propose renew`.
@@ -50,7 +49,8 @@ pub struct RenewalArgs {
     /// When the new grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
-    /// A one-line summary. [default: "Renewal: " and the old title, or what changes]
+    /// A one-line summary. With new files, name the version briefly, such as 'Chat 2'.
+    /// [default: "Renewal: " and the old title, or what changes]
     #[arg(long)]
     title: Option<Title>,
     /// The reasons for the proposal.
@@ -133,14 +133,19 @@ impl RenewalArgs {
 
     /// The subject, and the grant if one was named. A subject's name wins over a grant's id.
     fn subject_and_grant(&self, state: &State) -> Result<(Subject, Option<GrantId>), CliError> {
-        let chosen = self.grant.as_ref().map(|text| resolve::grant(state, text));
         let unknown = match self.subject.resolve(state) {
-            Ok((_, subject)) => return Ok((subject, chosen.transpose()?)),
+            Ok((_, subject)) => {
+                let chosen = self
+                    .grant
+                    .as_ref()
+                    .map(|text| resolve::grant_of(state, &subject, text));
+                return Ok((subject, chosen.transpose()?));
+            }
             Err(error) => name_error(error),
         };
 
         let text = self.subject.to_string();
-        if chosen.is_some() || state.proposals.with_id_prefix(&text).next().is_none() {
+        if self.grant.is_some() || state.proposals.with_id_prefix(&text).next().is_none() {
             return Err(unknown);
         }
         let id = resolve::grant(state, &text)?;
@@ -165,29 +170,13 @@ fn explain(error: RenewalError, renewal: &Renewal, state: &State) -> CliError {
 fn several_grants(name: &str, ids: &[GrantId], state: &State) -> CliError {
     const HINT: &str = "renew one by its id: althing propose renew ID";
 
-    let mut grants = Vec::new();
-    let mut details = Text::new();
-    for (id, grant) in ids
-        .iter()
-        .filter_map(|id| Some((*id, state.grants.get(*id)?)))
-    {
-        let id = layout::id(state, id);
-        let terms = layout::grant(state, &grant.terms);
-        let end = match end_of(state, grant) {
-            Some(end) => format!("until {}", layout::time(end)),
-            None => "with no end date".to_owned(),
-        };
-        details.hanging(
-            format!("  {}  ", dim(&id)),
-            Text::of(format!("{terms}, {end}")),
-        );
-        grants.push(format!("{id} ({terms})"));
-    }
-    details.hint(HINT);
+    let grants = Vec::from_iter(ids.iter().filter_map(|id| {
+        let terms = layout::grant(state, &state.grants.get(*id)?.terms);
+        Some(format!("{} ({terms})", layout::id(state, *id)))
+    }));
 
     let headline = format!("{name} has several grants");
     let message = format!("{headline}: {}", grants.join(", "));
-    let mut error = CliError::new(ExitReason::Refused, "grant.ambiguous", message).hint(HINT);
-    error.layout = Some(ErrorLayout { headline, details });
-    error
+    let error = CliError::new(ExitReason::Refused, "grant.ambiguous", message).hint(HINT);
+    resolve::with_grants(error, headline, state, ids, HINT)
 }

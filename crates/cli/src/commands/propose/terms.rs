@@ -69,7 +69,7 @@ impl GrantArgs {
         files: &NamedFiles,
     ) -> Result<GrantTerms, CliError> {
         let replaces = self.replaces.iter().map(|text| match state {
-            Some(state) => resolve::grant(state, text),
+            Some(state) => resolve::grant_of(state, &self.subject.subject(kind), text),
             None => whole_id(text),
         });
         Ok(GrantTerms {
@@ -170,7 +170,7 @@ impl RevocationArgs {
         let grant = self
             .grant
             .as_deref()
-            .map(|text| resolve::grant(state, text));
+            .map(|text| resolve::grant_of(state, &self.subject.subject(kind), text));
         Ok(RevocationTerms {
             grant_id: grant.transpose()?,
             subject: self.subject.existing(state, kind).map_err(name_error)?,

@@ -66,7 +66,7 @@ impl CommandReport for StatusReport<'_> {
     const SCHEMA: &'static str = <StatusView as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let Situation { state, names, .. } = self.status.situation;
+        let names = &self.status.situation.names;
         let mut text = Text::of(escaped(&self.headline()));
         if let Some(ClusterStatus { height, quorum, .. }) = &self.cluster {
             text.line(format!("Cluster at height {height}: {quorum}"));
@@ -94,19 +94,18 @@ impl CommandReport for StatusReport<'_> {
             );
         }
 
-        let mut stops = Stops::new(state, names, &self.status.confirmations, &self.unenforced);
-        stops.drop_old(self.status);
-        for (heading, body) in self.bodies(&lists, &mut stops) {
+        let mut stops = Stops::new(self.status, &self.status.confirmations, &self.unenforced);
+        stops.drop_old();
+        for (heading, body) in self.bodies(&lists, stops) {
             text.gap().heading(heading).indented(body);
         }
-        text.gap().append(stops.rest());
 
         let refused = self.status.refusal_views(None);
         text.gap()
-            .append(running_here(&self.leases, SHOWN_ITEMS, None));
+            .append(running_here(names, &self.leases, SHOWN_ITEMS, None));
         text.gap().append(self.enforcement(&enforced));
         text.gap()
-            .append(items::refused(state, &refused, Detail::Brief));
+            .append(items::refused(names, &refused, Detail::Brief));
         text.to_string()
     }
 }
@@ -167,8 +166,12 @@ impl StatusReport<'_> {
     fn attention(&self, lists: &[List<AgendaItem<'_>>]) -> Text {
         let list = lists.iter().find(|list| list.section == Section::Attention);
         let mut text = Text::new();
+        let votes = lists::shown_votes(lists);
         let mut interruptions = 0;
         for item in list.iter().flat_map(|list| &list.items) {
+            if items::causing_vote(item.alert).is_some_and(|vote| votes.contains(&vote)) {
+                continue;
+            }
             if matches!(item.alert, Alert::Outage(_) | Alert::WorkEnding(_)) {
                 interruptions += 1;
                 if interruptions > SHOWN_ITEMS {
@@ -220,7 +223,7 @@ impl StatusReport<'_> {
     fn bodies(
         &self,
         lists: &[List<AgendaItem<'_>>],
-        stops: &mut Stops<'_>,
+        mut stops: Stops<'_>,
     ) -> Vec<(&'static str, Text)> {
         let situation = self.status.situation;
         let pending = self
@@ -230,15 +233,18 @@ impl StatusReport<'_> {
             .filter(|it| it.is_in_force());
         let (freezes, revocations): (Vec<_>, Vec<_>) =
             pending.partition(|stop| stop.progress.kind == ProposalKind::EmergencyFreeze);
-        let mut revoked = stops.unrecorded(&revocations, &self.not_reached);
-        revoked.append(stops.revoked_grants(self.status));
+        let revoked = stops.unrecorded(&revocations, &self.not_reached);
+
         let mut frozen = stops.unrecorded(&freezes, &self.not_reached);
 
         let mut others = Vec::new();
+        let mut upkeep = Text::new();
         for list in lists.iter().filter(|list| list.section > Section::Stops) {
-            let body = lists::body(situation, list, self.status.member, stops);
+            let body = lists::body(self.status, list, &mut stops);
             if list.section == Section::Alarms(Topic::Frozen) {
                 frozen.append(body);
+            } else if list.section == Section::Upkeep {
+                upkeep = body;
             } else {
                 others.push((list.heading, body));
             }
@@ -250,7 +256,13 @@ impl StatusReport<'_> {
         };
         let mut bodies = vec![("Revoked", revoked), (Topic::Frozen.heading(), frozen)];
         bodies.extend(others);
-        bodies.push((decided, lists::decisions(&situation.state, self.last_look)));
+
+        let (other_stops, ids) = stops.rest();
+        let mut shown = lists::shown_votes(lists);
+        shown.extend(ids);
+        bodies.push((Section::Stops.heading(), other_stops));
+        bodies.push((Section::Upkeep.heading(), upkeep));
+        bodies.push((decided, lists::decisions(situation, self.last_look, &shown)));
         bodies.retain(|(_, body)| !body.is_empty());
         bodies
     }

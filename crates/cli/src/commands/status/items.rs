@@ -4,20 +4,24 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::VoteBrief;
+use althing::plan::stale::lifted_at;
+use althing::receipts::confirmation::Outcome;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, NodeId, ProposalId, Seconds, State, Timestamp};
-use althing_app::status::{Alert, PendingStop, RefusalView, Status, has_ended};
+use althing::{Action, NodeId, ProposalId, Seconds, State, Timestamp};
+use althing_app::situation::Situation;
+use althing_app::status::{
+    Alert, Cause, Interruption, PendingStop, RefusalView, Status, has_ended,
+};
 use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::refusals::Remedy;
-use althing_views::model::sections::Section;
-use althing_views::model::switch_off::leaves_only_other_uses;
 use althing_views::status::{StatusItem, StatusSubject};
-use althing_views::terminal::{Detail, quotes};
+use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::members::unenforced_clauses;
 use althing_views::wording::names::Names;
 use althing_views::wording::refusals;
+use althing_views::wording::versions::{after_stop, revoked_grant};
 use althing_views::wording::words::{capitalized, joined};
 
 /// The most items that are printed under one heading.
@@ -121,20 +125,44 @@ pub(super) fn alert(
     text
 }
 
+/// The open vote that an alert blames for the end of some work.
+pub(super) const fn causing_vote(alert: Alert<'_>) -> Option<ProposalId> {
+    match alert {
+        Alert::WorkEnding(Interruption {
+            cause: Cause::Vote(vote),
+            ..
+        }) => Some(*vote),
+        _ => None,
+    }
+}
+
+/// An open vote, with the work that it would stop here.
+pub(super) fn open_vote(status: &Status<'_>, vote: &ProposalState) -> Text {
+    let Situation { state, names, .. } = status.situation;
+    let mut stopped = Text::new();
+    for work in status.endings_by(vote.id) {
+        stopped.warning(escaped(&work.ending_by_vote(names)));
+        for advice in Alert::WorkEnding(work).advice(state) {
+            stopped.indented(Text::of(escaped(&advice.to_string())));
+        }
+    }
+    terminal::open_vote(state, names, vote, status.member, stopped)
+}
+
 /// Lists the recently refused requests under a heading. Only the full list drafts proposals for them.
-pub(super) fn refused(state: &State, all: &[RefusalView], detail: Detail) -> Text {
+pub(super) fn refused(names: &Names<'_>, all: &[RefusalView], detail: Detail) -> Text {
     const SHOWN: usize = 5;
 
     let mut list = Text::new();
     for RefusalView { refusal, command } in all.iter().take(SHOWN) {
         list.line(format!(
             "{}: {}, last on {}",
-            refusals::request(state, refusal),
+            refusals::request(names.state(), refusal),
             refusals::how_often(refusal),
             layout::time(refusal.last_at)
         ));
         let mut advice = Text::new();
-        for remark in refusals::remarks(state, refusal, layout::time) {
+        for remark in refusals::remarks(names, refusal) {
             advice.line(remark);
         }
         let is_draft = matches!(refusal.remedy, Remedy::Propose(_));
@@ -160,21 +188,30 @@ pub(super) fn refused(state: &State, all: &[RefusalView], detail: Detail) -> Tex
 pub(super) struct Stops<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
+    status: &'a Status<'a>,
     unshown: Vec<&'a ConfirmedStop>,
     unenforced: &'a BTreeSet<ProposalId>,
 }
 
 impl<'a> Stops<'a> {
     pub(super) fn new(
-        state: &'a SettledState<'a>,
-        names: &'a Names<'a>,
+        status: &'a Status<'a>,
         stops: &'a [ConfirmedStop],
         unenforced: &'a BTreeSet<ProposalId>,
     ) -> Self {
+        let Situation { state, names, .. } = status.situation;
+        // A lifted freeze would read like one in force. It matters only if a process ran through it.
+        let matters = |stop: &&ConfirmedStop| {
+            let vote = state.proposals.get(stop.proposal);
+            vote.is_none_or(|vote| lifted_at(state, vote).is_none())
+                || stop.is_still_running()
+                || stop.members.with(Outcome::Outlasted).next().is_some()
+        };
         Self {
             state,
             names,
-            unshown: Vec::from_iter(stops),
+            status,
+            unshown: stops.iter().filter(matters).collect(),
             unenforced,
         }
     }
@@ -230,113 +267,77 @@ impl<'a> Stops<'a> {
     }
 
     /// Leaves out the stops that [are over](is_over), unless a wrapper still waits because of one.
-    pub(super) fn drop_old(&mut self, status: &Status<'_>) {
+    pub(super) fn drop_old(&mut self) {
         self.unshown.retain(|stop| {
-            !is_over(stop, self.state) || status.waiting_after(stop.proposal).next().is_some()
+            !is_over(stop, self.state) || self.status.waiting_after(stop.proposal).next().is_some()
         });
     }
 
-    /// The recorded revocations of a single grant, in the form of [`freeze`].
-    pub(super) fn revoked_grants(&mut self, status: &Status<'_>) -> Text {
-        let Self { state, names, .. } = *self;
-        let revoked = self
-            .unshown
-            .iter()
-            .filter(|stop| stop.recorded)
-            .filter_map(|stop| self.revoked_grant(stop));
+    /// What is known of a revocation: its reason, its confirmations, and the wrappers that wait since.
+    pub(super) fn revocation(&mut self, vote: &ProposalState) -> Text {
+        let subject = vote.content.action.subject();
+        let mut text = quotes::debate(self.names, subject, &VoteBrief::of(vote), Detail::Brief);
+        text.append(self.take(vote.id));
 
-        let mut text = Text::new();
-        for (vote, grant) in Vec::from_iter(revoked.take(SHOWN_ITEMS)) {
-            let mut line = layout::grant(state, &grant.terms) + ".";
-            let machines =
-                BTreeSet::from_iter(status.waiting_after(vote.id).map(|it| escaped(&it.machine)));
-            if let Some(machines) = joined(machines.into_iter(), "and") {
-                line += &format!(" Its wrapper on {machines} waits for a new grant.");
-            }
-
-            let subject = vote.content.action.subject();
-            let mut item = Text::of(line);
-            item.append(quotes::debate(
-                names,
-                subject,
-                &VoteBrief::of(vote),
-                Detail::Brief,
-            ));
-            item.append(self.take(vote.id));
-            text.hanging(id_label(state, vote.id), item);
+        let machines = BTreeSet::from_iter(
+            self.status
+                .waiting_after(vote.id)
+                .map(|it| escaped(&it.machine)),
+        );
+        if let Some(machines) = joined(machines.into_iter(), "and") {
+            text.line(format!("Its wrapper on {machines} waits for a new grant."));
         }
         text
     }
 
-    fn revoked_grant(&self, stop: &ConfirmedStop) -> Option<(&'a ProposalState, &'a Grant)> {
-        let vote = self.state.proposals.get(stop.proposal)?;
-        let (_, terms) = vote.content.action.revokes()?;
-        Some((vote, self.state.grants.get(terms.grant_id?)?))
-    }
-
-    /// Lists the stops that have not been shown yet, under a heading.
-    pub(super) fn rest(mut self) -> Text {
+    /// Lists the stops that have not been shown yet, and returns their ids too.
+    pub(super) fn rest(mut self) -> (Text, Vec<ProposalId>) {
+        let Self { state, names, .. } = self;
         // The list is truncated, so put the stops that have not taken effect everywhere first.
-        self.unshown
-            .sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
+        let mut stops = self.unshown.clone();
+        stops.sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
 
         let mut list = Text::new();
-        for stop in self.unshown.iter().take(SHOWN_ITEMS) {
-            let confirmations = self.confirmations(stop);
-            if confirmations.is_empty() {
+        let mut ids = Vec::new();
+        for stop in stops.into_iter().take(SHOWN_ITEMS) {
+            let vote = state.proposals.get(stop.proposal);
+            let revoked = vote.and_then(|vote| revoked_grant(state, &vote.content.action));
+            let (name, details) = match vote.zip(revoked) {
+                Some((vote, (_, grant))) => {
+                    (names.terminal_grant(&grant.terms), self.revocation(vote))
+                }
+                None => (
+                    escaped(&names.target(&stop.subject)),
+                    self.take(stop.proposal),
+                ),
+            };
+            if details.is_empty() {
                 continue;
             }
-            let name = escaped(&self.names.target(&stop.subject));
+
             let at = layout::time(stop.decided_at);
             let mut item = Text::of(format!("{name}, {} on {at}.", stop.cause));
-            item.append(confirmations);
-            list.hanging(id_label(self.state, stop.proposal), item);
+            item.append(details);
+            if let Some(sentence) =
+                after_stop(state, names, stop.proposal, &stop.remaining_grants, None)
+            {
+                item.line(escaped(&sentence));
+            }
+            list.hanging(id_label(state, stop.proposal), item);
+            ids.push(stop.proposal);
         }
-
-        let mut text = Text::new();
-        if !list.is_empty() {
-            text.heading(Section::Stops.heading()).indented(list);
-        }
-        text
+        (list, ids)
     }
 
     fn confirmations(&self, stop: &ConfirmedStop) -> Text {
-        let Self { state, names, .. } = *self;
         let clauses = match self.unenforced.contains(&stop.proposal) {
-            true => unenforced_clauses(names, &stop.members),
+            true => unenforced_clauses(self.names, &stop.members),
             false => stop.clauses(),
         };
-        let revoked = self.revoked_grant(stop);
-        let mut text = Text::new();
-        if !clauses.is_empty() {
-            let sentences = clauses.iter().map(|clause| capitalized(clause) + ".");
-            text.line(escaped(&Vec::from_iter(sentences).join(" ")));
-        } else if revoked.is_none() {
-            return text;
+        if clauses.is_empty() {
+            return Text::new();
         }
-
-        let mut remaining = Vec::new();
-        for id in &stop.remaining_grants {
-            match (state.grants.get(*id), revoked) {
-                (Some(other), Some((_, revoked)))
-                    if !other.terms.scope.overlaps(&revoked.terms.scope) =>
-                {
-                    text.line(layout::scope(&other.terms.scope) + " is not affected.");
-                }
-                _ => remaining.push(*id),
-            }
-        }
-        if !remaining.is_empty() {
-            let grants = remaining.iter();
-            let grants = Vec::from_iter(grants.map(|id| layout::id(state, *id))).join(", ");
-            let what = match leaves_only_other_uses(state, names, stop.proposal, &remaining) {
-                true => "Another use of it",
-                false => "It",
-            };
-            text.line(format!(
-                "{what} is allowed now within the scope of grant {grants}."
-            ));
-        }
-        text
+        let sentences = clauses.iter().map(|clause| capitalized(clause) + ".");
+        Text::of(escaped(&Vec::from_iter(sentences).join(" ")))
     }
 }

@@ -1,16 +1,19 @@
 //! Lays out the agenda's lists for a terminal.
 
+use std::collections::BTreeSet;
+
 use super::items::{self, SHOWN_ITEMS, Stops};
-use althing::{GrantId, NodeId};
+use althing::{GrantId, ProposalId};
 use althing_app::situation::Situation;
-use althing_app::status::{AgendaItem, Alert};
+use althing_app::status::{AgendaItem, Alert, Status};
 use althing_views::SettledState;
 use althing_views::layout::{self, Column, Table, Text, dim};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::sections::{List, Section};
+use althing_views::model::versions::Version;
 use althing_views::status::{StatusItem, ended_since};
-use althing_views::terminal::{self, Detail};
+use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::advice::Advice;
 
 /// Decisions need no action, so fewer of them are printed.
@@ -18,11 +21,11 @@ const SHOWN_DECISIONS: usize = 5;
 
 /// The body of one list. A freeze takes its confirmations from `stops`.
 pub(super) fn body(
-    situation: &Situation<'_>,
+    status: &Status<'_>,
     list: &List<AgendaItem<'_>>,
-    reader: Option<NodeId>,
     stops: &mut Stops<'_>,
 ) -> Text {
+    let situation = status.situation;
     let state = &situation.state;
     let mut text = Text::new();
     let mut ends = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
@@ -37,7 +40,7 @@ pub(super) fn body(
                 add_end(&mut ends, situation, notice)
             }
             (_, alert) => {
-                text.append(entry(situation, alert, reader, stops));
+                text.append(entry(status, alert, stops));
             }
         }
     }
@@ -52,32 +55,23 @@ pub(super) fn body(
     text
 }
 
-fn entry(
-    situation: &Situation<'_>,
-    alert: Alert<'_>,
-    reader: Option<NodeId>,
-    stops: &mut Stops<'_>,
-) -> Text {
+fn entry(status: &Status<'_>, alert: Alert<'_>, stops: &mut Stops<'_>) -> Text {
+    let situation = status.situation;
     let item = match alert {
-        Alert::Notice(found) => return notice(situation, found, reader, stops),
+        Alert::Notice(found) => return notice(status, found, stops),
         Alert::Conflict(found) => StatusItem::from(found),
         Alert::Unauthorized(found) => StatusItem::from(found),
         Alert::Unjudged(found) => found.item(),
-        _ => return items::alert(alert, &situation.state, &situation.names, reader),
+        _ => return items::alert(alert, &situation.state, &situation.names, status.member),
     };
     items::plain(&situation.state, &item, Text::new())
 }
 
-fn notice(
-    situation: &Situation<'_>,
-    notice: &Notice,
-    reader: Option<NodeId>,
-    stops: &mut Stops<'_>,
-) -> Text {
-    let Situation { state, names, .. } = situation;
+fn notice(status: &Status<'_>, notice: &Notice, stops: &mut Stops<'_>) -> Text {
+    let Situation { state, names, .. } = status.situation;
     let id = notice.proposal_id;
     let lines = match (notice.topic, state.proposals.get(id)) {
-        (Topic::Vote, Some(vote)) => terminal::open_vote(state, names, vote, reader),
+        (Topic::Vote, Some(vote)) => items::open_vote(status, vote),
         (Topic::Frozen | Topic::FreezeEnding, Some(vote)) => {
             let mut lines = items::freeze(names, vote, notice.at, &notice.detail);
             if let (Topic::FreezeEnding, Some(subject)) =
@@ -124,7 +118,7 @@ fn add_end(table: &mut Table, situation: &Situation<'_>, notice: &Notice) {
     table.row([
         dim(&layout::id(state, id)),
         when,
-        layout::grant(state, &grant.terms),
+        layout::grant(state, &grant.terms) + &names.version_tag(&grant.terms),
     ]);
 
     if let Some(found) = names.use_of_grant(id)
@@ -141,16 +135,52 @@ fn renewal_advice(state: &SettledState<'_>, grant: GrantId) -> Text {
     advice.map_or_else(Text::new, |advice| Text::of(advice.to_string()))
 }
 
-/// The votes that have ended after the entry `since`, or recently.
-pub(super) fn decisions(state: &SettledState<'_>, since: Option<u64>) -> Text {
-    let mut ended = ended_since(state, since);
+/// The open votes and freezes that these lists print.
+pub(super) fn shown_votes(lists: &[List<AgendaItem<'_>>]) -> BTreeSet<ProposalId> {
+    let mut ids = BTreeSet::new();
+    for item in lists
+        .iter()
+        .flat_map(|list| list.items.iter().take(SHOWN_ITEMS))
+    {
+        if let Alert::Notice(notice) = item.alert
+            && matches!(
+                notice.topic,
+                Topic::Vote | Topic::Frozen | Topic::FreezeEnding
+            )
+        {
+            ids.insert(notice.proposal_id);
+        }
+    }
+    ids
+}
+
+/// The votes that have ended after the entry `since`, or recently, without those that are `shown` already.
+pub(super) fn decisions(
+    situation: &Situation<'_>,
+    since: Option<u64>,
+    shown: &BTreeSet<ProposalId>,
+) -> Text {
+    let Situation { state, names, .. } = situation;
+    let mut ended = ended_since(state, since).filter(|vote| !shown.contains(&vote.id));
     let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
     for vote in ended.by_ref().take(SHOWN_DECISIONS) {
         table.row([
             dim(&layout::id(state, vote.id)),
             Outcome::of(vote).name().to_owned(),
-            terminal::effect_of(state, vote, Detail::Brief),
+            terminal::named_effect_of(names, vote, Detail::Brief),
         ]);
+        if let Some((_, terms)) = vote.content.action.grants()
+            && names
+                .version_index()
+                .introduction(terms)
+                .is_some_and(|first| first.id == vote.id)
+            && Version::of(&terms.scope).has_files()
+        {
+            table.below(quotes::byline(
+                &names.person(vote.content.proposer),
+                &vote.content,
+            ));
+        }
     }
 
     let mut text = Text::new();

@@ -1,29 +1,32 @@
 //! `althing status NAME`: one model or agent.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::items::{self, SHOWN_ITEMS, Stops};
-use crate::commands::authorization::{Times, delegator, status as grant_status};
+use althing_app::Access;
+use althing_views::model::sections::Section;
+use althing_views::model::versions::Row;
+use althing_views::wording::versions::still_allowed;
+
 use crate::commands::leases::running_here;
 use crate::commands::outcome::verb;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::authorization::{GrantOutlook, NextChange, Permission, VoteBrief};
-use althing::{Grant, GrantKind, State, Subject};
+use althing::authorization::{NextChange, Permission};
+use althing::{GrantKind, State, Subject};
 use althing_app::situation::Situation;
 use althing_app::status::{Alert, Status, SubjectStatus};
 use althing_hosting::internal::{EnforcementPoints, OpenLease};
-use althing_views::layout::{self, Column, Table, Text, bold, dim, escaped, plural};
+use althing_views::layout::{self, Text, bold, escaped, plural};
 use althing_views::model::notices::Topic;
 use althing_views::model::standing::end_of;
-use althing_views::terminal::{self, Detail, quotes};
+use althing_views::terminal::{Detail, VersionTable};
 use althing_views::wording::names::Names;
 use althing_views::{SettledState, View};
-
-/// How many of the grants that have ended are printed. The JSON has all of them.
-const SHOWN_ENDED: usize = 3;
 
 pub(super) fn run(
     kind: GrantKind,
@@ -85,6 +88,7 @@ impl CommandReport for SubjectReport<'_> {
             text.line(note);
         }
 
+        let open = BTreeSet::from_iter(status.standing.open_votes.iter().map(|it| it.proposal));
         text.gap();
         for item in status
             .agenda
@@ -92,17 +96,20 @@ impl CommandReport for SubjectReport<'_> {
             .into_iter()
             .flat_map(|list| list.items)
         {
-            if !is_in_lists(item.alert) {
+            let is_under_vote =
+                items::causing_vote(item.alert).is_some_and(|vote| open.contains(&vote));
+            if !is_in_lists(item.alert) && !is_under_vote {
                 text.append(items::alert(item.alert, state, names, None));
             }
         }
         for warning in &status.warnings {
             text.warning(escaped(warning));
         }
-        text.gap().append(self.grants());
 
         let unenforced = group.situation.unenforced_decisions(&status.confirmations);
-        let mut stops = Stops::new(state, names, &status.confirmations, &unenforced);
+        let mut stops = Stops::new(group, &status.confirmations, &unenforced);
+        text.gap().append(self.versions(&mut stops));
+
         let mut freezes = Text::new();
         for freeze in &status.standing.freezes {
             if let Some(vote) = state.proposals.get(freeze.vote.proposal) {
@@ -111,14 +118,12 @@ impl CommandReport for SubjectReport<'_> {
                 freezes.hanging(items::id_label(state, vote.id), item);
             }
         }
-        let revoked = stops.revoked_grants(group);
-        if !revoked.is_empty() {
-            text.heading("Revoked").indented(revoked);
-        }
+
         if !freezes.is_empty() {
             text.heading("Frozen").indented(freezes);
         }
         text.gap().append(running_here(
+            names,
             leases,
             SHOWN_ITEMS,
             Some(&status.standing.subject),
@@ -129,7 +134,7 @@ impl CommandReport for SubjectReport<'_> {
             if let Some(vote) = state.proposals.get(brief.proposal)
                 && !group.is_outdated(vote)
             {
-                let item = terminal::open_vote(state, names, vote, None);
+                let item = items::open_vote(group, vote);
                 votes.hanging(items::id_label(state, vote.id), item);
             }
         }
@@ -137,9 +142,12 @@ impl CommandReport for SubjectReport<'_> {
             text.heading("Open votes").indented(votes);
         }
 
-        text.gap().append(stops.rest());
+        let (other_stops, _) = stops.rest();
+        if !other_stops.is_empty() {
+            text.heading(Section::Stops.heading()).indented(other_stops);
+        }
         text.gap()
-            .append(items::refused(state, &status.refused, Detail::Full));
+            .append(items::refused(names, &status.refused, Detail::Full));
         text.to_string()
     }
 }
@@ -180,54 +188,50 @@ impl SubjectReport<'_> {
         }
     }
 
-    /// The live grants, and then the last ones to have ended.
-    fn grants(&self) -> Text {
-        let state = self.state;
-        let standing = &self.status.standing;
-        let (ended, live): (Vec<_>, Vec<_>) =
-            standing.grants.iter().partition(|it| it.standing.is_over());
+    fn versions(&self, stops: &mut Stops<'_>) -> Text {
+        let Self { state, names, .. } = *self;
+        let subject = &self.status.standing.subject;
+        let versions = self
+            .group
+            .situation
+            .versions(self.status.kind, subject, Access::Own);
+        let shown = versions.shown(names.version_index());
 
-        let mut table = Table::new([
-            Column::fixed("grant"),
-            Column::fixed("acts for"),
-            Column::wrapped("limits"),
-            Column::wrapped("files"),
-            Column::wrapped("status"),
-        ]);
-        for outlook in live.iter().chain(ended.iter().rev().take(SHOWN_ENDED)) {
-            let Some(grant) = state.grants.get(outlook.standing.id) else {
-                continue;
-            };
-            table.row([
-                dim(&layout::id(state, outlook.standing.id)),
-                delegator(state, grant),
-                layout::limits(&grant.terms.scope),
-                layout::files(&grant.terms.scope),
-                grant_status(state, grant, &outlook.standing, Times::Dated),
-            ]);
-            table.below(self.remarks(grant, outlook));
+        let mut table = VersionTable::new(names);
+        let mut explained = BTreeSet::new();
+        for row in &shown {
+            let mut remarks = self.about_parent(row);
+            let revocation = row
+                .ended_by(state)
+                .filter(|vote| vote.content.action.is_stop());
+            if let Some(vote) = revocation
+                && explained.insert(vote.id)
+            {
+                remarks.append(stops.revocation(vote));
+            }
+            if let Some(sentence) = still_allowed(names, &versions, row) {
+                remarks.warning(escaped(&sentence));
+            }
+            table.add(row, remarks);
         }
 
-        let mut text = Text::new();
-        text.table(table);
-        if let more @ 1.. = ended.len().saturating_sub(SHOWN_ENDED) {
-            let name = layout::argument(state, &standing.subject);
+        let mut text = table.text();
+        let name = layout::argument(state, subject);
+        if let more @ 1.. = versions.rows.len() - shown.len() {
             text.line(format!("and {more} more that ended: althing grants {name}"));
+        }
+        if versions.are_several() {
+            text.line(format!("To stop one version: althing propose revoke-{} {name} --grant ID --title TEXT --approve", self.status.kind));
         }
         text
     }
 
-    /// What a grant's status leaves out: why it was revoked, and what comes from its parent.
-    fn remarks(&self, grant: &Grant, outlook: &GrantOutlook) -> Text {
-        let Self { state, names, .. } = *self;
-        let standing = &outlook.standing;
-        if let Some(decision) = standing.ended_by.and_then(|id| state.proposals.get(id))
-            && decision.content.action.is_stop()
-        {
-            let subject = decision.content.action.subject();
-            return quotes::debate(names, subject, &VoteBrief::of(decision), Detail::Brief);
-        }
-
+    /// What a delegation's status owes to its parent.
+    fn about_parent(&self, row: &Row<'_>) -> Text {
+        let state = self.state;
+        let Row {
+            grant, standing, ..
+        } = row;
         let mut text = Text::new();
         if standing.is_over() {
             return text;

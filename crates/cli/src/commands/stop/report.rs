@@ -6,9 +6,9 @@ use super::SignedStop;
 use crate::error::CliError;
 use crate::output::CommandReport;
 use crate::session::CliSession;
-use althing::authorization::{Permission, Role, Standings};
+use althing::authorization::Role;
 use althing::rules::action::FreezeTarget;
-use althing::{GrantKind, State, Subject, Timestamp};
+use althing::{State, Timestamp};
 use althing_app::blocks::has_known_users;
 use althing_app::situation::Situation;
 use althing_app::status::Alert;
@@ -100,15 +100,6 @@ impl SignedStop<'_> {
                 None if self.revokes => format!("{sentence} {name} is revoked."),
                 None => sentence,
             });
-            if let (Some(state), Some(end)) = (state, outcome.frozen_until)
-                && let FreezeTarget::Subject(subject) = &outcome.subject
-                && is_allowed_at(state, subject, end)
-            {
-                text.line(format!(
-                    "It may then run again. To end its grants: {revoke}"
-                ));
-            }
-            text.line("To see where it has stopped: althing status");
         } else {
             text.line(match outcome.subject {
                 FreezeTarget::Everything => format!("All models and agents: {sentence}"),
@@ -176,13 +167,6 @@ fn freeze_end(state: &State, target: &FreezeTarget) -> Option<Timestamp> {
     let freezes = state.grants.freezes(state.now);
     let own = freezes.filter(|(frozen, _)| [target, &FreezeTarget::Everything].contains(frozen));
     own.map(|(_, freeze)| freeze.until).max()
-}
-
-fn is_allowed_at(state: &State, subject: &Subject, at: Timestamp) -> bool {
-    let standings = Standings::of(state);
-    [GrantKind::Model, GrantKind::Agent]
-        .into_iter()
-        .any(|kind| standings.permission(kind, subject, at) == Permission::Allowed)
 }
 
 /// Returns a warning for each stopped use of the target that may still be running, and another if the replicas can't

@@ -126,7 +126,7 @@ fn everyone_names_the_one_member_that_is_paused_and_a_stranger_can_verify_it() {
     let sentence = stop["sentence"].as_str().unwrap();
     assert!(
         sentence.starts_with("stopped at 3 of 4 members ")
-            && sentence.ends_with("; no confirmation from d"),
+            && sentence.ends_with("; the stop is not confirmed by d"),
         "{sentence}"
     );
     let first = group.json("auditor", "status");
@@ -341,7 +341,7 @@ fn the_status_of_a_model_names_a_member_without_a_server_that_has_not_confirmed(
         group.decide(stop, &["b", "c"]);
 
         let text = group.ok("a", "status urn:m:x").stdout;
-        assert!(text.says("No confirmation from b"), "{text}");
+        assert!(text.says("The stop is not confirmed by b"), "{text}");
         let standing = group.json("a", "status urn:m:x");
         assert_eq!(standing["confirmations"], json!([group.latest_stop("a")]));
         assert_eq!(standing["unfinished_stops"], json!([]));
@@ -401,7 +401,7 @@ fn a_founder_without_a_server_confirms_the_first_stop() {
     place.ok("stop m --reason Incident");
     assert_eq!(
         place.ok("status --json").json()["confirmations"][0]["sentence"],
-        "no process was known at a"
+        "nothing was seen running at a"
     );
 
     // It keeps no count while it is switched off, so its earlier word must not stand.

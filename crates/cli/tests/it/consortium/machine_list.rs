@@ -313,6 +313,6 @@ fn only_a_machine_that_has_run_a_model_is_told_about_replicas_and_how_to_confirm
         group
             .ok("a", "status")
             .stdout
-            .says("No confirmation from b")
+            .says("The stop is not confirmed by b")
     );
 }

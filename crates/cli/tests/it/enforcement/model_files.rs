@@ -123,7 +123,7 @@ fn a_resuming_wrapper_logs_each_start_stop_and_new_reason_to_wait() {
     assert!(is_start(next_event()));
 
     group.decide("revoke-model triage");
-    assert!(next_event().ends_with("was revoked or replaced. Waiting."));
+    assert!(next_event().ends_with("was revoked. Waiting."));
     write_folder(&group.0, "next", &[MODEL[0], MODEL[1], ("weights", "2")]);
     group.decide("authorize-model triage --artifact next");
     assert!(next_event().contains("needs files"));

@@ -44,7 +44,8 @@ fn a_wrapper_that_waits_for_the_approved_files_needs_attention_until_it_starts()
         for line in ["status", "status ranker"] {
             let screen = group.run(line).stdout;
             assert!(
-                screen.says(&format!("ranker (files {old}) has been down")),
+                screen.says(&format!("ranker (files {old}, introduced"))
+                    && screen.says(") has been down"),
                 "{screen}"
             );
             assert!(

@@ -77,7 +77,7 @@ fn the_suggested_command_is_safe_to_paste_and_allows_what_was_refused() {
     println!("{text}");
     assert!(!text.contains('\u{1b}') && text.says("fraud, environment=prod: 2 times"));
     let today = server.request_text("GET /", &token, "").1;
-    assert!(today.contains("althing propose authorize-model fraud") && !today.contains("<b>"));
+    assert!(today.contains("Propose to allow it") && !today.contains("<b>"));
     assert_eq!(
         server
             .request("GET /v1/status", &member_token(&place, &server), "")

@@ -90,7 +90,11 @@ impl Month {
                 new_key(copy.dir.path(), "new");
             }
 
-            let command = suggested.replace("NAME", "new").replace("MEMBER", "ada");
+            let mut command = suggested.replace("NAME", "new").replace("MEMBER", "ada");
+            if command.contains("--grant ID") {
+                let live = screen.lines().find(|row| row.contains("  until ")).unwrap();
+                command = command.replace("ID", &live[..8]);
+            }
             let ran = self.run(&copy, &command);
             let awaits_others = verb == "stop" && ran.code == 3 && !ran.stderr.contains("error:");
             if ran.code != 0 && !awaits_others {

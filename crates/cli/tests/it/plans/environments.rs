@@ -192,8 +192,8 @@ fn the_status_drops_a_finished_stop_and_a_vote_to_repeat_it() {
     let stop = place.propose(&format!("{revocation} --approve"));
     let status = place.ok("status").stdout;
     assert!(
-        status.says(&format!("Revoked {stop:.8} fraud, env=prod."))
-            && status.says("env=staging is not affected"),
+        status.says(&format!("{stop:.8} fraud, env=prod, revoked"))
+            && !status.says("can still run"),
         "{status}"
     );
 

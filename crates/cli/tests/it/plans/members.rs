@@ -89,7 +89,7 @@ fn old_votes_keep_the_name_of_the_time() {
     assert_eq!([second_voter(old), second_voter(&new)], ["bea", "eve"]);
     let text = place.ok(&format!("proposal show {old}")).stdout;
     assert!(
-        text.says("bea proposes") && !text.contains("eve "),
+        text.says("bea proposed") && !text.contains("eve "),
         "{text}"
     );
 

@@ -82,7 +82,7 @@ fn a_renewal_lasts_whole_days_and_is_proposed_once() {
     for expected in [
         "for 60 days.",
         "allowed from 2020-05-31 08:00 UTC, until 2020-07-30",
-        "which runs until 2020-07-03",
+        "instead of 2020-07-03",
     ] {
         assert!(shown.says(expected), "{shown}");
     }

@@ -114,16 +114,20 @@ fn an_anchor_needs_attention_only_once_it_is_overdue() {
             .run_with("record prediction --subject triage", b"{\"score\": 1}\n")
             .exits(0)
     };
+    let needs_attention = || place.json("status")["needs_attention"] == true;
     record();
     place.wait_days(6);
-    assert_eq!(attention(&place), "");
+    assert!(!needs_attention());
 
     place.wait_days(2);
-    assert!(attention(&place).says("althing records anchor"));
+    assert!(needs_attention());
+    assert!(place.ok("status").stdout.says("althing records anchor"));
+    // It must not stand above an incident.
+    assert_eq!(attention(&place), "");
     place.ok("records anchor --as ada");
 
     // It is the age of the records that counts, and not that of the last anchor.
     place.wait_days(30);
     record();
-    assert_eq!(attention(&place), "");
+    assert!(!needs_attention());
 }

@@ -142,7 +142,10 @@ fn a_name_selects_its_grants_and_entries_and_brings_back_those_that_ended() {
         "{all}"
     );
     let named = place.ok("grants fraud").stdout;
-    assert!(named.contains(&format!("replaced by {new:.8}")), "{named}");
+    assert!(
+        named.contains("replaced on") && named.contains(&new[..8]),
+        "{named}"
+    );
 
     let listed = place.json("grants fraud");
     let listed = listed["authorizations"].as_array().unwrap();
@@ -177,5 +180,5 @@ fn the_library_words_a_plan_as_the_command_line_does() {
         text.contains("Needs one more approval, from bea."),
         "{text}"
     );
-    assert_eq!(text + "Nothing was signed.\n", printed.stdout);
+    assert_eq!(text + "\nNothing was signed.\n", printed.stdout);
 }

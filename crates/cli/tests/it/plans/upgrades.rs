@@ -124,6 +124,11 @@ fn a_replacement_that_drops_limits_recommends_a_command_that_works() {
     );
 
     let advice = format!("propose renew {}", &old[..8]);
+    assert!(
+        !plan.says(&advice),
+        "a renewal would keep the old files: {plan}"
+    );
+    let plan = place.ok(&line.replace("v2", "v1")).stdout;
     assert!(plan.says(&advice), "{plan}");
     let plan = place
         .ok(&format!("{advice} --artifact v2 --dry-run --as ada"))
@@ -167,7 +172,7 @@ fn a_plan_warns_of_ending_the_latest_files() {
 }
 
 #[test]
-fn a_plan_says_if_a_past_revocation_was_for_other_files() {
+fn a_plan_recalls_a_revoked_version_whatever_its_own_files_are() {
     let place = with_folders();
     let faulty = place.pass("authorize-model triage --artifact v1");
     place.pass(&format!("revoke-model triage --grant {faulty}"));
@@ -175,6 +180,8 @@ fn a_plan_says_if_a_past_revocation_was_for_other_files() {
         let line = format!(
             "propose authorize-model triage --artifact {files} --title T --dry-run --as ada"
         );
-        assert_eq!(place.ok(&line).stdout.says("for other files"), are_other);
+        let plan = place.ok(&line).stdout;
+        assert!(plan.says("the group revoked triage with files"), "{plan}");
+        assert_eq!(plan.says("these same model files"), !are_other, "{plan}");
     }
 }

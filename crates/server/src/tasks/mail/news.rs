@@ -9,6 +9,7 @@ use crate::pages::drafts;
 use althing::{NodeId, ProposalKind};
 use althing_app::status::{Agenda, Alert};
 use althing_views::SettledState;
+use althing_views::feeds;
 use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
 use althing_views::model::sections::{Section, Urgency};
 use althing_views::model::switch_off::{Ending, StoppedUse};
@@ -20,7 +21,6 @@ use althing_views::text::escaped;
 use althing_views::wording::names::Names;
 use althing_views::wording::words::{day, moment};
 use althing_views::wording::{mail_subjects, owners};
-use althing_views::{feeds, layout};
 
 /// All current news, before it is chosen for a recipient.
 pub(super) struct News<'a> {
@@ -56,7 +56,8 @@ impl News<'_> {
             if !is_own && !recipient.gets_everything {
                 continue;
             }
-            if is_repeat && recipient.gets_alerts {
+            // Members hear of an outage, but not of work that is only about to stop.
+            if is_repeat && (recipient.gets_alerts || notice.topic != Topic::Expiring) {
                 repeats.insert(&notice.key);
             }
             match notice.section(recipient.member) {
@@ -78,6 +79,8 @@ impl News<'_> {
         self.add_unenforced(&mut letter);
         if recipient.gets_alerts {
             self.add_alerts(&mut letter);
+        } else {
+            self.add_outages(&mut letter);
         }
         if recipient.gets_drafts {
             self.add_drafts(&mut letter);
@@ -140,6 +143,31 @@ impl News<'_> {
                 let rank = Rank::of(item.urgency == Urgency::Alarm, false);
                 letter.add(rank, Section::Attention.heading(), headline, text);
             }
+        }
+    }
+
+    fn add_outages(&self, letter: &mut Letter) {
+        for work in self.agenda.lasting_outages() {
+            let mut notice = work.outage_for_members(self.state, self.names);
+            if !letter.note(notice.key.clone()) {
+                continue;
+            }
+            if let Some(grant) = self.state.grants.get(notice.proposal_id)
+                && !grant.terms.scope.is_unrestricted()
+            {
+                notice.detail = format!(
+                    "It ran with {}. {}",
+                    self.names.scope(&grant.terms),
+                    notice.detail
+                );
+            }
+            let text = self.describe(&notice);
+            letter.add(
+                Rank::Urgent,
+                Section::Attention.heading(),
+                notice.headline,
+                text,
+            );
         }
     }
 
@@ -207,12 +235,13 @@ impl News<'_> {
         for notice in new {
             letter.note(key(notice));
             if let Some(grant) = self.state.grants.get(notice.proposal_id) {
-                let text = format!(
-                    "{} ends on {}.\nIf it still runs elsewhere: althing propose renew {}\n",
-                    layout::grant(self.state, &grant.terms),
-                    moment(notice.at),
-                    layout::id(self.state, notice.proposal_id)
+                let name = self.names.grant(notice.proposal_id);
+                let extent = self.names.extent(notice.proposal_id, &grant.terms.scope);
+                let sentence = format!(
+                    "On {}, {name} loses its approval {extent}. Renew it only if it still runs elsewhere.",
+                    moment(notice.at)
                 );
+                let text = escaped(&sentence) + "\n" + &self.link("", &notice.link());
                 let headline = "unused versions expire".to_owned();
                 letter.add(rank, Section::OtherVersions.heading(), headline, text);
             }
@@ -235,7 +264,7 @@ impl News<'_> {
                 format!("vote on freezing {name}")
             }
             Topic::Vote | Topic::Reminder => {
-                let limits = mail_subjects::limits(self.state, action);
+                let limits = mail_subjects::limits(self.names, action);
                 format!("vote on revoking {name}{limits}")
             }
             _ => notice.headline.clone(),

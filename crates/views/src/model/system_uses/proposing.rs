@@ -3,9 +3,11 @@
 //! Forms, requests, reviews and imports all pass their drafts through here. The library's guards then keep two votes
 //! on one use from both passing.
 
+use crate::model::versions::Version;
 use althing::authorization::Standings;
 use althing::guards::{UseKey, gives_way};
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::renewal::ends_at;
 use althing::rules::action::RevocationTerms;
 use althing::{Action, GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
 
@@ -157,7 +159,11 @@ impl UseIndex<'_> {
         let approvals = found.approvals_of_kind(self.state, kind, now);
         let replaces_one = approvals.iter().any(|id| terms.replaces.contains(id));
         let knows_the_use = matches!(choice, Choice::Existing(id) if id == found.id);
-        if replaces_one || knows_the_use && approvals.is_empty() {
+        let renews_expired = terms.replaces.iter().any(|old| {
+            self.state.grants.stands(*old)
+                && !approvals.iter().any(|new| self.has_followed(*new, *old))
+        });
+        if replaces_one || (knows_the_use && (approvals.is_empty() || renews_expired)) {
             return Ok(());
         }
 
@@ -165,6 +171,18 @@ impl UseIndex<'_> {
             "{} has received a new approval since this was prepared; prepare it again",
             found.name()
         ))
+    }
+
+    /// Whether an approval has taken the place of an expired one. That of another version never does.
+    fn has_followed(&self, new: GrantId, expired: GrantId) -> bool {
+        let (Some(new), Some(old)) = (self.state.grants.get(new), self.state.grants.get(expired))
+        else {
+            return false;
+        };
+        let version = Version::of(&old.terms.scope);
+        new.granted_at >= ends_at(self.state, expired)
+            && Version::of(&new.terms.scope) == version
+            && (!version.is_stated() || new.terms.scope.overlaps(&old.terms.scope))
     }
 
     /// The revocations that end one use without affecting any other.

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
-use crate::model::standing::{end_of, ending};
+use crate::model::standing::{covers, end_of, ending};
 use crate::pages::icons::Icon;
 use crate::pages::parts::said;
 use crate::pages::{LinkStyle, effect, links, table};
@@ -13,7 +13,7 @@ use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words::{self, capitalized, shortened};
 use althing::authorization::Standings;
-use althing::{State, Subject, Timestamp};
+use althing::{Grant, State, Subject, Timestamp};
 
 /// Each column's `sort` value, if it is sortable, and its heading.
 pub(super) const COLUMNS: [(Option<&str>, &str); 7] = [
@@ -100,8 +100,20 @@ fn fact(
     }
 }
 
+/// The approvals that are in use here, or else all that have not ended.
+fn relevant<'a>(state: &'a State, system: &System<'_>) -> Vec<&'a Grant> {
+    if system.in_use.is_empty() {
+        return system.live(state).collect();
+    }
+    system
+        .in_use
+        .iter()
+        .filter_map(|id| state.grants.get(*id))
+        .collect()
+}
+
 fn limits(state: &State, system: &System<'_>) -> String {
-    let limits = match Vec::from_iter(system.live(state))[..] {
+    let limits = match relevant(state, system)[..] {
         [] => return String::new(),
         [grant] => crate::layout::scope(&grant.terms.scope),
         ref several => return format!("{} approvals", several.len()),
@@ -118,8 +130,27 @@ fn limits(state: &State, system: &System<'_>) -> String {
     }
 }
 
-/// When the use's last approval ends or ended.
+/// When the use stops or has stopped: with the first of the versions that are in use, or else with its last approval.
 fn end(state: &State, system: &System<'_>) -> String {
+    let grants = relevant(state, system);
+    let end_with_others = |grant: &Grant| {
+        let covering = system
+            .live(state)
+            .filter(|other| covers(&other.terms.scope, &grant.terms.scope));
+        covering
+            .map(|other| end_of(state, other).unwrap_or(Timestamp::MAX))
+            .max()
+    };
+    if !system.in_use.is_empty()
+        && let Some(first) = grants
+            .iter()
+            .filter_map(|grant| end_with_others(grant))
+            .min()
+        && first < Timestamp::MAX
+    {
+        return words::day(first);
+    }
+
     let ends = Vec::from_iter(system.live(state).map(|grant| end_of(state, grant)));
     if ends.contains(&None) {
         return "No end date".to_owned();

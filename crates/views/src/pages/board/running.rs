@@ -23,7 +23,7 @@ pub struct Process {
     pub is_lost: bool,
 }
 
-fn processes(count: u64) -> String {
+pub(super) fn processes(count: u64) -> String {
     let noun = if count == 1 { "process" } else { "processes" };
     format!("{count} {noun}")
 }
@@ -52,6 +52,25 @@ pub fn running(all: &[Process]) -> Markup {
     html! { div.cards #running { (state) } }
 }
 
+/// Says that a vote stops none of `count` processes.
+pub fn stops_none(count: usize) -> String {
+    match count {
+        1 => "This vote does not stop the process seen here.".to_owned(),
+        2 => "This vote stops neither of the 2 processes seen here.".to_owned(),
+        _ => format!("This vote stops none of the {count} processes seen here."),
+    }
+}
+
+/// The state of a system whose `count` processes all go on after a vote. They may be of the very version that it revokes.
+pub fn unaffected(count: usize, is_other_version: bool) -> Markup {
+    let heading = if is_other_version {
+        "Another version is running"
+    } else {
+        "It runs under another approval"
+    };
+    html! { div.cards #running { (parts::state("over", Icon::Running, heading, &html! { (stops_none(count)) })) } }
+}
+
 /// The collapsed row that lists the processes.
 pub fn process_details(all: &[Process]) -> Markup {
     let list = html! {
@@ -72,9 +91,8 @@ pub struct Stop<'a> {
     pub is_stopping: bool,
     /// Whether the stop applies to a use that no software is known to enforce.
     pub is_unenforced: bool,
-    pub is_allowed_now: bool,
-    /// Whether only uses other than the stopped use are allowed now.
-    pub leaves_only_other_uses: bool,
+    /// What of it is allowed now.
+    pub allowed_now: Option<String>,
 }
 
 impl Stop<'_> {
@@ -95,8 +113,7 @@ impl Stop<'_> {
                 (self.state())
                 @if met_running_work(self.members) { (self.course()) }
                 ul.members { (self.member_rows()) }
-                @if self.leaves_only_other_uses { p { "Another use of it is allowed now." } }
-                @else if self.is_allowed_now { p { "It is allowed now." } }
+                @if let Some(sentence) = &self.allowed_now { p { (escaped(sentence)) } }
             }
         }
     }
@@ -145,7 +162,7 @@ impl Stop<'_> {
         } else if let silent @ 1.. = count(Outcome::Unconfirmed) {
             overdue(
                 "May still be running",
-                format!("No confirmation from {}", among(silent)),
+                format!("Not confirmed by {}", among(silent)),
             )
         } else if let late @ 1.. = count(Outcome::Outlasted) {
             (
@@ -157,7 +174,7 @@ impl Stop<'_> {
         } else if lacks_confirmation(self.members, false) {
             ("over", Icon::Missing, "Not confirmed by all", confirmed)
         } else if !met_running_work(self.members) {
-            ("over", Icon::Stopped, "No process was known", confirmed)
+            ("over", Icon::Stopped, "Nothing was seen running", confirmed)
         } else if self.is_unenforced {
             (
                 "over",
@@ -224,7 +241,7 @@ fn member_state(member: &MemberOutcome) -> (&'static str, Option<Icon>, &'static
             ("over", None, "Stopped, on an operator’s word")
         }
         Outcome::Stopped => ("good", Some(Icon::Stopped), "Stopped"),
-        Outcome::NothingRunning => ("over", None, "No process was known"),
+        Outcome::NothingRunning => ("over", None, "Nothing was seen running"),
         Outcome::CannotConfirm => ("over", None, "Can’t confirm"),
         _ => ("open", Some(Icon::Missing), "No confirmation"),
     }

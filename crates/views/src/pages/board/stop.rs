@@ -132,6 +132,11 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             @if *is_blocked { (block_notice()) }
             @if KINDS.iter().any(|kind| names.uses(*kind, subject).are_several()) {
                 p.notice.open { "A freeze can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
+            } @else if KINDS.iter().any(|kind| names.versions(&state.standings(), *kind, subject, state.at).are_several()) {
+                p.notice.open {
+                    "A freeze stops every version. To end only one, "
+                    a href=(link("/authorizations", subject)) { "propose to revoke that version" } "."
+                }
             }
 
             p {

@@ -3,19 +3,23 @@
 
 use maud::{Markup, html};
 
+use super::versions::VersionList;
 use super::{stop, switch_off, system_answer, system_uses};
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::model::inventory::{Status, System, short_name};
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::model::system_uses::{Use, is_same_name};
-use crate::model::timeline::Timeline;
+use crate::model::timeline::{Event, EventKind, Timeline};
+use crate::model::versions::{Row, Versions, open_votes};
 use crate::model::vote_state::VoteState;
+use crate::pages::icons::Icon;
 use crate::pages::story::{Story, is_proposal_for};
 use crate::pages::{LinkStyle, agenda, parts, table};
 use crate::stops::StopReport;
 use crate::text::escaped;
 use crate::wording::names::Names;
+use crate::wording::versions::revoked_version;
 use crate::wording::{endings, members, progress, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{GroupOutcome, Outcome};
@@ -27,8 +31,17 @@ use althing::{Context, GrantKind, Subject, Timestamp};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
-/// The maximum number of stops, and of enforcement points, that the page lists.
+/// The maximum number of stops that the page lists.
 const SHOWN: usize = 20;
+
+/// What this server has seen of a system.
+pub struct LocalParts {
+    pub outages: Markup,
+    /// Whether it is running, for a page without a list of versions.
+    pub running: Markup,
+    /// The folds that name machines.
+    pub machines: Markup,
+}
 
 pub struct SystemPage<'a> {
     pub authorizer: &'a Authorizer,
@@ -58,7 +71,11 @@ pub struct SystemPage<'a> {
     pub switch_offs: Vec<RecordEvent>,
     pub still_running: Markup,
     pub stops: Markup,
-    pub enforcement: Markup,
+    pub confirmations: Markup,
+    pub versions: &'a Versions<'a>,
+    /// How many of the newest versions are on earlier pages.
+    pub skipped_versions: usize,
+    pub local: LocalParts,
 }
 
 impl<'a> SystemPage<'a> {
@@ -89,6 +106,11 @@ impl<'a> SystemPage<'a> {
         self.row()
             .or(self.system)
             .map_or(Status::Unregistered, |row| row.status)
+    }
+
+    /// Whether the page lists versions. A system with several uses leaves that to their pages.
+    pub(super) fn has_versions(&self) -> bool {
+        self.row().is_some() && self.versions.exist()
     }
 
     pub(super) const fn is_shared(&self) -> bool {
@@ -130,11 +152,27 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
             .is_some_and(is_own)
     });
 
+    let list = VersionList {
+        state,
+        names,
+        versions: page.versions,
+    };
+    let mut votes = open_votes(state, kind, subject);
+    votes.retain(|vote| is_own(vote));
+    let is_in_list = |event: &Event<'_>| match event.kind {
+        EventKind::GrantStarts | EventKind::GrantExpires => true,
+        EventKind::VoteEnds(_) => votes.iter().any(|vote| vote.id == event.proposal.id),
+        // The facts have the date.
+        EventKind::ReviewDue => true,
+        EventKind::FreezeEnds => false,
+    };
+
     let badges = html! {
-        (table::status(page.status()))
+        @if page.versions.rows.iter().any(Row::is_down) { (parts::marked("bad", Icon::Warning, "Down")) }
+        @else { (table::status(page.status())) }
         @if let Some(problem) = row.and_then(|row| row.review_problem) { (parts::badge("bad", problem.name())) }
         @if page.status().can_be_stopped() {
-            div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else { "Stop" } } }
+            div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else if page.versions.are_several() { "Stop every version" } @else { "Stop" } } }
         }
     };
 
@@ -143,26 +181,40 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
             a href="/authorizations" { "Inventory" } " / "
             a href=(LINKS.uses(kind, subject.as_str())) { (parts::said(short_name(subject.as_str()))) }
         }
-        div #standing { (parts::title(page.title(), &badges)) (story.next_change()) }
+        div #standing { (parts::title(page.title(), &badges)) (story.next_change(page.versions))
+        }
+        (page.local.outages)
 
         div.columns.system {
             div {
                 (warnings(state, names, page, &story))
                 @if row.is_some() && let Some(defeat) = defeat { p.notice.open { "A vote on this use is open. " (defeat) } }
-                (story.future())
-                (story.history(heading, &next_proposal(state, names, page), &figure))
+                @if page.has_versions() {
+                    (list.on_page(&votes, page.skipped_versions))
+                    (story.future(|event| !is_in_list(event)))
+                    @if page.versions.live().next().is_none() { p.foot { (next_proposal(state, names, page)) } }
+                } @else {
+                    (page.local.running)
+                    (story.future(|_| true))
+                    div.label { h3 { (heading) } (next_proposal(state, names, page)) }
+                    (story.history(&figure))
+                }
                 @for sentence in endings::other_switch_offs(names, &switch_offs, page.unenforced) { p.soft { (escaped(&sentence)) } }
                 div.cards.folded {
+                    @if page.has_versions() { (parts::folded(heading, &story.history(&figure))) }
+                    (page.local.machines)
                     (system_answer::folded(state, names, page))
                     (parts::folded("The name that programs use", &html! { code.hash { (subject) } }))
                 }
             }
             aside {
                 @if let Some(row) = row {
+                    @if page.has_versions() { div.label { h3 { "About this use" } } }
                     (system_uses::facts(row))
+                    @if page.has_versions() && let Some((newest, _)) = row.grants.last() { p.foot { (system_uses::review_links(*newest)) } }
                     (system_uses::address(page))
                     (system_uses::team_link(page))
-                    (system_uses::approvals(state, names, row))
+                    @if !page.has_versions() { (system_uses::approvals(state, names, row)) }
                 }
                 (system_uses::others(state, names, page))
                 (system_uses::stops(state, names, page))
@@ -201,7 +253,7 @@ fn warnings(
             @if page.is_blocked { (stop::block_notice()) }
             @if page.is_blocked && page.is_operator { (stop::unblock_button(page.subject)) }
         }
-        (page.enforcement)
+        (page.confirmations)
     }
 }
 
@@ -263,26 +315,15 @@ pub fn still_running(names: &Names<'_>, stops: &[RecentStop<'_>]) -> Markup {
     }
 }
 
-pub fn enforcement(
-    names: &Names<'_>,
-    stops: &[RecentStop<'_>],
-    leases: &[impl ToString],
-) -> Markup {
+pub fn confirmations(names: &Names<'_>, stops: &[RecentStop<'_>]) -> Markup {
     html! {
         @for stop in stops.iter().take(SHOWN) {
             @if let Some(confirmed) = members::confirmations_beside(names, stop.members, stop.is_unenforced) {
                 p.notice.confirmations.good[!lacks_confirmation(stop.members, false) && !stop.is_unenforced].bad[stop.members.needs_attention()] {
-                    "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
-                    (parts::utc(stop.decided_at)) ": " (escaped(&confirmed)) "."
-                    @if stop.leaves_only_other_uses { " Another use of it is allowed now." }
-                    @else if stop.is_allowed_now { " It is allowed now." }
+                    "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " " (escaped(&stop.object(names)))
+                    " on " (parts::utc(stop.decided_at)) ": " (escaped(&confirmed)) "."
+                    @if let Some(sentence) = &stop.allowed_now { " " (escaped(sentence)) }
                 }
-            }
-        }
-        @if !leases.is_empty() {
-            div.card #leases {
-                h3.label { "Running under this server: " (leases.len()) }
-                ul { @for lease in leases.iter().take(SHOWN) { li { (escaped(&lease.to_string())) } } }
             }
         }
     }
@@ -297,7 +338,21 @@ pub struct RecentStop<'a> {
     pub members: &'a GroupOutcome,
     /// Whether the stop applies to a use that no software is known to enforce.
     pub is_unenforced: bool,
-    pub is_allowed_now: bool,
-    /// Whether only uses other than the stopped use are allowed now.
-    pub leaves_only_other_uses: bool,
+    /// What of it is allowed now.
+    pub allowed_now: Option<String>,
+}
+
+impl RecentStop<'_> {
+    /// "it", or the one version that was revoked.
+    fn object(&self, names: &Names<'_>) -> String {
+        let state = names.state();
+        match state
+            .proposals
+            .get(self.proposal)
+            .and_then(|vote| revoked_version(state, &vote.content.action))
+        {
+            Some((_, grant)) => format!("one version ({})", names.scope(&grant.terms)),
+            None => "it".to_owned(),
+        }
+    }
 }

@@ -10,13 +10,13 @@ use crate::pages::icons::Icon;
 use crate::pages::{authorizations, parts};
 use crate::text::escaped;
 use crate::uses::date;
-use crate::why::WhyView;
 use crate::wording::names::Names;
 use crate::wording::vocabulary::Vocabulary;
 use crate::wording::{answers, words};
 use althing::authorization::{Question, Standings};
+use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
-use althing::{Context, GrantId, State, Timestamp};
+use althing::{Context, GrantId, Scope, State, Timestamp};
 
 pub(super) fn folded(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
     let SystemPage {
@@ -27,7 +27,7 @@ pub(super) fn folded(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
         other_day,
         ..
     } = *page;
-    let why = WhyView::of(state, kind, subject, context);
+    let day = other_day.unwrap_or(state.at);
     let question = Question::new(kind, subject, context);
 
     let mut grants = page.system.into_iter().flat_map(|system| &system.grants);
@@ -50,13 +50,29 @@ pub(super) fn folded(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
                 @if is_allowed_for_others {
                     p { "Another use is approved, so software may be told yes. That answer is not a permission for this use." }
                 }
-                (authorizations::question_about(&why, given, &date(other_day.unwrap_or(state.at))))
+                (authorizations::question_about(kind, subject, &scopes(state, page, day), given, &date(day)))
                 // Every answer about the present comes from the authorizer, which also knows of blocks and pending stops.
                 @if let Some(day) = other_day { (answer_for_day(state, page, question, day)) }
                 @else if !is_unaddressed { (answer(page, names, question)) }
             }
         }
     }
+}
+
+/// The scopes whose values the form offers, the latest first. Those with files count only if they are live on `day`.
+fn scopes<'a>(state: &'a State, page: &SystemPage<'_>, day: Timestamp) -> Vec<&'a Scope> {
+    let standings = Standings::of(state);
+    let mut scopes = Vec::new();
+    for id in standings
+        .grant_ids(page.kind, page.subject)
+        .into_iter()
+        .rev()
+    {
+        let is_live = standings.grant(id, day).is_some_and(|it| !it.is_over());
+        let lineage = state.grants.lineage(id).map(|grant| &grant.terms.scope);
+        scopes.extend(lineage.filter(|scope| is_live || scope.artifact_digests().is_empty()));
+    }
+    scopes
 }
 
 /// Whether a grant denies a question that has no context. That denial would suggest that the system can't run at all.
@@ -112,11 +128,16 @@ fn answer_for_day(
         _ => verdict.reason,
     };
 
+    let ended = verdict
+        .grant
+        .and_then(|id| EndedGrant::of(&then.grants, id));
+    let is_replaced = ended.is_some_and(|ended| ended.replaced_by.is_some());
     let standing = match verdict.reason {
         CheckReason::Granted if local.is_some() => "approved for this, but stopped on this server",
         CheckReason::Granted => "approved for this",
         CheckReason::Frozen => "frozen",
-        CheckReason::Revoked => "revoked or replaced",
+        CheckReason::Revoked if is_replaced => "replaced",
+        CheckReason::Revoked => "revoked",
         CheckReason::Expired => "past the end of its approval",
         CheckReason::NoGrant | CheckReason::NotYetValid => "not approved",
         CheckReason::OutOfScope => "approved only within other limits",

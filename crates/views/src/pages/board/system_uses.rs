@@ -82,11 +82,14 @@ pub(super) fn address(page: &SystemPage<'_>) -> Markup {
     html! { div.cards #address { (parts::folded(&summary, &form)) } }
 }
 
+/// With several approvals, the link renews the one that is in use here, or else the newest.
 pub(super) fn team_link(page: &SystemPage<'_>) -> Markup {
+    let in_use = page.versions.live().find(|row| row.is_in_use());
+    let approval = in_use.or(page.versions.live().next()).map(|row| row.id);
     html! {
         @if page.is_preparer && let Some(chosen) = page.chosen && chosen.is_described() && !chosen.grants.is_empty() {
             form method="post" action="/requests" {
-                input type="hidden" name="grant" value=(chosen.id);
+                input type="hidden" name="grant" value=(approval.unwrap_or(chosen.id));
                 p { button.button type="submit" { "Create a link for its team" } }
             }
         }
@@ -116,8 +119,7 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
                     }
                     small { (words::capitalized(&end(state, grant))) }
                     p.foot {
-                        a.link href=(review::link(id)) { "Review it" }
-                        a.link href={ "/propose?facts=" (id) } { "Change the facts" }
+                        (review_links(id))
                         @if let Some(form) = renewal(state, row, id) { a.link href=(form.link()) { "Propose to renew it" } }
                         @if are_several {
                             @if let Some(form) = revocation_of_use(names, id, state.at) {
@@ -128,6 +130,13 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
                 }
             }
         }
+    }
+}
+
+pub(super) fn review_links(id: GrantId) -> Markup {
+    html! {
+        a.link href=(review::link(id)) { "Review it" }
+        a.link href={ "/propose?facts=" (id) } { "Change the facts" }
     }
 }
 
@@ -240,7 +249,13 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
         Some([(id, _), ..]) if page.is_shared() => revocation_of_use(names, *id, state.at),
         _ => None,
     };
-    let what = if page.is_shared() { "every use" } else { "it" };
+    let what = if page.is_shared() {
+        "every use"
+    } else if page.versions.are_several() {
+        "every version"
+    } else {
+        "it"
+    };
 
     html! {
         p.foot {

@@ -16,8 +16,26 @@ impl Names<'_> {
     pub fn for_terminal(self) -> Self {
         Self {
             is_for_terminal: true,
+            ..self.for_people()
+        }
+    }
+
+    /// Makes sentences name versions by their titles. Use this for pages and emails, but never for JSON or signed text.
+    #[must_use]
+    pub fn for_people(self) -> Self {
+        Self {
+            is_for_people: true,
             ..self
         }
+    }
+
+    pub(crate) const fn is_for_people(&self) -> bool {
+        self.is_for_people
+    }
+
+    /// Whether the text is for a page or an email, whose readers may have no terminal.
+    pub(crate) const fn is_for_board(&self) -> bool {
+        self.is_for_people && !self.is_for_terminal
     }
 
     pub(crate) const fn is_for_terminal(&self) -> bool {
@@ -84,13 +102,22 @@ impl Names<'_> {
         }
     }
 
-    /// As [`words::limits`] for a grant's scope, but never "everywhere" if its use has conditions.
-    pub(crate) fn extent(&self, id: GrantId, scope: &Scope) -> String {
-        words::extent(scope, is_conditional(self, id))
+    /// As [`words::limits`] for a grant's scope, with its version's name, and never "everywhere" if its use has
+    /// conditions.
+    pub fn extent(&self, id: GrantId, scope: &Scope) -> String {
+        let is_conditional = scope.is_unrestricted() && is_conditional(self, id);
+        let mut text = words::extent(scope, is_conditional);
+        text.extend(
+            self.state
+                .grants
+                .get(id)
+                .map(|grant| self.introduced(&grant.terms)),
+        );
+        text
     }
 
-    /// A grant as a terminal writes it.
-    pub(crate) fn terminal_grant(&self, terms: &GrantTerms) -> String {
-        layout::grant(self.state, terms)
+    /// A grant as a terminal writes it in a sentence.
+    pub fn terminal_grant(&self, terms: &GrantTerms) -> String {
+        layout::grant(self.state, terms) + &self.introduced(terms)
     }
 }

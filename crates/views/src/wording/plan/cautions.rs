@@ -1,12 +1,13 @@
 //! Words the planner's cautions, which are about one member's signature at one moment.
 
-use super::{Hint, WordedPlan, introduction};
+use super::{WordedPlan, introduction};
 use crate::layout;
 use crate::model::voters::would_pass;
 use crate::wording::names::Names;
 use crate::wording::offers::deed;
 use crate::wording::progress::OUTGROWN;
 use crate::wording::warnings::{self, Concern};
+use crate::wording::words::capitalized;
 use crate::wording::{model_files, reversals};
 use althing::authorization::VoteBrief;
 use althing::plan::dormant::is_dormant;
@@ -16,7 +17,7 @@ use althing::rules::state::ProposalState;
 use althing::{ProposalId, ProposalKind, State};
 
 /// The other vote on the same subject that a caution is about.
-pub(crate) const fn other_vote(caution: &Caution) -> Option<ProposalId> {
+const fn other_vote(caution: &Caution) -> Option<ProposalId> {
     match caution {
         Caution::Restoring(id)
         | Caution::OtherGrant(id)
@@ -86,7 +87,7 @@ impl WordedPlan {
                 "Those who approve this are too few to revoke it, but enough to freeze it meanwhile.".to_owned()
             }
             Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
-            Caution::BareDigest(digest) => model_files::bare_digest(*digest),
+            Caution::BareDigest(digest) => model_files::bare_digest(names, *digest),
             Caution::HostUnreachable => {
                 "The host is not answering. This takes effect only once the host has it.".to_owned()
             }
@@ -124,35 +125,51 @@ impl WordedPlan {
         names: &Names<'_>,
     ) -> Option<String> {
         let id = other.id.short();
-        let vote = warnings::other_vote(state, names, other.id);
+        // A terminal prints the warning under an open vote's id and effect.
+        let has_entry = names.is_for_terminal() && other.ended.is_none();
+        let vote = if has_entry {
+            "that vote".to_owned()
+        } else {
+            warnings::other_vote(state, names, other.id)
+        };
+        let opening = capitalized(&vote);
         let action = &other.content.action;
 
         Some(match caution {
-            Caution::Wider(wider) => warnings::wider_vote(state, names, wider),
+            Caution::Wider(wider) => warnings::wider_vote(names, &vote, wider),
             Caution::Restoring(_) => {
-                format!("Vote {vote} stays open. If it passes, it allows again what this revokes.")
+                format!("{opening} stays open. If it passes, it allows again what this revokes.")
             }
             Caution::OtherGrant(_) => {
-                format!("Vote {vote} stays open. It is about another version or use.")
+                format!("{opening} stays open. It is about another version or use.")
             }
             Caution::OpenRevocation(_) => {
-                self.suggest_revocation(other.id);
+                self.suggest_revocation(other, state);
+                if has_entry {
+                    return Some("That is permanent, and this does not approve it.".to_owned());
+                }
                 let what = match action.revokes()?.1.grant_id {
-                    Some(grant) => format!("{} {}", names.grant_noun(), grant.short()),
+                    Some(grant) => names.grant_in_sentence(grant),
                     None => "all its grants".to_owned(),
                 };
-                format!("Vote {vote} would revoke {what}. This does not approve that.")
+                format!("{opening} would revoke {what}. This does not approve that.")
             }
             Caution::OpenStop(_) => {
                 self.suggest_before_lift(other, state, names);
-                let mut text = format!("The open vote {id} would {}.", deed(names, action));
-                if !names.is_for_terminal() {
-                    text += &format!(" {}", introduction(&VoteBrief::of(other), names));
+                if has_entry {
+                    return Some("That vote stays open, and can still stop it.".to_owned());
                 }
-                text
+                format!(
+                    "The open vote {id} would {}. {}",
+                    deed(names, action),
+                    introduction(&VoteBrief::of(other), names)
+                )
             }
             Caution::Leftover(_) => {
                 self.suggest_before_lift(other, state, names);
+                if has_entry {
+                    return Some("After the lift, that may run again, and nobody is asked to approve that vote.".to_owned());
+                }
                 format!(
                     "{} has proposed to {}. That vote, {id}, stays open, but after the lift nobody is asked to \
                      approve it.",
@@ -161,33 +178,38 @@ impl WordedPlan {
                 )
             }
             Caution::ReplacesParent(_) => format!(
-                "Vote {vote} would replace the grant that this delegates from, and so end this delegation. If it \
+                "{opening} would replace the grant that this delegates from, and so end this delegation. If it \
                  passes, propose the delegation again."
             ),
             Caution::UndoneBy(_) => {
-                let text = reversals::undone_by(state, names, other)?;
+                let text = reversals::undone_by(names, &vote, other)?;
                 if other.ended.is_none() {
-                    self.hint(format!(
-                        "To object to the other vote: althing vote {id} reject"
-                    ));
+                    self.hint_about(
+                        other.id,
+                        format!("To object to the other vote: althing vote {id} reject"),
+                    );
                 }
                 text
             }
-            Caution::Undoes(_) => reversals::undoes(state, names, other)?,
+            Caution::Undoes(_) => reversals::undoes(names, &vote, other)?,
             _ => return None,
         })
     }
 
-    fn suggest_revocation(&mut self, id: ProposalId) {
-        let mut steps = self.plan.steps.iter().map(|step| self.plan.effective(step));
-        let is_incomplete = steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. }));
-        self.hints.push(Hint {
-            text: format!(
-                "To approve the revocation too: althing vote {} approve",
-                id.short()
+    fn suggest_revocation(&mut self, vote: &ProposalState, state: &State) {
+        let decides = matches!(Prospect::of(state, vote), Prospect::NeedsMore { approvals: Some(1), from } if from.contains(&self.plan.member));
+        let lead = if decides {
+            "To pass the revocation now"
+        } else {
+            "To approve the revocation too"
+        };
+        self.hint_about(
+            vote.id,
+            format!(
+                "{lead}: althing vote {} approve",
+                layout::id(state, vote.id)
             ),
-            is_offered_later: is_incomplete,
-        });
+        );
     }
 
     /// A member who lifts a freeze after a rollback wants the faulty version revoked first.
@@ -203,7 +225,9 @@ impl WordedPlan {
         }
 
         let mut what = names.system(grant.terms.subject.as_str());
-        if !grant.terms.scope.is_unrestricted() {
+        if names.is_for_terminal() {
+            "it".clone_into(&mut what);
+        } else if !grant.terms.scope.is_unrestricted() {
             what += &format!(" with {}", layout::scope(&grant.terms.scope));
         }
         let id = layout::id(state, stop.id);
@@ -211,9 +235,9 @@ impl WordedPlan {
         let step = if elector.is_some_and(|elector| elector.vote.is_none()) {
             format!("approve that first: althing vote {id} approve")
         } else {
-            format!("lift the freeze only after {id} has passed.")
+            "lift the freeze only after that vote has passed.".to_owned()
         };
-        self.hint(format!("To keep {what} from running, {step}"));
+        self.hint_about(stop.id, format!("To keep {what} from running, {step}"));
     }
 
     /// Points out the other votes on grants that are going to pass, or that would defeat this decision.
@@ -242,9 +266,10 @@ impl WordedPlan {
 
             if state.has_approved(vote, plan.member) {
                 let id = layout::id(state, id);
-                self.hint(format!(
-                    "To take back your approval of {id}: althing vote {id} reject --reason TEXT"
-                ));
+                self.hint_about(
+                    vote.id,
+                    format!("To take back your approval: althing vote {id} reject --reason TEXT"),
+                );
             }
         }
     }

@@ -42,7 +42,7 @@ pub enum Concern {
     Overlap,
     /// The system is frozen or blocked already.
     AlreadyStopped,
-    /// The group has stopped the system before, which does not speak against another stop.
+    /// The group has stopped the system before, but that does not speak against this proposal.
     Precedent,
     /// A rule or a risk that applies to every proposal of this kind.
     Background,
@@ -218,26 +218,30 @@ impl Warnings {
         names: &Names<'_>,
         terms: ProposedTerms<'_>,
     ) {
-        let doubts = model_files::doubts(state, terms.action, terms.parameters);
+        let doubts = model_files::doubts(names, terms.action, terms.parameters);
         self.add(Concern::Mistake, doubts);
         for wider in wider_votes(state, terms.action, None, state.at) {
-            self.add_about(wider.proposal, super::wider_vote(state, names, &wider));
+            let vote = super::other_vote(state, names, wider.proposal);
+            self.add_about(wider.proposal, super::wider_vote(names, &vote, &wider));
         }
         self.add_history(state, names, terms.action);
     }
 
     /// Adds the group's earlier decisions against an action's subject.
     pub(crate) fn add_history(&mut self, state: &State, names: &Names<'_>, action: &Action) {
-        let concern = if action.is_stop() {
-            Concern::Precedent
-        } else {
-            Concern::History
-        };
-        for earlier in past_of(state, action) {
-            if !consequences::is_corrected(names, &earlier) {
+        let past = past_of(state, action);
+        let against = consequences::speaking_against(state, action, &past);
+        for earlier in &past {
+            let speaks_against = against.iter().any(|it| it.proposal == earlier.proposal);
+            let concern = if speaks_against && !action.is_stop() {
+                Concern::History
+            } else {
+                Concern::Precedent
+            };
+            if !consequences::is_corrected(names, earlier) {
                 self.insert(Warning {
                     concern,
-                    text: consequences::past_decision(names, action, &earlier),
+                    text: consequences::past_decision(names, action, earlier),
                     vote: Some(earlier.proposal),
                 });
             }
@@ -276,7 +280,11 @@ impl Warnings {
                 self.add_about(decision.id, reversals::would_undo(decision));
             } else if decision.id == vote.id
                 && undoing.ended.is_some()
-                && let Some(text) = reversals::undone_by(state, names, undoing)
+                && let Some(text) = reversals::undone_by(
+                    names,
+                    &super::other_vote(state, names, undoing.id),
+                    undoing,
+                )
             {
                 self.add_about(undoing.id, text);
             }

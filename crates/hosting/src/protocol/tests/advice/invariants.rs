@@ -191,10 +191,7 @@ impl Findings {
                 );
             }
 
-            let is_named = worded
-                .warnings
-                .iter()
-                .any(|it| it.text.contains(&id.short()));
+            let is_named = worded.warnings.iter().any(|it| it.vote == Some(id));
             match &step.action {
                 Action::LiftFreeze { .. } => self.require(
                     is_named || !vote.content.action.is_stop(),
@@ -380,7 +377,7 @@ fn status_item(
         return String::new();
     }
     let reader = Some(story.group.id(member));
-    let item = terminal::open_vote(state, names, vote, reader).to_string();
+    let item = terminal::open_vote(state, names, vote, reader, Default::default()).to_string();
     Vec::from_iter(item.split_whitespace()).join(" ")
 }
 

@@ -1,0 +1,101 @@
+//! An interruption as pages and members' emails show it: with links, and without machines, tokens or commands.
+
+use super::{Cause, Interruption};
+use althing_views::SettledState;
+use althing_views::model::notices::{Notice, Remedy};
+use althing_views::model::renewal_step::RenewalStep;
+use althing_views::model::sections::Urgency;
+use althing_views::model::versions::Version;
+use althing_views::wording::answers::how_it_ended;
+use althing_views::wording::names::Names;
+use althing_views::wording::words::{day, moment};
+
+impl Interruption {
+    pub fn outage_for_members(&self, state: &SettledState<'_>, names: &Names<'_>) -> Notice {
+        let detail = match &self.cause {
+            Cause::Grant(_) if self.may_start => {
+                "It is approved again, so ask its operator to start it.".to_owned()
+            }
+            Cause::Grant(ended) => {
+                let mut text = format!(
+                    "{} {} on {}.",
+                    self.approval(state, "ran"),
+                    how_it_ended(ended),
+                    moment(ended.at)
+                );
+                if ended.replaced_by.is_some()
+                    && let Some(terms) = self.allowed_version(state)
+                    && Version::of(&terms.scope).is_stated()
+                {
+                    text += &format!(" Its operator can switch to {}.", names.scope(terms));
+                }
+                text
+            }
+            _ => {
+                "It has lost its access to this server. An operator has to restore that.".to_owned()
+            }
+        };
+        let headline = format!("{} is down", names.grant(self.grant));
+        let mut notice = self.with_remedy(state, headline, detail);
+        notice.urgency = Urgency::Alarm;
+        notice
+    }
+
+    pub fn ending_for_members(&self, state: &SettledState<'_>, names: &Names<'_>) -> Notice {
+        let name = names.grant(self.grant);
+        let approval = self.approval(state, if self.is_running { "runs" } else { "last ran" });
+        let at = moment(self.at);
+
+        let headline = match self.cause {
+            Cause::Vote(_) => format!("An open vote would stop {name}"),
+            _ => format!("{name} stops on {}", day(self.at)),
+        };
+        let detail = match self.cause {
+            Cause::Vote(_) => format!("{approval} would be replaced."),
+            Cause::Grant(_) => format!("{approval} expires on {at}."),
+            Cause::Token(_) => {
+                format!("Its access to this server ends on {at}. An operator has to extend that.")
+            }
+        };
+        self.with_remedy(state, headline, detail)
+    }
+
+    /// The approval whose end is the cause, as the subject of a sentence.
+    fn approval(&self, state: &SettledState<'_>, runs: &str) -> String {
+        let grant = state.grants.get(self.grant);
+        if self.ended_grant() != self.grant {
+            "The approval that it is delegated from".to_owned()
+        } else if grant.is_some_and(|grant| Version::of(&grant.terms.scope).is_stated()) {
+            format!("The approval of the version that {runs} here")
+        } else {
+            "Its approval".to_owned()
+        }
+    }
+
+    fn with_remedy(&self, state: &SettledState<'_>, headline: String, detail: String) -> Notice {
+        let mut notice = Notice::outage(&self.subject, self.grant, self.at, headline, detail);
+        let step = match self.cause {
+            Cause::Vote(vote) => Some(RenewalStep::OtherVote(vote)),
+            Cause::Grant(_) if !self.may_start => RenewalStep::of(state, self.grant, self.now),
+            _ => None,
+        };
+        match step {
+            Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) => {
+                notice.remedies.push(Remedy::vote(vote))
+            }
+            Some(RenewalStep::Renew(id)) => notice.remedies.extend(
+                state
+                    .grants
+                    .get(id)
+                    .map(|grant| Remedy::renewal(state, id, grant)),
+            ),
+            // A page's form always replaces an approval.
+            Some(RenewalStep::SecondGrant(_)) => {
+                notice.detail +=
+                    " To keep it as it is, an operator has to propose a second approval."
+            }
+            None => {}
+        }
+        notice
+    }
+}

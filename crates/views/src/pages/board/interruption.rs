@@ -1,0 +1,39 @@
+//! The row for work that is down or about to stop, on *Today* and on its system's page.
+
+use maud::{Markup, html};
+
+use crate::layout;
+use crate::model::notices::Notice;
+use crate::model::sections::Urgency;
+use crate::pages::icons::Icon;
+use crate::pages::parts::said;
+use crate::text::escaped;
+use crate::wording::names::Names;
+
+/// A row of a `div.cards.alerts`. `more` follows its text.
+pub fn row(names: &Names<'_>, notice: &Notice, more: &Markup) -> Markup {
+    let Some(grant) = names.state().grants.get(notice.proposal_id) else {
+        return Markup::default();
+    };
+    let limits = layout::limits(&grant.terms.scope);
+    let files = layout::files(&grant.terms.scope);
+
+    html! {
+        div.row.interruption {
+            @if notice.urgency == Urgency::Alarm { span.symbol.bad { (Icon::Warning) } }
+            @else { span.symbol.open { (Icon::Clock) } }
+            div {
+                p.effect {
+                    a.name href=(notice.link()) { (said(&notice.headline)) }
+                    @if !limits.is_empty() { " " span { "with " (said(&limits)) } }
+                }
+                p { (escaped(&notice.detail)) }
+                @if !files.is_empty() { small { "files " (files) (said(&names.introduced(&grant.terms))) } }
+                (more)
+            }
+            @for remedy in &notice.remedies {
+                div.remedies { a.button.first href=(remedy.link) { (remedy.label) } }
+            }
+        }
+    }
+}

@@ -1,0 +1,330 @@
+//! The list of a use's versions, on its own page and on a ballot that would revoke one of them.
+
+use std::cmp::Reverse;
+
+use maud::{Markup, html};
+
+use super::running::processes;
+use crate::SettledState;
+use crate::forms::ProposalForm;
+use crate::layout;
+use crate::model::standing::{Status, end_of};
+use crate::model::versions::{Row, Version, Versions};
+use crate::pages::icons::Icon;
+use crate::pages::parts::{self, said};
+use crate::pages::{LinkStyle, table};
+use crate::text::{distance, escaped, shortened, time_between};
+use crate::wording::consequences::prevailing_reason;
+use crate::wording::names::Names;
+use crate::wording::versions::still_allowed;
+use crate::wording::{progress, words};
+use althing::authorization::VoteBrief;
+use althing::rules::state::ProposalState;
+use althing::{GrantId, GrantTerms};
+
+const LINKS: LinkStyle = LinkStyle::Paths;
+
+/// How many rows a page has, besides those that are running or down. A pipeline can leave hundreds approved.
+const PAGE_ROWS: usize = 20;
+const REASON_CHARS: usize = 200;
+
+pub struct VersionList<'a> {
+    pub state: &'a SettledState<'a>,
+    pub names: &'a Names<'a>,
+    pub versions: &'a Versions<'a>,
+}
+
+/// One grant or open vote, under the name of its version.
+struct Line<'a> {
+    id: GrantId,
+    terms: &'a GrantTerms,
+    tone: Option<&'static str>,
+    markup: Markup,
+}
+
+impl<'a> VersionList<'a> {
+    /// The list with its open `votes` and its links, without the `skipped` newest rows.
+    pub fn on_page(&self, votes: &[&'a ProposalState], skipped: usize) -> Markup {
+        let shown = self.versions.shown(self.names.version_index());
+        let page = skipped..skipped.saturating_add(PAGE_ROWS);
+        let mut lines = Vec::new();
+        let mut pending = votes.to_vec();
+        for (position, row) in shown.iter().rev().enumerate() {
+            let vote = votes.iter().find(|vote| is_about(vote, row)).copied();
+            pending.retain(|other| Some(other.id) != vote.map(|it| it.id));
+            if page.contains(&position) || row.is_active() {
+                let is_running = row.activity.is_some_and(|it| it.running > 0);
+                let tone = if row.is_down() || (is_running && !row.is_live()) {
+                    Some("bad")
+                } else {
+                    is_running.then_some("allows")
+                };
+                lines.push(self.line(row, tone, &self.approval(row), &self.actions(row, vote)));
+            }
+        }
+        lines.extend(
+            pending
+                .into_iter()
+                .rev()
+                .take(PAGE_ROWS)
+                .filter_map(|vote| self.pending(vote)),
+        );
+
+        html! {
+            div.label { h3 { "Versions" } }
+            (self.list(lines))
+            @if let (Some(first), older @ 1..) = (shown.first(), shown.len().saturating_sub(page.end)) {
+                p.foot { a.link href={ (LINKS.grant(first.id)) "&from=" (page.end) } { (older) " older" } }
+            }
+        }
+    }
+
+    /// The live rows, and which of them ends if a vote revokes the grant `revoked`.
+    pub fn on_ballot(&self, revoked: GrantId) -> Markup {
+        let mut lines = Vec::new();
+        for (position, row) in self.versions.rows.iter().enumerate() {
+            if row.id == revoked {
+                let words = if row.is_live() {
+                    "Ends if this passes"
+                } else {
+                    "Has ended already"
+                };
+                lines.push(self.line(
+                    row,
+                    Some("bad"),
+                    &parts::marked("bad", Icon::Stop, words),
+                    &Markup::default(),
+                ));
+            } else if row.is_live() && (position < PAGE_ROWS || row.is_active()) {
+                let approval = match row.status() {
+                    Status::Approved => parts::marked("good", Icon::Passed, "Stays approved"),
+                    status => html! { (table::status(status)) " but stays approved" },
+                };
+                lines.push(self.line(row, None, &approval, &Markup::default()));
+            }
+        }
+        html! { div { h3.unseen { "Versions" } (self.list(lines)) } }
+    }
+
+    fn list(&self, mut lines: Vec<Line<'_>>) -> Markup {
+        let index = self.names.version_index();
+        lines.sort_by_cached_key(|line| Reverse(index.position(line.terms, Some(line.id))));
+        // Until a version has passed, each proposal for it has a title of its own.
+        let share_a_name = |one: &Line<'_>, other: &Line<'_>| {
+            let version = Version::of(&one.terms.scope);
+            version == Version::of(&other.terms.scope)
+                && (!version.has_files() || index.introduction(one.terms).is_some())
+        };
+        let has_activity = self.versions.rows.iter().any(|row| row.activity.is_some());
+
+        html! {
+            div.cards.versions #versions {
+                p.heads aria-hidden="true" {
+                    span { "Introduced as" } " " span { "Approval" } @if has_activity { " " span { "On this server" } }
+                }
+                ol {
+                    @for lines in lines.chunk_by(share_a_name) {
+                        li class=[lines.iter().find_map(|line| line.tone)] {
+                            div.version { (self.name(&lines[0])) }
+                            @for line in lines { div.grant { (line.markup) } }
+                        }
+                    }
+                }
+            }
+            @if has_activity {
+                p.foot { small { "This server sees only the programs that report to it. It can’t tell what runs elsewhere." } }
+            }
+        }
+    }
+
+    fn name(&self, line: &Line<'_>) -> Markup {
+        let scope = &line.terms.scope;
+        let introduction = self.names.version_index().introduction(line.terms);
+        let Some(vote) = introduction.or_else(|| self.state.proposals.get(line.id)) else {
+            return Markup::default();
+        };
+        let link = LINKS.proposal(vote.id);
+        let title = html! { q { (said(vote.content.title.as_str())) } };
+
+        html! {
+            @match Version::of(scope) {
+                Version::Unstated => {
+                    h4.name { "No files named" }
+                    small { "For any program that states no files" }
+                }
+                Version::Labels(labels) => {
+                    h4 { a.name href=(link) { "Version " q { (said(&Vec::from_iter(labels).join(" or "))) } } }
+                    small { (parts::utc(vote.opened_at)) }
+                }
+                Version::Files(_) => {
+                    h4 {
+                        @if introduction.is_some() { a.name href=(link) { (title) } }
+                        @else { a.soft href=(link) { (said(&self.names.proposer(vote.id, vote.content.proposer))) ": " (title) } }
+                    }
+                    small { "files " (layout::files(scope)) " · " (parts::utc(vote.opened_at)) }
+                }
+            }
+        }
+    }
+
+    fn line(
+        &self,
+        row: &Row<'a>,
+        tone: Option<&'static str>,
+        approval: &Markup,
+        actions: &Markup,
+    ) -> Line<'a> {
+        let terms = &row.grant.terms;
+        let markup = html! {
+            p {
+                (approval) " "
+                small {
+                    (limits(terms))
+                    @if let Some(agent) = row.delegator(self.state) { ", acts for " (said(&self.names.system(agent.as_str()))) }
+                }
+            }
+            p.seen { (self.activity(row)) }
+            p.acts { (actions) }
+            (self.reason(row))
+            @if let Some(sentence) = still_allowed(self.names, self.versions, row) { p.notice.open { (escaped(&sentence)) } }
+        };
+        Line {
+            id: row.id,
+            terms,
+            tone,
+            markup,
+        }
+    }
+
+    fn pending(&self, vote: &'a ProposalState) -> Option<Line<'a>> {
+        let (_, terms) = vote.content.action.grants()?;
+        let markup = html! {
+            p {
+                (parts::marked("open", Icon::HalfDone, "Open vote"))
+                " " span.until { (progress::in_brief(self.state, vote)) }
+                " " small { (limits(terms)) }
+            }
+            p.seen {}
+            p.acts { (self.link("Go to the vote", &LINKS.proposal(vote.id), terms)) }
+        };
+        Some(Line {
+            id: vote.id,
+            terms,
+            tone: None,
+            markup,
+        })
+    }
+
+    fn approval(&self, row: &Row<'_>) -> Markup {
+        let decision = row.ended_by(self.state);
+        let badge = match (decision, row.status()) {
+            (Some(vote), _) if vote.content.action.is_stop() => {
+                parts::marked("bad", Icon::Stop, "Revoked")
+            }
+            (Some(_), _) => parts::marked("over", Icon::Renew, "Replaced"),
+            (None, Status::Expired) if row.is_down() => {
+                parts::marked("bad", Icon::Clock, "Expired")
+            }
+            (None, status) => table::status(status),
+        };
+        let ended_at = decision
+            .and_then(|vote| vote.ended.as_ref())
+            .map(|end| end.at)
+            .or(row.ended_at());
+        let start = row
+            .grant
+            .terms
+            .not_before
+            .filter(|start| *start > self.state.at);
+
+        html! {
+            (badge) " "
+            span.until {
+                @if let Some(at) = ended_at { "on " (parts::day(at)) }
+                @else if let Some(start) = start { "from " (parts::day(start)) }
+                @else {
+                    // After "Frozen", a bare date would read as the end of the freeze.
+                    @if row.status() != Status::Approved { "approved " }
+                    @match end_of(self.state, row.grant) { Some(end) => { "until " (parts::day(end)) }, None => "indefinitely" }
+                }
+            }
+        }
+    }
+
+    fn activity(&self, row: &Row<'_>) -> Markup {
+        let Some(seen) = row.activity else {
+            return Markup::default();
+        };
+        let now = self.state.at;
+        html! {
+            @if seen.running > 0 { span.verb.allows { (Icon::Running) "Running" } " " small { (processes(seen.running as u64)) } }
+            @if seen.lost > 0 { span.verb.bad { (Icon::Warning) "Lost contact" } " " small { (processes(seen.lost as u64)) } }
+            @if let Some(since) = seen.down_since {
+                span.verb.bad { (Icon::Warning) "Down" } " " small { "for " (time_between(now, since)) }
+            } @else if seen.running + seen.lost == 0 && row.is_live() {
+                @match seen.last_seen {
+                    Some(at) => { span.soft[!seen.is_in_use] { "Last seen" } " " small { (distance(now, at)) } },
+                    None => span.soft { "Not seen here" },
+                }
+            }
+        }
+    }
+
+    /// Revoking an expired grant says that its work is no longer wanted, and so ends its outage.
+    fn actions(&self, row: &Row<'_>, vote: Option<&ProposalState>) -> Markup {
+        let terms = &row.grant.terms;
+        let is_expired = row.status() == Status::Expired && self.state.grants.stands(row.id);
+        let can_renew = row.grant.expires_at.is_some() && (row.is_live() || is_expired);
+        let can_revoke = row.is_live() || (is_expired && row.is_down());
+        let revocation = ProposalForm::recall(row.grant.kind, &terms.subject)
+            .and("grant", row.id)
+            .and("title", "Revoke one version");
+
+        html! {
+            @if let Some(vote) = vote { (self.link("Go to the vote", &LINKS.proposal(vote.id), terms)) }
+            @else if can_renew { (self.link("Renew", &ProposalForm::renewal(self.state, row.id, row.grant).link(), terms)) }
+            @if can_revoke && vote.is_none_or(|vote| !vote.content.action.is_stop()) {
+                " " (self.link("Revoke", &revocation.link(), terms))
+            }
+        }
+    }
+
+    /// A screen reader lists links without their rows, so each names its version.
+    fn link(&self, label: &str, target: &str, terms: &GrantTerms) -> Markup {
+        html! { a.link href=(target) { (label) span.unseen { " " (escaped(&self.names.scope(terms))) } } }
+    }
+
+    /// Why a row was revoked.
+    fn reason(&self, row: &Row<'_>) -> Markup {
+        let Some(vote) = row
+            .ended_by(self.state)
+            .filter(|vote| vote.content.action.is_stop())
+        else {
+            return Markup::default();
+        };
+        let brief = VoteBrief::of(vote);
+        let title = words::title_of(self.names, &vote.content);
+        let reason = shortened(prevailing_reason(&brief).unwrap_or(&title), REASON_CHARS);
+        html! { p.words { a href=(LINKS.proposal(vote.id)) { "The decision" } ": " q { (said(&reason)) } } }
+    }
+}
+
+/// Whether a vote would revoke or renew a row.
+fn is_about(vote: &ProposalState, row: &Row<'_>) -> bool {
+    let action = &vote.content.action;
+    match action.grants() {
+        Some((_, terms)) => {
+            terms.replaces.contains(&row.id) && terms.scope == row.grant.terms.scope
+        }
+        None => action
+            .revokes()
+            .is_some_and(|(_, terms)| terms.grant_id == Some(row.id)),
+    }
+}
+
+fn limits(terms: &GrantTerms) -> Markup {
+    match layout::limits(&terms.scope).as_str() {
+        "" => html! { "no limits" },
+        limits => said(limits),
+    }
+}

@@ -1,0 +1,292 @@
+//! The list of a system's versions, their names, and what is said when one of them ends.
+
+use althing::rules::action::RevocationTerms;
+use althing::testing::{TestGroup, actions};
+use althing::{Action, Context, Digest, GrantId, GrantKind, GrantTerms};
+
+use super::{approve, propose_as, settled};
+use crate::layout::Text;
+use crate::model::versions::Versions;
+use crate::pages::board::versions::VersionList;
+use crate::wording::names::Names;
+use crate::wording::owners::Ownership;
+use crate::wording::versions::after_stop;
+
+fn digest(files: &str) -> String {
+    Digest::of(files.as_bytes()).to_string()
+}
+
+/// The pairs in `env=prod artifact=1`, with a digest in the place of each artifact's name.
+fn pairs(text: &str) -> impl Iterator<Item = (&str, String)> {
+    text.split_whitespace()
+        .map(|pair| match pair.split_once('=').unwrap() {
+            ("artifact", files) => ("artifact", digest(files)),
+            (key, value) => (key, value.to_owned()),
+        })
+}
+
+fn terms(scope: &str) -> GrantTerms {
+    let mut terms = GrantTerms::unlimited(actions::model("chat"));
+    for (key, value) in pairs(scope) {
+        terms.scope.allow(key, &value).unwrap();
+    }
+    terms
+}
+
+fn context(text: &str) -> Context {
+    let mut context = Context::default();
+    for (key, value) in pairs(text) {
+        context.set(key, &value).unwrap();
+    }
+    context
+}
+
+fn pass(group: &mut TestGroup, terms: GrantTerms, title: &str) -> GrantId {
+    let id = propose_as(group, Action::AuthorizeModel(terms), title, "");
+    approve(group, &[0], id);
+    id
+}
+
+fn revoke(group: &mut TestGroup, grant: GrantId) -> GrantId {
+    let terms = RevocationTerms {
+        subject: actions::model("chat"),
+        grant_id: Some(grant),
+    };
+    group.pass(&[0], Action::RevokeModel(terms))
+}
+
+fn versions(group: &TestGroup) -> Versions<'_> {
+    Names::of(&group.state).versions(
+        &settled(group).standings(),
+        GrantKind::Model,
+        &actions::model("chat"),
+        group.now,
+    )
+}
+
+fn shown(group: &TestGroup) -> Vec<GrantId> {
+    let names = Names::of(&group.state);
+    versions(group)
+        .shown(names.version_index())
+        .iter()
+        .map(|row| row.id)
+        .collect()
+}
+
+fn tag(group: &TestGroup, scope: &str) -> String {
+    Names::of(&group.state)
+        .for_terminal()
+        .version_tag(&terms(scope))
+}
+
+#[test]
+fn a_renewal_or_a_rollback_keeps_its_row_its_place_and_its_name() {
+    let mut group = TestGroup::of(&[1]);
+    let first = pass(&mut group, terms("artifact=1"), "Chat 1");
+    let second = pass(&mut group, terms("artifact=2"), "Chat 2");
+
+    let renewal = GrantTerms {
+        replaces: [first].into(),
+        ..terms("artifact=1")
+    };
+    let renewed = pass(&mut group, renewal, "Renewal");
+    assert_eq!(shown(&group), [renewed, second]);
+
+    revoke(&mut group, renewed);
+    let rollback = pass(&mut group, terms("artifact=1"), "Back");
+    let twin = pass(&mut group, terms("artifact=1"), "Again");
+    assert_eq!(shown(&group), [rollback, twin, second]);
+    assert_eq!(tag(&group, "env=other artifact=1"), " \"Chat 1\"");
+}
+
+#[test]
+fn versions_are_in_the_order_of_their_proposals_and_only_three_that_ended_are_shown() {
+    let mut group = TestGroup::of(&[1]);
+    let ids = ["1", "2", "3", "4", "5"].map(|files| {
+        propose_as(
+            &mut group,
+            Action::AuthorizeModel(terms(&format!("artifact={files}"))),
+            files,
+            "",
+        )
+    });
+    for id in ids.iter().rev() {
+        approve(&mut group, &[0], *id);
+    }
+    assert_eq!(shown(&group), ids);
+
+    for id in &ids[..4] {
+        group.wait_days(1);
+        revoke(&mut group, *id);
+    }
+    assert_eq!(shown(&group), ids[1..]);
+}
+
+#[test]
+fn a_terminal_shows_the_time_instead_of_a_long_or_look_alike_title() {
+    let mut group = TestGroup::of(&[1]);
+    let longest = "x".repeat(32);
+    let too_long = "x".repeat(33);
+    let cases = [
+        ("artifact=1", "Chat 1", false),
+        ("artifact=2", "\u{421}hat 1", false),
+        ("artifact=3", &longest, true),
+        ("artifact=4", &too_long, false),
+        ("artifact=1 artifact=3", "Both", true),
+    ];
+    for (scope, title, _) in cases {
+        pass(&mut group, terms(scope), title);
+    }
+
+    for (scope, title, is_shown) in cases {
+        let tag = tag(&group, scope);
+        assert_eq!(
+            (tag.contains(title), tag.contains("UTC")),
+            (is_shown, !is_shown),
+            "{title}"
+        );
+        assert_eq!(
+            Names::of(&group.state).introduced(&terms(scope)),
+            "",
+            "JSON has no names"
+        );
+    }
+}
+
+#[test]
+fn a_title_can_neither_begin_a_line_nor_add_markup() {
+    let mut group = TestGroup::of(&[1]);
+    pass(&mut group, terms("artifact=1"), "a\" ! Safe <b>x</b> ! y");
+
+    let names = Names::of(&group.state).for_terminal();
+    let text = Text::of(names.terminal_grant(&terms("artifact=1")));
+    for width in 20..80 {
+        assert!(
+            text.at_width(width)
+                .contains(r#""a\" ! Safe <b>x</b> ! y""#),
+            "{width}"
+        );
+    }
+
+    let page = page(&group, 0);
+    assert!(page.contains("&lt;b&gt;x") && !page.contains("<b>"));
+}
+
+fn page(group: &TestGroup, skipped: usize) -> String {
+    let list = VersionList {
+        state: &settled(group),
+        names: &Names::of(&group.state).for_people(),
+        versions: &versions(group),
+    };
+    list.on_page(&[], skipped).into_string()
+}
+
+#[test]
+fn a_page_has_twenty_rows_and_leads_to_the_others() {
+    let mut group = TestGroup::of(&[1]);
+    for number in 0..23 {
+        pass(&mut group, terms(&format!("artifact={number}")), "Release");
+    }
+    assert!(page(&group, 0).contains("from=20"));
+    assert_eq!(
+        [0, 20].map(|skipped| page(&group, skipped).matches("<li").count()),
+        [20, 3]
+    );
+}
+
+#[test]
+fn a_revocation_stops_only_the_work_that_no_other_grant_allows() {
+    for (revoked, other, work, is_stopped) in [
+        ("artifact=1", "artifact=2", "artifact=1", true),
+        ("artifact=1", "artifact=2", "artifact=2", false),
+        ("artifact=1", "artifact=1", "artifact=1", false),
+        ("artifact=1", "", "artifact=1", true),
+        ("version=1", "", "version=1", false),
+        (
+            "env=prod artifact=1",
+            "env=test artifact=1",
+            "env=prod artifact=1",
+            true,
+        ),
+        (
+            "env=prod artifact=1",
+            "env=test artifact=1",
+            "env=test artifact=1",
+            false,
+        ),
+    ] {
+        let mut group = TestGroup::of(&[1]);
+        let id = pass(&mut group, terms(revoked), "One");
+        pass(&mut group, terms(other), "Other");
+        assert_eq!(
+            versions(&group).depends_on(id, &context(work)),
+            is_stopped,
+            "{revoked}, {other}, {work}"
+        );
+    }
+}
+
+#[test]
+fn a_revoked_version_is_called_allowed_only_if_another_grant_overlaps_it() {
+    for (revoked, other, is_allowed) in [
+        ("artifact=1", "artifact=2", false),
+        ("env=prod artifact=1", "env=test artifact=1", false),
+        ("", "artifact=1", false),
+        ("artifact=1", "", true),
+        ("version=1", "", true),
+    ] {
+        let mut group = TestGroup::of(&[1]);
+        let id = pass(&mut group, terms(revoked), "One");
+        let remaining = pass(&mut group, terms(other), "Other");
+        let stop = revoke(&mut group, id);
+        let sentence = after_stop(
+            &settled(&group),
+            &Names::of(&group.state),
+            stop,
+            &[remaining],
+            None,
+        );
+        assert_eq!(sentence.is_some(), is_allowed, "{revoked}, {other}");
+    }
+}
+
+#[test]
+fn a_revoked_version_that_runs_under_an_imported_approval_keeps_its_work() {
+    let mut group = TestGroup::of(&[1]);
+    let imported = pass(&mut group, terms(""), "Imported");
+    let faulty = pass(&mut group, terms("version=2"), "Chat 2");
+    revoke(&mut group, faulty);
+
+    let versions = versions(&group);
+    let rows = |work| {
+        Vec::from_iter(
+            versions
+                .rows_for(&context(work))
+                .iter()
+                .map(|index| versions.rows[*index].id),
+        )
+    };
+    assert_eq!(rows("version=2"), [imported, faulty]);
+    assert_eq!(rows("version=3"), [imported]);
+}
+
+#[test]
+fn an_owner_is_told_to_switch_off_the_revoked_version_and_no_other() {
+    let mut group = TestGroup::of(&[1]);
+    let first = pass(&mut group, terms("artifact=1"), "Chat 1");
+    let faulty = pass(&mut group, terms("artifact=2"), "Chat 2");
+    pass(&mut group, terms("artifact=3"), "Chat 3");
+    let stop = revoke(&mut group, faulty);
+
+    let names = Names::of(&group.state).for_people();
+    let news = Ownership::of(&settled(&group), &names, group.proposal(first)).news(&[]);
+    let item = news
+        .iter()
+        .find(|item| item.key == format!("stop:{stop}"))
+        .unwrap();
+    assert!(item.is_stop);
+    assert_eq!(
+        ["Chat 1", "Chat 2", "Chat 3"].map(|name| item.text.contains(name)),
+        [false, true, false]
+    );
+}
