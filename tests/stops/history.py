@@ -87,7 +87,7 @@ class Evidence(Event):
     """The members that it shows as stopped, other than on an operator's word."""
     is_complete: bool = False
     idle: frozenset[str] = frozenset()
-    """The members at which, by a receipt, no process was known."""
+    """The members at which, by a receipt, nothing was seen running."""
 
     def __str__(self) -> str:
         stop = "in the ledger" if self.is_recorded else "not in the ledger"
