@@ -25,9 +25,10 @@ pub use kinds::is_misfiled;
 pub(crate) use kinds::match_urn;
 pub(crate) use replacements::is_outgrown;
 pub use replacements::{is_defeated, same_again};
+pub(crate) use revocations::revokes_replaced_grant;
 pub use revocations::{is_leftover, overtaken_revocations};
 pub(crate) use uses::keep_rejection;
-pub use uses::{NEW_USE, USE, UseKey, gives_way, normalized};
+pub use uses::{NEW_USE, USE, UseKey, gives_way, normalized, vote_on_same_use};
 
 /// Why a proposal, or an approval of it, is refused.
 #[derive(Debug, thiserror::Error)]

@@ -85,6 +85,11 @@ pub fn overtaken_revocations(state: &State) -> impl Iterator<Item = (&ProposalSt
     })
 }
 
+/// Whether a revocation would stop nothing, because its grant has been replaced.
+pub(crate) fn revokes_replaced_grant(state: &State, action: &Action) -> bool {
+    replacement(state, action).is_some()
+}
+
 /// The grant that has replaced the one which `action` revokes, and when.
 fn replacement(state: &State, action: &Action) -> Option<(GrantId, Timestamp)> {
     let revoked = action.revokes()?.1.grant_id?;

@@ -23,17 +23,26 @@ pub(super) fn avoid_second_vote(
     action: &Action,
     parameters: &Map<String, Value>,
 ) -> Result<(), Hazard> {
-    let Some(own) = UseProposal::of(action, parameters) else {
-        return Ok(());
-    };
-    let mut open = state.proposals.open_about(own.terms.subject.as_str());
-    match open.find(|vote| own.shares_use_with(vote) && !gives_way(state, vote)) {
+    match vote_on_same_use(state, action, parameters) {
         Some(rival) => Err(Hazard::contested(
             format!("vote {} on the same use is still open", rival.id.short()),
             "approve or reject that vote first; a freeze or revocation need not wait",
         )),
         None => Ok(()),
     }
+}
+
+/// The open vote that has to be decided before this can be proposed.
+#[doc(hidden)]
+#[must_use]
+pub fn vote_on_same_use<'a>(
+    state: &'a State,
+    action: &Action,
+    parameters: &Map<String, Value>,
+) -> Option<&'a ProposalState> {
+    let own = UseProposal::of(action, parameters)?;
+    let mut open = state.proposals.open_about(own.terms.subject.as_str());
+    open.find(|vote| own.shares_use_with(vote) && !gives_way(state, vote))
 }
 
 /// Refuses the approval of an open vote if another vote on its use has passed meanwhile, or has opened in its place.

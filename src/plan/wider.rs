@@ -5,6 +5,7 @@
 
 use serde::Serialize;
 
+use crate::guards::is_defeated;
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};
@@ -43,7 +44,8 @@ pub fn wider_votes(
             continue;
         };
         // Votes on staging and on production are both meant, unless a proposer says otherwise.
-        let may_be_mistake = other.scope.overlaps(&own.scope) || is_disowned(vote);
+        let may_be_mistake =
+            other.scope.overlaps(&own.scope) || (is_disowned(vote) && !is_defeated(state, vote));
         if !may_be_mistake || !allows_more(other, own, now) {
             continue;
         }

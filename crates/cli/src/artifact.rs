@@ -101,6 +101,11 @@ pub fn read(named: &str) -> Result<Artifact, CliError> {
 
     artifact.map_err(|error| {
         let message = format!("expected a model's files or their SHA-256 in {named}: {error}");
-        CliError::usage("artifact.files", message)
+        let failure = CliError::usage("artifact.files", message);
+        if named.len() >= 8 && named.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return failure
+                .hint("this needs all 64 digits, which `althing proposal show GRANT` prints");
+        }
+        failure
     })
 }

@@ -340,6 +340,16 @@ pub fn with_grants(
             "and {older} more, which `althing grants` lists"
         )));
     }
+    if let [first, _, ..] = &rows[..]
+        && rows.iter().all(|row| {
+            row.version.is_stated() && row.grant.terms.subject == first.grant.terms.subject
+        })
+    {
+        let name = layout::argument(state, &first.grant.terms.subject);
+        details.indented(Text::of(format!(
+            "To see which one runs here: althing status {name}"
+        )));
+    }
     details.hint(hint);
     error.layout = Some(ErrorLayout { headline, details });
     error

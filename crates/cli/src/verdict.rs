@@ -30,6 +30,8 @@ pub struct Verdict<'a> {
     files: &'a FilesDenial,
     /// If the context is outside every grant, what each of them needs, closest first.
     shortfalls: Vec<GrantShortfall>,
+    /// Naming a version reads its subject's grants, which neither a yes nor a wrapper's stop waits for.
+    names: Option<Names<'a>>,
 }
 
 impl<'a> Verdict<'a> {
@@ -52,11 +54,16 @@ impl<'a> Verdict<'a> {
             state,
             files,
             shortfalls,
+            names: None,
         }
     }
 
     /// The answer as `check` prints it. `hint` follows the details.
-    pub fn text(&self, hint: Text) -> Text {
+    pub fn text(mut self, hint: Text) -> Text {
+        if !self.shortfalls.is_empty() {
+            self.names = self.state.map(|state| Names::of(state).for_terminal());
+        }
+
         let label = match self.decision.allowed {
             true => green("allowed"),
             false => red("denied"),
@@ -90,7 +97,7 @@ impl<'a> Verdict<'a> {
         {
             return format!(
                 "{may_not}: grant {}, which covered this, {} on {}.",
-                self.id(ended.grant),
+                self.id(ended.grant) + &self.version_tag(ended.grant),
                 answers::how_it_ended(ended),
                 layout::time(ended.at)
             );
@@ -242,6 +249,14 @@ impl<'a> Verdict<'a> {
         }
     }
 
+    fn version_tag(&self, grant: GrantId) -> String {
+        let tag = self
+            .names
+            .as_ref()
+            .and_then(|names| Some(names.version_tag(&names.state().grants.get(grant)?.terms)));
+        tag.unwrap_or_default()
+    }
+
     fn local_denial(&self, denial: LocalDenial) -> String {
         let mut sentence = answers::denied_here(&self.name(), denial, self.decision.reason) + ".";
         if self.decision.overridden {
@@ -338,7 +353,8 @@ impl<'a> Verdict<'a> {
             remarks.extend(model_files::remarks(found).into_iter().map(|it| it + "."));
         }
 
-        let mut text = Text::of(needs);
+        let mut text =
+            Text::of(format!("{} {needs}", self.version_tag(shortfall.grant)).trim_start());
         for remark in remarks {
             text.line(remark);
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Planner;
+use crate::guards::revokes_replaced_grant;
 use crate::plan::dormant::{is_dormant, is_lost, is_moot_stop};
 use crate::plan::offers::{SHORTEST_FREEZE, could_freeze, is_worth_approving};
 use crate::plan::reversal::{contemporaries, undoes};
@@ -198,6 +199,7 @@ impl Planner<'_> {
             .proposals
             .open()
             .filter(|stop| !is_moot_stop(&self.signed, stop))
+            .filter(|stop| !revokes_replaced_grant(&self.signed, &stop.content.action))
             .filter(|stop| match &stop.content.action {
                 Action::EmergencyFreeze { target, .. } => target.covers(&terms.subject),
                 other => other

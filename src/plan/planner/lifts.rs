@@ -1,6 +1,7 @@
 //! What a plan says about the stops that are open across a lift. Only people can tell whether those are still wanted.
 
 use super::Planner;
+use crate::guards::revokes_replaced_grant;
 use crate::plan::dormant::is_lost;
 use crate::plan::stale::{
     is_answered_by_lift, is_left_by_lift, lift_since, opposing_vote, overlap, stop_target,
@@ -69,7 +70,8 @@ impl Planner<'_> {
     ) -> impl Iterator<Item = (&ProposalState, FreezeTarget)> {
         self.signed.proposals.open().filter_map(move |vote| {
             let own = stop_target(&vote.content.action)?;
-            overlap(&own, target).then_some((vote, own))
+            let is_void = revokes_replaced_grant(&self.signed, &vote.content.action);
+            (overlap(&own, target) && !is_void).then_some((vote, own))
         })
     }
 }

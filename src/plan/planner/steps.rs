@@ -6,6 +6,7 @@ use crate::guards::{Hazard, keep_rejection, match_urn};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
+use crate::plan::renewal::last_renewal;
 use crate::plan::wider::is_disowned;
 use crate::plan::{Consequences, Future, PlanStep, Prospect, StatementDraft, crossing, past_of};
 use crate::rules::action::{Action, FreezeTarget, Matter};
@@ -65,6 +66,7 @@ impl Planner<'_> {
         }
         guarded?;
         match_urn(&draft.action)?;
+        refuse_renewed_grant(&self.ledger, &draft.action)?;
         self.imagined.push(id);
         if self.signed.proposals.get(id).is_none() {
             self.signed.apply(
@@ -352,4 +354,25 @@ impl Planner<'_> {
         }
         Some(copy.is_decided_early(copy.proposals.get(vote.id)?))
     }
+}
+
+/// Refuses to revoke a version by the id that it had before its renewal, because nobody could approve that.
+fn refuse_renewed_grant(state: &State, action: &Action) -> Result<(), Hazard> {
+    let Some(id) = action.revokes().and_then(|(_, terms)| terms.grant_id) else {
+        return Ok(());
+    };
+    let current = last_renewal(state, id);
+    if current == id || !state.grants.stands(current) {
+        return Ok(());
+    }
+
+    let message = format!(
+        "this would stop nothing, because {} has been renewed as {}",
+        id.short(),
+        current.short()
+    );
+    Err(Hazard::contested(
+        message,
+        "to stop that version, revoke the renewal instead",
+    ))
 }

@@ -84,7 +84,9 @@ impl<'a> Situation<'a> {
                     .filter(|row| row.use_id == Some(own.id))
                 {
                     system.is_down |= row.is_down();
-                    system.in_use.extend(row.is_in_use().then_some(row.id));
+                    if row.is_in_use() || (row.is_down() && self.state.grants.stands(row.id)) {
+                        system.in_use.push(row.id);
+                    }
                 }
             }
         }

@@ -17,6 +17,7 @@ use althing_hosting::NodeError;
 use althing_hosting::internal::{EnforcementPoints, Lease, LeaseToken, Point, Sighting};
 use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
+use althing_views::model::versions::Version;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::answers::how_it_ended;
 use althing_views::wording::names::Names;
@@ -304,8 +305,21 @@ impl Interruption {
                     layout::id(state, *vote)
                 ),
             )),
+            _ if self.may_be_superseded(state) => Advice::to_continue(state, self.grant, self.now)
+                .map(|advice| advice.unless("a newer version has taken over")),
             _ => Advice::to_continue(state, self.grant, self.now),
         }
+    }
+
+    /// Whether the work has ended beside a newer version. That may be a finished deployment, or a job between its runs.
+    fn may_be_superseded(&self, state: &State) -> bool {
+        let (Some(own), Some(newest)) = (state.grants.get(self.grant), self.allowed_version(state))
+        else {
+            return false;
+        };
+        !self.is_running
+            && self.now < self.at
+            && Version::of(&own.terms.scope) != Version::of(&newest.scope)
     }
 
     pub(super) fn dismissal(&self, state: &State) -> Advice {

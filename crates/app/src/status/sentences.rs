@@ -47,6 +47,12 @@ impl Alert<'_> {
                     names.person(host)
                 ));
             }
+            Self::WaitingWrapper(wrapper) => {
+                return Some(format!(
+                    "A program is waiting to start {}, but is not allowed to.",
+                    names.system(wrapper.subject.as_str())
+                ));
+            }
             Self::LostLease(_) => "A process has gone silent, and may still be running.",
             Self::SilentMachine => {
                 "Another machine has not reported on a stop, and may still run that system."

@@ -173,7 +173,7 @@ pub struct Proposed<T: Args> {
 /// The options that every kind of proposal has.
 #[derive(Debug, Args)]
 struct CaseArgs {
-    /// A one-line summary. For a release, name the version briefly, such as 'Chat 2'.
+    /// A one-line summary. For a release, name the version in up to 32 characters, such as 'Chat 2'.
     #[arg(long)]
     title: Title,
     /// The reasons for the proposal.

@@ -33,7 +33,7 @@ use althing_views::wording::plan::WordedPlan;
 This approves the open freeze, or proposes one and approves it. It works while the host is down.
 If that is not enough, it offers other members' open votes to stop the same model.
 Exit code 0 means stopped, and 3 that more members have to run the same command.
-It covers every environment. To stop only one, use `propose revoke-model` with --grant."
+It covers every version and environment. For only one, use `propose revoke-model` with --grant."
 ))]
 pub struct StopArgs {
     /// The model or agent, or '*' to freeze everything.

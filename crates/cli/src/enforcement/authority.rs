@@ -173,6 +173,18 @@ impl Authority {
         let Decision {
             kind, subject, at, ..
         } = decision;
+
+        // If their own grant expired or was revoked, a comparison would suggest that these files had changed.
+        if decision
+            .ended_grant
+            .is_some_and(|ended| ended.replaced_by.is_none())
+        {
+            return FilesDenial {
+                denied: Some(artifact.digest()),
+                ..FilesDenial::default()
+            };
+        }
+
         match self {
             Self::Local { node, .. } => {
                 // If the ledger can't be read, the files are still denied, only without a comparison to explain why.

@@ -193,6 +193,7 @@ def rollback(board: Board) -> None:
     page.goto(board.site.url + SYSTEM)
     page.click("text=Create a link for its team")
     team = board.site.person(page.locator(".share a").evaluate("link => link.href"))
+    says(team, "Sepsis Warning 2.0", "#version")
     team.fill("[name=address]", "icu@clinic.example")
     team.click("text=Send to the board")
     says(team, "waiting for a member")
@@ -221,6 +222,17 @@ def outage(board: Board) -> None:
     says(page, "Sepsis Warning", "table")
     board.press_every_button()
 
+    # A review of another version keeps the renewal waiting, so no button may offer one.
+    page.goto(board.site.url + SYSTEM)
+    page.click("text=Review it")
+    board.show("review")
+    page.click("#conclusions a.button:text('Continue')")
+    sign(page)
+    review = page.url
+    board.press_every_button()
+    page.goto(review)
+    board.site.approve(page, "nursing")
+
     board.show("today", "/")
     page.click(".interruption >> text=Propose renewal")
     board.sign_and_pass()
@@ -240,6 +252,7 @@ def main() -> None:
             for stage in three_releases, incident, rollback, outage:
                 stage(board)
             expected = {"Propose renewal", "Propose to lift", "Revoke a version", "Read and sign"}
+            expected.add("Decide the open vote first")
             check(expected <= board.pressed, f"pressed only {board.pressed}")
             site.close_pages()
     print("one version is stopped, and another is renewed after its outage")

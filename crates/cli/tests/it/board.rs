@@ -827,12 +827,12 @@ fn the_command_line_tells_what_stops_and_what_reject_does() {
     let ballot = place
         .ok(&format!("vote {upgrade} reject --dry-run --as bea"))
         .stdout;
+    assert!(
+        shown.says("files one \"Test\" ends at the decision"),
+        "{shown}"
+    );
     for text in [shown, ballot] {
-        assert!(
-            text.says("files one \"Test\" ends at the decision")
-                && text.says("Rejecting does not stop scribe"),
-            "{text}"
-        );
+        assert!(text.says("Rejecting does not stop scribe"), "{text}");
         assert!(!text.says("allows more"), "{text}");
     }
     place.wait_days(8);

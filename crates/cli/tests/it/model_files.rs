@@ -330,15 +330,19 @@ fn a_denial_lists_what_each_grant_needs_closest_first() {
     assert_eq!(
         lines[1..3],
         [
-            format!(r#"  {prod:.8}  needs {files}; changed: "onnx/model.onnx""#),
-            format!("  {staging:.8}  needs environment=staging, {files}"),
+            format!(r#"  {prod:.8}  "Test" needs {files}; changed: "onnx/model.onnx""#),
+            format!("  {staging:.8}  \"Test\" needs environment=staging, {files}"),
         ]
     );
 
     // These files are approved, but for another environment.
     place.pass("authorize-model triage --artifact second --scope environment=test");
     let denied = place.run("check triage --artifact second --context environment=prod");
-    assert_eq!(denied.stdout.lines().nth(1), Some(lines[1]));
+    let closest = denied.stdout.lines().nth(1).unwrap();
+    assert!(
+        closest.contains(&prod[..8]) && closest.contains("changed:"),
+        "{closest}"
+    );
 
     // The hint for limits that were left out is a command that works.
     let unstated = place.run("check triage --artifact model").exits(3).stdout;

@@ -26,7 +26,7 @@ IDENTIFIER = re.compile(r"[0-9a-f]{64}|\b(?:urn|did):[a-z]")
 # The job of these commands is to show whole ids or hashes.
 SHOWS_IDENTIFIERS = re.compile(r"(key new|token create|init|artifact|verify|replay|proposal show|members show)\b")
 # A signer sees the whole digest and layout of a folder, each on a line of its own.
-DIGEST = re.compile(r" *(layout:\w{8}:)?[0-9a-f]{64}")
+DIGEST = re.compile(r" *(contents +|file names +)?(layout:\w{8}:)?[0-9a-f]{64}")
 # A command or a hash may overflow, because nobody could copy it if it were broken.
 UNBREAKABLE = re.compile(r" *(`?althing .*|([\w ]+  )?\S*[0-9a-f]{64})")
 # The log has a column for the time to the second, under a heading that names the zone.

@@ -17,7 +17,7 @@ use althing::plan::outgrown::again;
 use althing::values::label::Title;
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
-use althing_views::model::review::Conclusion;
+use althing_views::model::review::{Conclusion, current_approval};
 use althing_views::pages::NavItem;
 use althing_views::pages::propose::{self, ProposalDesk};
 use althing_views::pages::review;
@@ -81,12 +81,9 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
         });
     }
 
-    let reviewed = source
-        .names
-        .use_of_grant(id)
-        .filter(|_| state.grants.stands(id));
-
-    let body = review::page(state, &reviewed.ok_or_else(grant_has_ended)?, id);
+    let reviewed = source.names.use_of_grant(id).ok_or_else(grant_has_ended)?;
+    let id = current_approval(state, &reviewed, id, state.at).ok_or_else(grant_has_ended)?;
+    let body = review::page(state, &reviewed, id);
     let title = format!("Review of {}", source.names.grant(id));
     Ok(PageContent::titled(title, NavItem::Proposals, body))
 }

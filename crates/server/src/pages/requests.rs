@@ -158,9 +158,15 @@ fn shown(
         .names()
         .for_people();
     let progress = progress(state, &names, request);
+    let approval = request
+        .form
+        .approval(state, state.at)
+        .and_then(|id| state.proposals.get(id));
+    let version = approval.and_then(|vote| Ownership::of(state, &names, vote).requested_version());
     let body = markup::page(
         &progress,
         &request.form,
+        version.as_deref(),
         request.can_be_corrected(state),
         problem,
     );

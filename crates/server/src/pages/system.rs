@@ -262,6 +262,7 @@ fn local_parts(
 
     let own = versions.by_grant();
     let mut rows = Vec::new();
+    let mut details = Vec::new();
     for outage in source
         .outages(source.asker.access())
         .iter()
@@ -272,11 +273,16 @@ fn local_parts(
             &outage.outage_for_members(state, names),
             &Markup::default(),
         ));
-        if source.sees_machines() {
-            let details = Alert::Outage(outage).sentence(state, names, None);
-            folds.push(parts::folded("What is down", &parts::said(&details)));
-        }
+        details.push(Alert::Outage(outage).sentence(state, names, None));
     }
+    // The details have commands, which only an operator can run.
+    if !details.is_empty() && source.asker.operator().is_ok() {
+        folds.push(parts::folded(
+            "For the operator",
+            &parts::prose(&details.join("\n")),
+        ));
+    }
+
     Ok(markup::LocalParts {
         outages: parts::alerts(&parts::join(rows)),
         running: running::state_of(&leases),

@@ -126,20 +126,15 @@ impl ProposalForm {
         Ok(self.with_terms_of(state, id, grant))
     }
 
-    /// Makes the form replace only one of its use's approvals, if they differ: the one with the terms of `chosen`, or
-    /// else the newest. A form with limits of its own stays as it is, because it could mean any of them.
-    pub(super) fn for_one_approval(self, state: &State, chosen: GrantId, now: Timestamp) -> Self {
+    /// Makes the form replace only one approval, if its use has others that differ. A form with limits of its own stays
+    /// as it is, because it could mean any of them.
+    pub(super) fn for_one_approval(self, state: &State, id: GrantId, now: Timestamp) -> Self {
+        let Some(grant) = state.grants.get(id) else {
+            return self;
+        };
         let approvals = self
             .known_approvals(state, &UseIndex::of(state), now)
             .unwrap_or_default();
-        let wanted = state.grants.get(chosen).map(|grant| &grant.terms.scope);
-        let same = approvals
-            .iter()
-            .rfind(|(_, it)| Some(&it.terms.scope) == wanted);
-        let Some(&(id, grant)) = same.or(approvals.last()) else {
-            return self;
-        };
-
         let are_alike = approvals
             .iter()
             .all(|(_, it)| it.terms.scope == grant.terms.scope);

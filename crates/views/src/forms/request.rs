@@ -117,6 +117,13 @@ impl RequestForm {
         Some(Self(values))
     }
 
+    /// The approval that the link renews today.
+    pub fn approval(&self, state: &State, now: Timestamp) -> Option<GrantId> {
+        let linked = self.value(APPROVAL).parse().ok()?;
+        let found = UseIndex::of(state).use_of_grant(linked)?;
+        review::current_approval(state, &found, linked, now)
+    }
+
     /// Restores the fields that are fixed in the link's `stored` form.
     pub fn keep_fixed(&mut self, stored: &Self) {
         let pairs = stored.0.clone().into_iter();
@@ -197,7 +204,7 @@ impl RequestForm {
     /// [`FormProblem`] for the first invalid field.
     pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
         let mut form = self.dated(now);
-        if let Ok(chosen) = self.value(APPROVAL).parse() {
+        if let Some(chosen) = self.approval(state, now) {
             form = form.for_one_approval(state, chosen, now);
         }
         let mut draft = form.draft_at(state, now)?;

@@ -1,6 +1,6 @@
 //! The fields that say how long an approval lasts.
 
-use super::{FormProblem, ProposalForm};
+use super::{FormProblem, NARROWS, ProposalForm};
 use crate::input::{self, Term};
 use crate::text::date;
 use althing::Timestamp;
@@ -40,6 +40,10 @@ impl ProposalForm {
 
         match (self.typed("duration", input::term)?, until) {
             (None, _) | (Some(Term::NoEnd), None) => Ok((None, until)),
+            // A limit's "Until" is the old end, and the form is refused if the length goes beyond that.
+            (Some(Term::For(length)), _) if !self.value(NARROWS).is_empty() => {
+                Ok((Some(length.nominal()), None))
+            }
             (Some(Term::For(length)), _) => Ok((Some(length.nominal()), until)),
             (Some(Term::Until(end)), None) => Ok((None, Some(end))),
             (Some(Term::Until(end)), Some(until)) if end <= until => Ok((None, Some(end))),

@@ -64,7 +64,7 @@ pub struct System<'a> {
     pub may_be_running: bool,
     /// Whether this installation has an outage of it.
     pub is_down: bool,
-    /// Those of its grants on which this installation depends.
+    /// Those of its grants on which this installation depends, even if they have expired.
     pub in_use: Vec<GrantId>,
 }
 

@@ -10,9 +10,10 @@ use crate::model::register::earlier_facts;
 use crate::model::system_uses::Use;
 use crate::text::date;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::renewal::last_renewal;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{GrantId, State, Timestamp};
+use althing::{GrantId, Scope, State, Timestamp};
 
 /// The time until the next review, unless someone chooses another date.
 pub const INTERVAL: Seconds = Seconds::days(365);
@@ -202,4 +203,44 @@ pub(crate) fn rival(state: &State, grant: GrantId) -> Option<&ProposalState> {
 /// The newest of a use's grants that has not ended.
 pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
     of.approvals(state, now).pop()
+}
+
+/// Whether a grant lasts until a vote on it would close. If not, the rules refuse a proposal that keeps its end date.
+pub(crate) fn outlasts_a_vote(state: &State, id: GrantId, now: Timestamp) -> bool {
+    let end = state.grants.get(id).and_then(|grant| grant.expires_at);
+    let deadline = state
+        .proposals
+        .get(id)
+        .map(|vote| state.terms_of_vote(&vote.content, now).1);
+    end.is_none() || end > deadline
+}
+
+/// The approval that a link to a grant means now, since renewals and releases may have followed it.
+///
+/// That is the same version if no vote has ended it, or else the newest version with the same limits. It is never the
+/// approval of another environment.
+pub fn current_approval(
+    state: &State,
+    of: &Use,
+    linked: GrantId,
+    now: Timestamp,
+) -> Option<GrantId> {
+    let scope = &state.grants.get(linked)?.terms.scope;
+    let live = of.approvals(state, now);
+    if live.contains(&linked) {
+        return Some(linked);
+    }
+
+    let newest = |is_wanted: &dyn Fn(&Scope) -> bool| {
+        live.iter().copied().rfind(|id| {
+            state
+                .grants
+                .get(*id)
+                .is_some_and(|it| is_wanted(&it.terms.scope))
+        })
+    };
+    let renewal = last_renewal(state, linked);
+    newest(&|other| other == scope)
+        .or_else(|| state.grants.stands(renewal).then_some(renewal))
+        .or_else(|| newest(&|other| other.without_version() == scope.without_version()))
 }

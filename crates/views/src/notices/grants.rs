@@ -19,6 +19,7 @@ use crate::model::timeline::Event;
 use crate::model::versions::Version;
 use crate::wording::advice::{Advice, last_day_to_renew};
 use crate::wording::consequences::covers;
+use crate::wording::names::Names;
 use crate::wording::words::capitalized;
 
 use althing::rules::ended_grant::EndedGrant;
@@ -33,11 +34,24 @@ const MEETING: Seconds = Seconds::days(35);
 const LAST_CALL: Seconds = Seconds::days(3);
 
 impl Remedy {
-    /// The form that renews a grant, or the vote that already would.
-    pub fn renewal(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
-        match RenewalStep::of(state, id, state.at) {
-            Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) => Self::vote(vote),
-            _ => Self {
+    /// The form that renews a grant, or the vote that already would or that comes first.
+    pub fn renewal(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        id: GrantId,
+        grant: &Grant,
+    ) -> Self {
+        if let Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) =
+            RenewalStep::of(state, id, state.at)
+        {
+            return Self::vote(vote);
+        }
+        match names.vote_in_the_way(id) {
+            Some(vote) => Self {
+                label: "Decide the open vote first",
+                ..Self::vote(vote)
+            },
+            None => Self {
                 label: "Propose renewal",
                 link: ProposalForm::renewal(state, id, grant).link(),
             },
@@ -217,7 +231,9 @@ impl Notifier<'_> {
         }
 
         if event.is_past || !self.timeline.has_delegations(id) {
-            notice.remedies.push(Remedy::renewal(self.state, id, grant));
+            notice
+                .remedies
+                .push(Remedy::renewal(self.state, self.names, id, grant));
         } else if self.names.is_for_board() {
             // A page's form always replaces the grant, which would stop its delegates.
             notice.detail = "A renewal would stop the agents that act for it. Ask an operator to propose a second approval instead.".to_owned();
@@ -263,7 +279,9 @@ impl Notifier<'_> {
                     "The {} that it was delegated from has been replaced.",
                     self.names.grant_noun()
                 );
-                notice.remedies.push(Remedy::renewal(self.state, id, grant));
+                notice
+                    .remedies
+                    .push(Remedy::renewal(self.state, self.names, id, grant));
                 notices.push(notice);
             }
         }
@@ -333,7 +351,12 @@ impl Notifier<'_> {
         );
         notice.is_overdue = is_overdue;
         notice.detail = "It stays approved meanwhile.".to_owned();
-        let owner = self.names.use_of_grant(id)?.facts.owner;
+        let reviewed = self.names.use_of_grant(id)?;
+        // The review moves to each new release, which must not announce it again.
+        if Version::of(&self.timeline.grant(id)?.terms.scope).is_stated() {
+            notice.key = format!("{label}:{} {}", reviewed.id, reviewed.facts.review_date);
+        }
+        let owner = reviewed.facts.owner;
         if !owner.is_empty() {
             notice.detail += &format!(" Owner: {owner}.");
         }

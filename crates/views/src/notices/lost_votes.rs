@@ -29,8 +29,17 @@ impl Notifier<'_> {
 
         let reason = progress::needs(state, self.names, vote);
         let mut notice = Notice::new(Topic::ProposeAgain, "closes", event, self.proposed(vote));
-        notice.detail =
-            format!("{reason} If it is still wanted, propose it again under another title.");
+        let renewal = revoked_grant(&vote.content.action)
+            .and_then(|id| heir(state, id).filter(|heir| *heir != id));
+        let advice = match renewal {
+            Some(id) => format!(
+                "propose to revoke the current {}, {}",
+                self.names.grant_noun(),
+                id.short()
+            ),
+            None => "propose it again under another title".to_owned(),
+        };
+        notice.detail = format!("{reason} If it is still wanted, {advice}.");
         notice.audience = Some(tally.approving);
         Some(notice)
     }

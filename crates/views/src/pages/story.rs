@@ -250,11 +250,19 @@ impl<'a> Story<'a> {
                     .filter(|change| !change.allows)
             };
             let in_use = Vec::from_iter(versions.live().filter(|row| row.is_in_use()));
-            let end = in_use.iter().filter_map(|row| Some(end_of(row)?.at)).min();
-            let which = if in_use.len() > 1 { "a" } else { "the" };
+            let end = in_use
+                .iter()
+                .filter_map(|row| Some((end_of(row)?.at, row)))
+                .min_by_key(|(at, _)| *at);
+
             return html! {
-                @if let Some(at) = end {
-                    p.intro { "Unless someone acts, " (which) " version that is in use here stops on " (parts::utc(at)) "." }
+                @if let Some((at, row)) = end {
+                    p.intro {
+                        "Unless someone acts, "
+                        @if in_use.len() > 1 { "what runs here " (parts::said(&self.names.extent(row.id, &row.grant.terms.scope))) }
+                        @else { "the version that is in use here" }
+                        " stops on " (parts::utc(at)) "."
+                    }
                 }
             };
         }

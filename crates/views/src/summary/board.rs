@@ -5,6 +5,7 @@ use crate::model::outcome::Outcome;
 use crate::text::{contradiction, escaped, failure, plural};
 use crate::wording::effect::{Effect, Verb};
 use crate::wording::names::Names;
+use crate::wording::versions::revoked_version;
 use crate::wording::words;
 use althing::rules::state::ProposalState;
 use althing::{Decision, Event, NodeId, ProposalStatus, State};
@@ -101,6 +102,7 @@ fn addition(event: &Event, names: &Names<'_>, vote: &ProposalState, effect: &Eff
     };
     let limits = match vote.content.action.grants() {
         Some((_, terms)) if effect.verb != Verb::Change => words::appended_limits(&terms.scope),
+        None if revoked_version(names.state(), &vote.content.action).is_some() => term.clone(),
         _ => String::new(),
     };
 

@@ -1,8 +1,12 @@
 //! The list of a system's versions, their names, and what is said when one of them ends.
 
-use althing::rules::action::RevocationTerms;
+use crate::forms::request::RequestForm;
+use crate::model::review::Conclusion;
+use crate::pages::review;
+use crate::wording::warnings::Warnings;
+use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::{TestGroup, actions};
-use althing::{Action, Context, Digest, GrantId, GrantKind, GrantTerms};
+use althing::{Action, Context, Digest, GrantId, GrantKind, GrantTerms, Seconds};
 
 use super::{approve, propose_as, settled};
 use crate::layout::Text;
@@ -289,4 +293,134 @@ fn an_owner_is_told_to_switch_off_the_revoked_version_and_no_other() {
         ["Chat 1", "Chat 2", "Chat 3"].map(|name| item.text.contains(name)),
         [false, true, false]
     );
+}
+
+#[test]
+fn after_a_lift_an_owner_is_told_what_stays_revoked_and_all_that_may_run() {
+    let mut group = TestGroup::of(&[1]);
+    let first = pass(&mut group, terms("env=prod artifact=1"), "Chat 1");
+    let faulty = pass(&mut group, terms("env=prod artifact=2"), "Chat 2");
+    pass(&mut group, terms("env=test artifact=3"), "Chat 3");
+
+    let target = FreezeTarget::Subject(actions::model("chat"));
+    group.pass(
+        &[0],
+        Action::EmergencyFreeze {
+            target: target.clone(),
+            duration_seconds: Seconds::days(3),
+        },
+    );
+    revoke(&mut group, faulty);
+    group.wait_days(1);
+    let lift = group.pass(&[0], Action::LiftFreeze { target });
+
+    let names = Names::of(&group.state).for_people();
+    let news = Ownership::of(&settled(&group), &names, group.proposal(first)).news(&[]);
+    let item = news
+        .iter()
+        .find(|item| item.key == format!("lift:{lift}"))
+        .unwrap();
+    let (revoked, approved) = item.text.split_once("is approved").unwrap();
+    let named = |text: &str| ["Chat 1", "Chat 2", "Chat 3"].map(|name| text.contains(name));
+    assert_eq!(named(revoked), [false, true, false]);
+    assert_eq!(named(approved), [true, false, true]);
+}
+
+#[test]
+fn a_teams_link_never_moves_to_another_environment() {
+    let mut group = TestGroup::of(&[1]);
+    let brief = GrantTerms {
+        duration_seconds: Some(Seconds::days(20)),
+        ..terms("env=prod artifact=1")
+    };
+    let linked = pass(&mut group, brief, "Chat 1");
+    let next = pass(&mut group, terms("env=prod artifact=2"), "Chat 2");
+    pass(&mut group, terms("env=test artifact=3"), "Chat 3");
+    let form = RequestForm::for_use(&group.state, linked).unwrap();
+
+    group.wait_days(21);
+    assert_eq!(form.approval(&group.state, group.now), Some(linked));
+    revoke(&mut group, linked);
+    assert_eq!(form.approval(&group.state, group.now), Some(next));
+    revoke(&mut group, next);
+    assert_eq!(form.approval(&group.state, group.now), None);
+}
+
+#[test]
+fn a_limit_on_one_version_says_that_the_others_escape_it() {
+    for others in [0, 2] {
+        let mut group = TestGroup::of(&[1]);
+        let limited = pass(&mut group, terms("artifact=new"), "New");
+        for number in 0..others {
+            pass(&mut group, terms(&format!("artifact={number}")), "Old");
+        }
+
+        let names = Names::of(&group.state);
+        let page = review::page(
+            &settled(&group),
+            &names.use_of_grant(limited).unwrap(),
+            limited,
+        )
+        .0;
+        assert_eq!(page.matches("conclusion=limit").count(), others + 1);
+
+        let narrower = GrantTerms {
+            replaces: [limited].into(),
+            ..terms("artifact=new ward=icu")
+        };
+        let vote = propose_as(&mut group, Action::AuthorizeModel(narrower), "Limit", "");
+        let warnings = Warnings::of_vote(
+            &settled(&group),
+            &Names::of(&group.state),
+            group.proposal(vote),
+        );
+        assert_eq!(
+            warnings
+                .important()
+                .any(|it| it.text.contains("does not limit")),
+            others > 0
+        );
+    }
+}
+
+#[test]
+fn a_review_offers_a_renewal_if_the_approval_would_end_during_its_vote() {
+    let mut group = TestGroup::of(&[1]);
+    let brief = GrantTerms {
+        duration_seconds: Some(Seconds::days(20)),
+        ..terms("artifact=1")
+    };
+    let id = pass(&mut group, brief, "Chat 1");
+    let offers = |group: &TestGroup| {
+        let reviewed = Names::of(&group.state).use_of_grant(id).unwrap();
+        let page = review::page(&settled(group), &reviewed, id).0;
+        ["conclusion=continue", "renews=on"].map(|link| page.contains(link))
+    };
+
+    assert_eq!(offers(&group), [true, false]);
+    group.wait_days(15);
+    assert_eq!(offers(&group), [false, true]);
+}
+
+#[test]
+fn a_limits_length_takes_the_place_of_the_old_end_only_if_it_is_shorter() {
+    let mut group = TestGroup::of(&[1]);
+    let quarter = GrantTerms {
+        duration_seconds: Some(Seconds::days(90)),
+        ..terms("artifact=1")
+    };
+    let id = pass(&mut group, quarter, "Chat 1");
+    let form = Conclusion::Limit
+        .form(&group.state, &Names::of(&group.state), id, group.now)
+        .unwrap();
+    let draft = |length| {
+        form.clone()
+            .and("duration", length)
+            .draft_at(&group.state, group.now)
+    };
+
+    assert!(draft("100 days").is_err());
+    let action = draft("30 days").unwrap().action;
+    let limit = group.pass(&[0], action);
+    assert_eq!(shown(&group), [limit]);
 }

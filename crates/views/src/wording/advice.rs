@@ -26,6 +26,12 @@ impl Advice {
         }
     }
 
+    #[must_use]
+    pub fn unless(mut self, condition: &str) -> Self {
+        self.lead += &format!(", unless {condition}");
+        self
+    }
+
     /// For a text that goes on after the command.
     pub fn sentence(&self) -> String {
         format!("{}: `{}`.", self.lead, self.command)

@@ -11,6 +11,7 @@ use crate::model::inventory::short_name;
 use crate::model::standing::covers;
 use crate::model::versions::Version;
 use crate::text;
+use crate::text::plural;
 use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
 use althing::plan::renewal::delegations;
 use althing::plan::{Consequences, GrantChange, only_retires};
@@ -378,8 +379,9 @@ fn interruption(
             ""
         };
         return Some(format!(
-            "Today {system} may run {limits}. {}, it stops wherever the new limits are not met{programs}.",
-            words::capitalized(&when)
+            "Today {system} may run {limits}. {}, it stops wherever the new limits are not met{programs}.{}",
+            words::capitalized(&when),
+            unlimited_versions(names, id, found).unwrap_or_default()
         ));
     }
 
@@ -400,6 +402,19 @@ fn interruption(
     Some(format!(
         "{system} stops {when} wherever it runs{place}.{gap} To avoid an outage there, don't replace that {noun}."
     ))
+}
+
+/// A limit sounds as if it applied to the whole use, but its other versions keep their own grants.
+fn unlimited_versions(names: &Names<'_>, limited: GrantId, found: &Consequences) -> Option<String> {
+    let own = names.use_of_grant(limited)?;
+    let others = found.unchanged.iter().filter(|other| {
+        other.grant.is_some_and(|id| own.grants.contains(&id))
+            && Version::of(&other.terms.scope).is_stated()
+            && allows(&other.after, found.decided_at)
+    });
+    let count = others.count();
+    let noun = format!("other {}", names.grant_noun());
+    (count > 0).then(|| format!(" This does not limit its {}.", plural(count, &noun)))
 }
 
 /// Warns if a renewal ends earlier than the old grant. A renewal sounds like more time, but its duration counts from

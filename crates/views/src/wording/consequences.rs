@@ -187,6 +187,20 @@ pub fn of_rejecting(
         let duty = "It is already in use. If it is rejected, its owner has to switch it off.";
         return is_used.then(|| duty.to_owned());
     };
+    // What stays approved is then another version, which nobody should be advised to stop.
+    let is_other_version =
+        |(_, grant): &(GrantId, &Grant)| !grant.terms.scope.overlaps(&terms.scope);
+    if names.is_for_people()
+        && Version::of(&terms.scope).is_stated()
+        && approvals(state, names, action, parameters, now)
+            .iter()
+            .all(is_other_version)
+    {
+        let name = names.action(action, parameters, None);
+        return Some(format!(
+            "Rejecting does not stop {name} where it is approved. It only leaves this unapproved."
+        ));
+    }
     if !names.is_for_terminal() {
         return Some(format!(
             "Reject does not stop it: {approved} To stop it now, propose to revoke it."

@@ -22,6 +22,7 @@ use crate::model::switch_off::{Ending, StoppedUse, correction_deadline, passed_s
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use crate::model::versions::Version;
+use crate::text::plural;
 use crate::{SettledState, layout};
 use althing::authorization::VoteBrief;
 use althing::guards::gives_way;
@@ -32,6 +33,8 @@ use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 pub(crate) const OWNER_UNTOLD: &str = " The owner was not told by mail.";
 
 const SWITCH_OFF: &str = "Make sure that it is switched off, and tell the board when it is.";
+
+const SHOWN_APPROVALS: usize = 5;
 
 const QUESTION_MARKS: [char; 3] = ['?', '？', '؟'];
 
@@ -89,7 +92,19 @@ impl<'a> Ownership<'a> {
         self.outcome_after(self.request)
     }
 
-    /// Where the use stands. If it has several approvals, this describes the one from `vote`.
+    /// The version that the request has had approved, if it names one.
+    pub fn requested_version(&self) -> Option<String> {
+        self.stated_version(self.request.id)
+    }
+
+    fn stated_version(&self, id: GrantId) -> Option<String> {
+        let grant = self.state.grants.get(id)?;
+        Version::of(&grant.terms.scope)
+            .is_stated()
+            .then(|| self.version(grant))
+    }
+
+    /// Where the approval from `vote` stands, or else the whole use.
     fn outcome_after(&self, vote: &ProposalState) -> String {
         let Some(owned) = &self.owned else {
             return match Outcome::of(self.request) {
@@ -99,30 +114,85 @@ impl<'a> Ownership<'a> {
         };
 
         let own = last_renewal(self.state, vote.id);
-        let id = if owned.approvals(self.state, self.state.at).contains(&own) {
-            Some(own)
-        } else {
-            self.current_grant(owned)
-        };
-        match id.and_then(|id| self.state.grants.get(id).zip(self.status(id))) {
-            Some((grant, Status::Approved | Status::Scheduled)) => self.approval(grant),
-            Some((_, status)) => format!(
-                "{} was approved, but may not be used now: it is {}.",
-                self.name,
-                status.name()
-            ),
-            None => self.decision(self.request),
+        let live = owned.approvals(self.state, self.state.at);
+        if live.contains(&own) {
+            return self.describe(owned, &[own]);
         }
+        let others = self.describe(owned, &live);
+        match self.stated_version(own) {
+            Some(version) if !live.is_empty() => {
+                format!("The approval for {version} has ended. {others}")
+            }
+            _ => others,
+        }
+    }
+
+    /// Everything that the use may run now. No single approval can stand for it.
+    fn all_approvals(&self, owned: &Use) -> String {
+        self.describe(owned, &owned.approvals(self.state, self.state.at))
+    }
+
+    /// Lists those of `ids` that are in force, the newest first, or says why there is none.
+    fn describe(&self, owned: &Use, ids: &[GrantId]) -> String {
+        let name = &self.name;
+        let is_in_force = |id: &&GrantId| {
+            matches!(
+                self.status(**id),
+                Some(Status::Approved | Status::Scheduled)
+            )
+        };
+        let grants = Vec::from_iter(
+            ids.iter()
+                .rev()
+                .filter(is_in_force)
+                .filter_map(|id| self.state.grants.get(*id)),
+        );
+        if grants.is_empty() {
+            return match ids
+                .last()
+                .or(owned.grants.last())
+                .and_then(|id| self.status(*id))
+            {
+                Some(status) => format!(
+                    "{name} was approved, but may not be used now: it is {}.",
+                    status.name()
+                ),
+                None => self.decision(self.request),
+            };
+        }
+
+        let mut terms = Vec::from_iter(
+            grants
+                .iter()
+                .take(SHOWN_APPROVALS)
+                .map(|grant| self.terms(owned, grant)),
+        );
+        if let older @ 1.. = grants.len() - terms.len() {
+            terms.push(format!("under {}", plural(older, "older approval")));
+        }
+        let mut text = format!("{name} is approved {}.", terms.join("; and "));
+        if has_conditions(&owned.facts.conditions) {
+            text += &format!(" {CONDITIONS}: {}", owned.facts.conditions);
+        }
+        text
     }
 
     fn current_grant(&self, owned: &Use) -> Option<GrantId> {
         newest_live(self.state, owned, self.state.at).or(owned.grants.last().copied())
     }
 
-    /// The status of the use, or of the request if it has no approval. `None` once the use has another owner.
+    /// The status of the use, or of the request if it has no approval or its version was revoked.
+    /// `None` once the use has another owner.
     pub fn standing(&self) -> Option<Status> {
         if let Some(owned) = &self.owned {
-            return self.status(self.current_grant(owned)?);
+            let own = last_renewal(self.state, self.request.id);
+            let is_revoked =
+                self.stated_version(own).is_some() && self.state.grants.revoked_by(own).is_some();
+            return self.status(if is_revoked {
+                own
+            } else {
+                self.current_grant(owned)?
+            });
         }
         match Outcome::of(self.request) {
             Outcome::Passed => None,
@@ -193,30 +263,19 @@ impl<'a> Ownership<'a> {
             .map(Status::from)
     }
 
-    fn approval(&self, grant: &Grant) -> String {
-        let conditions = self
-            .owned
-            .as_ref()
-            .map_or("", |owned| &owned.facts.conditions);
-        let extent = words::extent(&grant.terms.scope, has_conditions(conditions));
-        let mut text = format!(
-            "{} is approved {extent}{}",
-            self.name,
-            self.introduced(grant)
-        );
+    fn terms(&self, owned: &Use, grant: &Grant) -> String {
+        let mut text = words::extent(&grant.terms.scope, has_conditions(&owned.facts.conditions))
+            + &self.introduced(grant);
         text.extend(
             grant
                 .terms
                 .not_before
                 .map(|start| format!(", from {}", moment(start))),
         );
-        text += &end_of(self.state, grant).map_or(", with no end date.".to_owned(), |end| {
-            format!(", until {}.", moment(end))
-        });
-        if has_conditions(conditions) {
-            text += &format!(" {CONDITIONS}: {conditions}");
+        match end_of(self.state, grant) {
+            Some(end) => format!("{text}, until {}", moment(end)),
+            None => text + ", with no end date",
         }
-        text
     }
 
     /// The name of a grant's version, unless that comes from another use's proposal.
@@ -472,7 +531,7 @@ impl<'a> Ownership<'a> {
                 key: format!("stop:{}", stop.decision),
                 headline: format!("The board {verb} {}", self.name),
                 heading,
-                text: format!("{text} {}", self.outcome()),
+                text: format!("{text} {}", self.all_approvals(owned)),
                 is_stop: false,
                 is_review_due: false,
             };
@@ -499,7 +558,7 @@ impl<'a> Ownership<'a> {
         let (target, freeze) = freezes.max_by_key(|(_, freeze)| freeze.until)?;
 
         let was_approved = self.request.ended.as_ref()?.at <= freeze.until;
-        let may_run = self.standing()? == Status::Approved;
+        let may_run = self.status(self.current_grant(owned)?)? == Status::Approved;
         if !was_approved || !may_run || !self.is_recent(freeze.until) {
             return None;
         }
@@ -521,14 +580,43 @@ impl<'a> Ownership<'a> {
                 format!("The freeze of {name} ran out on {at}."),
             ),
         };
+
+        let except = match self.recently_revoked(owned).join("; or ").as_str() {
+            "" => String::new(),
+            revoked => format!(", but not what the board has revoked: {revoked}"),
+        };
         Some(OwnerNews {
             key,
             headline: format!("{name} may run again"),
             heading: Topic::FreezeEnded.heading(),
-            text: format!("{text} You may switch it on again. {}", self.outcome()),
+            text: format!(
+                "{text} You may switch it on again{except}. {}",
+                self.all_approvals(owned)
+            ),
             is_stop: false,
             is_review_due: false,
         })
+    }
+
+    /// The use's versions that were recently revoked, and have not been approved again.
+    fn recently_revoked(&self, owned: &Use) -> Vec<String> {
+        let state = self.state;
+        let Some(first) = state.grants.get(owned.id) else {
+            return Vec::new();
+        };
+        let versions = self
+            .names
+            .versions(&state.standings(), first.kind, &owned.subject, state.at)
+            .of_use(owned);
+        versions
+            .rows
+            .iter()
+            .filter(|row| {
+                state.grants.revoked_by(row.id).is_some()
+                    && row.ended_at().is_some_and(|at| self.is_recent(at))
+            })
+            .filter_map(|row| self.stated_version(row.id))
+            .collect()
     }
 
     fn of_block(&self, owned: &Use) -> Option<OwnerNews> {
@@ -548,12 +636,11 @@ is_review_due: false,
         let at = moment(notice.at);
         let day = words::day(notice.at);
 
-        let version = match self.state.grants.get(notice.proposal_id) {
-            Some(grant) if Version::of(&grant.terms.scope).is_stated() => {
-                format!(" It is the one for {}.", self.version(grant))
-            }
-            _ => String::new(),
-        };
+        let version = self
+            .stated_version(notice.proposal_id)
+            .map_or_else(String::new, |version| {
+                format!(" It is the one for {version}.")
+            });
 
         let (headline, text) = match notice.topic {
             Topic::Expiring => (
@@ -565,7 +652,7 @@ is_review_due: false,
             Topic::Expired => (
                 format!("An approval of {name} has ended"),
                 format!(
-                    "An approval of {name} ended on {at}.{version} Switch off what it allowed, and tell the board when it is off."
+                    "An approval of {name} ended on {at}.{version} Switch off what it allowed, and tell the board when it is off. If you still need it, ask the board to renew it."
                 ),
             ),
             Topic::ReviewDue => (

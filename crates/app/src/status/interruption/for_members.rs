@@ -36,7 +36,7 @@ impl Interruption {
             }
         };
         let headline = format!("{} is down", names.grant(self.grant));
-        let mut notice = self.with_remedy(state, headline, detail);
+        let mut notice = self.with_remedy(state, names, headline, detail);
         notice.urgency = Urgency::Alarm;
         notice
     }
@@ -57,7 +57,7 @@ impl Interruption {
                 format!("Its access to this server ends on {at}. An operator has to extend that.")
             }
         };
-        self.with_remedy(state, headline, detail)
+        self.with_remedy(state, names, headline, detail)
     }
 
     /// The approval whose end is the cause, as the subject of a sentence.
@@ -72,7 +72,13 @@ impl Interruption {
         }
     }
 
-    fn with_remedy(&self, state: &SettledState<'_>, headline: String, detail: String) -> Notice {
+    fn with_remedy(
+        &self,
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        headline: String,
+        detail: String,
+    ) -> Notice {
         let mut notice = Notice::outage(&self.subject, self.grant, self.at, headline, detail);
         let step = match self.cause {
             Cause::Vote(vote) => Some(RenewalStep::OtherVote(vote)),
@@ -87,7 +93,7 @@ impl Interruption {
                 state
                     .grants
                     .get(id)
-                    .map(|grant| Remedy::renewal(state, id, grant)),
+                    .map(|grant| Remedy::renewal(state, names, id, grant)),
             ),
             // A page's form always replaces an approval.
             Some(RenewalStep::SecondGrant(_)) => {

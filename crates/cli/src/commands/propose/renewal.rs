@@ -13,14 +13,19 @@ use crate::exit::ExitReason;
 use crate::resolve;
 use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::renewal::{Renewal, RenewalError, hides_file_names};
+use althing::plan::renewal::{Renewal, RenewalError, hides_file_names, last_renewal};
 use althing::plan::request::{GrantRequest, RequestedAction};
 use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantId, State, Subject, SubjectName};
+use althing_app::Access;
+use althing_app::situation::Situation;
 use althing_views::input;
-use althing_views::layout::{self};
+use althing_views::layout;
+use althing_views::wording::names::Names;
 use althing_views::wording::renewals::default_title;
+
+const NO_GRANT: &str = "`althing grants` lists them; `althing propose authorize-model` or `authorize-agent` makes a new one";
 
 /// Arguments of `propose renew`.
 #[derive(Debug, Args)]
@@ -49,7 +54,7 @@ pub struct RenewalArgs {
     /// When the new grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
-    /// A one-line summary. With new files, name the version briefly, such as 'Chat 2'.
+    /// A one-line summary. With new files, name the version in up to 32 characters, such as 'Chat 2'.
     /// [default: "Renewal: " and the old title, or what changes]
     #[arg(long)]
     title: Option<Title>,
@@ -86,6 +91,9 @@ impl RenewalArgs {
         let (id, action) = renewal
             .resolve(state)
             .map_err(|error| explain(error, &renewal, state))?;
+        if grant.is_none() && renewal.changes.is_unrestricted() {
+            warn_of_other_outages(id, &renewal.subject, session);
+        }
 
         let title = match &self.title {
             Some(title) => title.clone(),
@@ -154,14 +162,57 @@ impl RenewalArgs {
     }
 }
 
+/// A name means the live grant, but after an expiry people mean the version that is down.
+fn warn_of_other_outages(renewed: GrantId, subject: &Subject, session: &CliSession) {
+    // An installation that can't answer checks can still propose.
+    let Ok(node) = session.node() else {
+        return;
+    };
+    let Ok(authorizer) = node.authorizer() else {
+        return;
+    };
+    let state = authorizer.state();
+    let Some(grant) = state.grants.get(renewed) else {
+        return;
+    };
+
+    let names = Names::of(state).for_terminal();
+    for row in Situation::now(node, &authorizer)
+        .versions(grant.kind, subject, Access::Own)
+        .rows
+    {
+        if row.is_down() && !row.is_live() && row.id != renewed && state.grants.stands(row.id) {
+            session.warn(&format!(
+                "this does not renew what is down here, {}. For that: althing propose renew {}",
+                names.scope(&row.grant.terms),
+                layout::id(state, row.id)
+            ));
+        }
+    }
+}
+
 fn explain(error: RenewalError, renewal: &Renewal, state: &State) -> CliError {
     let name = layout::name(state, &renewal.subject);
     match error {
         RenewalError::Scope(error) => CliError::usage("proposal.scope", error.to_string()),
         RenewalError::NoGrant => {
-            CliError::new(ExitReason::Refused, "grant.unknown", format!("{name} has {error}")).hint(
-                "`althing grants` lists them; `althing propose authorize-model` or `authorize-agent` makes a new one",
+            let current = renewal
+                .grant
+                .map(|id| last_renewal(state, id))
+                .filter(|id| Some(*id) != renewal.grant && state.grants.stands(*id));
+            let hint = match current {
+                Some(id) => format!(
+                    "it has been renewed; to renew it again: althing propose renew {}",
+                    layout::id(state, id)
+                ),
+                None => NO_GRANT.to_owned(),
+            };
+            CliError::new(
+                ExitReason::Refused,
+                "grant.unknown",
+                format!("{name} has {error}"),
             )
+            .hint(hint)
         }
         RenewalError::SeveralGrants(ids) => several_grants(&name, &ids, state),
     }

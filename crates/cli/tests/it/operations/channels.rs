@@ -62,6 +62,18 @@ fn expected(channel: Channel, shown: &Items) -> Items {
     items
 }
 
+/// Whether a channel for programs has a page's warning. It names a grant by its id, and never by its version's title.
+fn has_for_programs(text: &str, warning: &str) -> bool {
+    if let Some((decision, _)) = warning.split_once(", the group revoked") {
+        return text.contains(decision.trim_start_matches("On "));
+    }
+    let start = warning.split(", introduced").next().unwrap();
+    let mut parts = start
+        .split(" that holds")
+        .flat_map(|part| part.split("one approval (").take(1));
+    parts.all(|part| text.contains(part))
+}
+
 /// Compares all channels, and returns the names of the cases that occurred.
 fn compare(reader: &Reader, young: &BTreeSet<String>) -> BTreeSet<String> {
     let terminal = reader.terminal();
@@ -104,7 +116,8 @@ fn compare(reader: &Reader, young: &BTreeSet<String>) -> BTreeSet<String> {
             for warning in warnings.iter().filter(|_| found.items.contains_key(id)) {
                 let text = found.warnings[id].concat();
                 assert!(
-                    text.contains(warning),
+                    text.contains(warning)
+                        || (channel != "mail" && has_for_programs(&text, warning)),
                     "{channel} lacks {warning:?}: {text}"
                 );
             }

@@ -185,3 +185,20 @@ fn a_plan_recalls_a_revoked_version_whatever_its_own_files_are() {
         assert_eq!(plan.says("these same model files"), !are_other, "{plan}");
     }
 }
+
+#[test]
+fn a_version_is_revoked_by_the_id_of_its_renewal() {
+    let place = with_folders();
+    let first = place.pass("authorize-model triage --artifact v1 --duration 30d");
+    let renewal = place.pass("renew triage --duration 60d");
+
+    let refused = place
+        .run(&format!(
+            "propose revoke-model triage --grant {first} --title Faulty --as bea"
+        ))
+        .exits(3);
+    assert!(refused.stderr.contains(&renewal[..8]), "{}", refused.stderr);
+
+    place.pass(&format!("revoke-model triage --grant {renewal}"));
+    place.run("check triage --artifact v1").exits(3);
+}

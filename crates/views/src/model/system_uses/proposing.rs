@@ -3,13 +3,15 @@
 //! Forms, requests, reviews and imports all pass their drafts through here. The library's guards then keep two votes
 //! on one use from both passing.
 
+use serde_json::Map;
+
 use crate::model::versions::Version;
 use althing::authorization::Standings;
-use althing::guards::{UseKey, gives_way};
+use althing::guards::{UseKey, gives_way, same_again, vote_on_same_use};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::renewal::ends_at;
 use althing::rules::action::RevocationTerms;
-use althing::{Action, GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
+use althing::{Action, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp};
 
 use super::identity::Choice;
 use super::{Use, UseIndex};
@@ -76,6 +78,21 @@ impl UseIndex<'_> {
             let approvals = found.approvals_of_kind(self.state, kind, now);
             terms.replaces.extend(approvals);
         }
+    }
+
+    /// The open vote on a grant's use, which keeps a form from renewing or reviewing any of the use's approvals.
+    pub(crate) fn vote_in_the_way(&self, id: GrantId) -> Option<ProposalId> {
+        let grant = self.state.grants.get(id)?;
+        self.state
+            .proposals
+            .open_about(grant.terms.subject.as_str())
+            .next()?;
+        let uses = self.uses(grant.kind, &grant.terms.subject);
+        let own = uses.containing(id).filter(|own| own.is_described())?;
+
+        let mut parameters = Map::new();
+        Choice::Existing(own.id).sign(&mut parameters);
+        Some(vote_on_same_use(self.state, &same_again(id, grant), &parameters)?.id)
     }
 
     /// The facts that a draft's use will have if the draft passes.

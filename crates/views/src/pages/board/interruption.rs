@@ -15,16 +15,19 @@ pub fn row(names: &Names<'_>, notice: &Notice, more: &Markup) -> Markup {
     let Some(grant) = names.state().grants.get(notice.proposal_id) else {
         return Markup::default();
     };
+    let is_down = notice.urgency == Urgency::Alarm;
     let limits = layout::limits(&grant.terms.scope);
     let files = layout::files(&grant.terms.scope);
 
     html! {
         div.row.interruption {
-            @if notice.urgency == Urgency::Alarm { span.symbol.bad { (Icon::Warning) } }
+            @if is_down { span.symbol.bad { (Icon::Warning) } }
             @else { span.symbol.open { (Icon::Clock) } }
             div {
                 p.effect {
-                    a.name href=(notice.link()) { (said(&notice.headline)) }
+                    a.name href=(notice.link()) {
+                        @if is_down { strong { (said(&notice.headline)) } } @else { (said(&notice.headline)) }
+                    }
                     @if !limits.is_empty() { " " span { "with " (said(&limits)) } }
                 }
                 p { (escaped(&notice.detail)) }

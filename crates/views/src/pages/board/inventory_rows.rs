@@ -1,11 +1,15 @@
 //! The inventory's table: one row for each use, starting with those that need attention.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 
+use crate::layout;
 use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
 use crate::model::standing::{covers, end_of, ending};
+use crate::model::versions::Version;
 use crate::pages::icons::Icon;
 use crate::pages::parts::said;
 use crate::pages::{LinkStyle, effect, links, table};
@@ -100,22 +104,10 @@ fn fact(
     }
 }
 
-/// The approvals that are in use here, or else all that have not ended.
-fn relevant<'a>(state: &'a State, system: &System<'_>) -> Vec<&'a Grant> {
-    if system.in_use.is_empty() {
-        return system.live(state).collect();
-    }
-    system
-        .in_use
-        .iter()
-        .filter_map(|id| state.grants.get(*id))
-        .collect()
-}
-
 fn limits(state: &State, system: &System<'_>) -> String {
-    let limits = match relevant(state, system)[..] {
+    let limits = match Vec::from_iter(system.live(state))[..] {
         [] => return String::new(),
-        [grant] => crate::layout::scope(&grant.terms.scope),
+        [grant] => layout::scope(&grant.terms.scope),
         ref several => return format!("{} approvals", several.len()),
     };
 
@@ -130,27 +122,52 @@ fn limits(state: &State, system: &System<'_>) -> String {
     }
 }
 
-/// When the use stops or has stopped: with the first of the versions that are in use, or else with its last approval.
-fn end(state: &State, system: &System<'_>) -> String {
-    let grants = relevant(state, system);
-    let end_with_others = |grant: &Grant| {
+/// The grant that ends first among those that the use depends on, and when: the versions in use here, or else the last
+/// version of each environment.
+fn first_to_end<'a>(state: &'a State, system: &System<'_>) -> Option<(Timestamp, &'a Grant)> {
+    let end = |grant: &Grant| end_of(state, grant).unwrap_or(Timestamp::MAX);
+    let mut needed = Vec::from_iter(system.in_use.iter().filter_map(|id| state.grants.get(*id)));
+    if needed.is_empty() {
+        let mut versions = Vec::from_iter(
+            system
+                .live(state)
+                .filter(|it| Version::of(&it.terms.scope).is_stated()),
+        );
+        versions.sort_by_key(|grant| end(grant));
+        let last = BTreeMap::from_iter(
+            versions
+                .into_iter()
+                .map(|it| (layout::scope(&it.terms.scope.without_version()), it)),
+        );
+        needed.extend(last.into_values());
+    }
+
+    let ends = needed.into_iter().map(|grant| {
         let covering = system
             .live(state)
             .filter(|other| covers(&other.terms.scope, &grant.terms.scope));
-        covering
-            .map(|other| end_of(state, other).unwrap_or(Timestamp::MAX))
-            .max()
-    };
-    if !system.in_use.is_empty()
-        && let Some(first) = grants
-            .iter()
-            .filter_map(|grant| end_with_others(grant))
-            .min()
-        && first < Timestamp::MAX
-    {
-        return words::day(first);
-    }
+        (covering.map(end).fold(end(grant), Timestamp::max), grant)
+    });
+    ends.filter(|(at, _)| *at < Timestamp::MAX)
+        .min_by_key(|(at, _)| *at)
+}
 
+/// When the use stops or has stopped. If other approvals go on, it says which one the date is for.
+fn end(state: &State, system: &System<'_>) -> Markup {
+    html! {
+        @match first_to_end(state, system) {
+            Some((at, grant)) => {
+                (words::day(at))
+                @if system.live(state).any(|other| other.terms.scope != grant.terms.scope) {
+                    " " small { (said(&shortened(&words::limits(&grant.terms.scope), CELL_CHARS))) }
+                }
+            }
+            None => (last_end(state, system)),
+        }
+    }
+}
+
+fn last_end(state: &State, system: &System<'_>) -> String {
     let ends = Vec::from_iter(system.live(state).map(|grant| end_of(state, grant)));
     if ends.contains(&None) {
         return "No end date".to_owned();

@@ -106,6 +106,7 @@ fn row(request: &ListedRequest<'_>) -> Markup {
 pub fn page(
     progress: &Progress<'_>,
     form: &RequestForm,
+    version: Option<&str>,
     can_be_corrected: bool,
     problem: Option<&str>,
 ) -> Markup {
@@ -133,7 +134,7 @@ pub fn page(
             @if let Progress::Signed(ownership) = progress { (comments(ownership, can_be_corrected)) }
 
             div.label { h3 { @if matches!(progress, Progress::Blank) { "Your request" } @else { "What you sent" } } }
-            @if can_be_corrected { (fields(form)) } @else { (sent(form)) }
+            @if can_be_corrected { (fields(form, version)) } @else { (sent(form)) }
         }
     }
 }
@@ -167,12 +168,13 @@ fn sent(form: &RequestForm) -> Markup {
     }
 }
 
-fn fields(form: &RequestForm) -> Markup {
+fn fields(form: &RequestForm, version: Option<&str>) -> Markup {
     let proposal = form.as_proposal();
 
     html! {
         form.card.slim.request method="post" {
-            @if form.is_fixed("subject") { p { "This link renews or changes the use below, whose name, model and owner are fixed. Whatever you leave empty stays as it is." } }
+            @if form.is_fixed("subject") { p { "This link renews or changes the use below, whose name, model and owner are fixed. Whatever you leave empty stays as it is." }
+                @if let Some(version) = version { p #version { "It is for one version: " (parts::said(version)) "." } } }
             @else { p { "To renew or change an approved use, ask the board for a link from that use's page." } }
 
             @for field in &request_fields() {

@@ -113,6 +113,10 @@ impl<'a> SystemPage<'a> {
         self.row().is_some() && self.versions.exist()
     }
 
+    pub(super) fn lists_several(&self) -> bool {
+        self.has_versions() && self.versions.rows.len() > 1
+    }
+
     pub(super) const fn is_shared(&self) -> bool {
         self.rows.len() > 1
     }
@@ -172,7 +176,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
         @else { (table::status(page.status())) }
         @if let Some(problem) = row.and_then(|row| row.review_problem) { (parts::badge("bad", problem.name())) }
         @if page.status().can_be_stopped() {
-            div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else if page.versions.are_several() { "Stop every version" } @else { "Stop" } } }
+            div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else if page.lists_several() { "Stop every version" } @else { "Stop" } } }
         }
     };
 
@@ -211,9 +215,9 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
                 @if let Some(row) = row {
                     @if page.has_versions() { div.label { h3 { "About this use" } } }
                     (system_uses::facts(row))
-                    @if page.has_versions() && let Some((newest, _)) = row.grants.last() { p.foot { (system_uses::review_links(*newest)) } }
+                    @if page.has_versions() { (system_uses::review_of_versions(state, page.versions)) }
                     (system_uses::address(page))
-                    (system_uses::team_link(page))
+                    (system_uses::team_link(names, page))
                     @if !page.has_versions() { (system_uses::approvals(state, names, row)) }
                 }
                 (system_uses::others(state, names, page))

@@ -11,13 +11,14 @@ use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::review;
 use crate::model::standing::end_of;
+use crate::model::versions::{Row, Versions};
 use crate::pages::{links, parts, table};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::words;
-use althing::{Grant, GrantId, GrantKind};
+use althing::{Grant, GrantId, GrantKind, GrantTerms};
 
-/// The maximum number of other uses that are listed. The inventory has the rest.
+/// The maximum number of other uses or approvals that are listed.
 const SHOWN: usize = 10;
 /// The longest address that mail servers accept.
 const MAX_ADDRESS_CHARS: usize = 254;
@@ -82,18 +83,43 @@ pub(super) fn address(page: &SystemPage<'_>) -> Markup {
     html! { div.cards #address { (parts::folded(&summary, &form)) } }
 }
 
-/// With several approvals, the link renews the one that is in use here, or else the newest.
-pub(super) fn team_link(page: &SystemPage<'_>) -> Markup {
-    let in_use = page.versions.live().find(|row| row.is_in_use());
-    let approval = in_use.or(page.versions.live().next()).map(|row| row.id);
+/// A link renews one approval, so with several the member chooses it. Those that this server depends on come first.
+pub(super) fn team_link(names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
+    let is_renewable = |row: &&Row<'_>| {
+        row.is_live() || (row.version.is_stated() && names.state().grants.stands(row.id))
+    };
+    let mut rows = Vec::from_iter(page.versions.rows.iter().filter(is_renewable));
+    rows.sort_by_key(|row| !row.is_active());
+
     html! {
         @if page.is_preparer && let Some(chosen) = page.chosen && chosen.is_described() && !chosen.grants.is_empty() {
             form method="post" action="/requests" {
-                input type="hidden" name="grant" value=(approval.unwrap_or(chosen.id));
+                @if rows.len() > 1 {
+                    label.field {
+                        "The approval that its team may renew"
+                        select name="grant" {
+                            @for row in rows.iter().take(SHOWN) {
+                                option value=(row.id) { (escaped(&version_first(names, &row.grant.terms))) }
+                            }
+                        }
+                    }
+                } @else {
+                    input type="hidden" name="grant" value=(rows.first().map_or(chosen.id, |row| row.id));
+                }
                 p { button.button type="submit" { "Create a link for its team" } }
             }
         }
     }
+}
+
+/// A closed menu shows only the start of its choice.
+fn version_first(names: &Names<'_>, terms: &GrantTerms) -> String {
+    let text = format!(
+        "{} {}",
+        names.version_tag(terms),
+        words::limits(&terms.scope)
+    );
+    words::capitalized(text.trim_start())
 }
 
 /// The approvals that have not ended, each with what can be proposed about it.
@@ -119,7 +145,7 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
                     }
                     small { (words::capitalized(&end(state, grant))) }
                     p.foot {
-                        (review_links(id))
+                        (review_links(state, id))
                         @if let Some(form) = renewal(state, row, id) { a.link href=(form.link()) { "Propose to renew it" } }
                         @if are_several {
                             @if let Some(form) = revocation_of_use(names, id, state.at) {
@@ -133,10 +159,18 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
     }
 }
 
-pub(super) fn review_links(id: GrantId) -> Markup {
+/// The links for a use with versions. They lead to the newest approval that can be reviewed.
+pub(super) fn review_of_versions(state: &SettledState<'_>, versions: &Versions<'_>) -> Markup {
+    let best = versions
+        .live()
+        .min_by_key(|row| !review::outlasts_a_vote(state, row.id, state.at));
+    html! { @if let Some(row) = best { p.foot { (review_links(state, row.id)) } } }
+}
+
+fn review_links(state: &SettledState<'_>, id: GrantId) -> Markup {
     html! {
         a.link href=(review::link(id)) { "Review it" }
-        a.link href={ "/propose?facts=" (id) } { "Change the facts" }
+        @if review::outlasts_a_vote(state, id, state.at) { a.link href={ "/propose?facts=" (id) } { "Change the facts" } }
     }
 }
 
@@ -251,7 +285,7 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
     };
     let what = if page.is_shared() {
         "every use"
-    } else if page.versions.are_several() {
+    } else if page.lists_several() {
         "every version"
     } else {
         "it"

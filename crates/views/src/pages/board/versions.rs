@@ -133,6 +133,8 @@ impl<'a> VersionList<'a> {
             }
             @if has_activity {
                 p.foot { small { "This server sees only the programs that report to it. It can’t tell what runs elsewhere." } }
+            } @else if self.versions.are_several() {
+                p.foot { small { "This server can’t show you which version runs. Ask the team that runs it." } }
             }
         }
     }
@@ -282,6 +284,7 @@ impl<'a> VersionList<'a> {
 
         html! {
             @if let Some(vote) = vote { (self.link("Go to the vote", &LINKS.proposal(vote.id), terms)) }
+            @else if can_renew && let Some(first) = self.names.vote_in_the_way(row.id) { (self.link("Vote first, then renew", &LINKS.proposal(first), terms)) }
             @else if can_renew { (self.link("Renew", &ProposalForm::renewal(self.state, row.id, row.grant).link(), terms)) }
             @if can_revoke && vote.is_none_or(|vote| !vote.content.action.is_stop()) {
                 " " (self.link("Revoke", &revocation.link(), terms))
