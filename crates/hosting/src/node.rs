@@ -42,6 +42,7 @@
 //! | --- | --- |
 //! | [`actions`] | prepares and commits plans, which is the only way to sign a proposal, a ballot or a withdrawal |
 //! | `actions/dating.rs` | chooses a statement's date |
+//! | [`host_clock`] | measures how far the host's clock is from this machine's |
 //! | `actions/prepare.rs` | gathers the facts for a plan |
 //! | `actions/commit.rs` | signs a plan's drafts, and submits them |
 //! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and work out how far it has come |
@@ -106,6 +107,7 @@ mod freshness;
 mod gate;
 mod gossip;
 mod heartbeats;
+mod host_clock;
 mod key_health;
 mod leasing;
 mod mesh;
@@ -211,6 +213,7 @@ pub struct Node {
     changing: Mutex<()>,
     /// Held while kept ballots are recorded, so that no deadline comes in between.
     collecting: Mutex<()>,
+    host_clock: Mutex<Option<host_clock::ClockReading>>,
     peers: gossip::Peers,
     freshness: freshness::Freshness,
     /// The entries that replaced the keys with which machines have tried to log in, by term and key fingerprint.

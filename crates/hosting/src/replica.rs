@@ -151,7 +151,7 @@ pub(crate) struct Replica {
     /// True if `join` has to treat the directory as the cache of a database.
     pub(crate) is_cache: bool,
     /// Kept while it works, to save a login and a handshake for every sync.
-    connection: Option<(String, Connection)>,
+    pub(crate) connection: Option<(String, Connection)>,
     /// Whether the last sync failed because the followed server is waiting after a restore.
     pub(crate) is_host_waiting: bool,
 }

@@ -340,6 +340,7 @@ impl NodeBuilder {
             heads: Mutex::new(SignedHeads::open(dir, None)),
             gate: Mutex::default(),
             changing: Mutex::default(),
+            host_clock: Mutex::default(),
             peers: super::gossip::Peers::default(),
             freshness: super::freshness::Freshness::default(),
             rotations: Mutex::default(),

@@ -81,16 +81,14 @@ impl Node {
             return Ok(SyncReport::default());
         }
 
-        let sync_host = || match (self.is_host(), options.is_brief) {
+        // A second sync uses the same replica, and so the same login.
+        let mut brief = None;
+        let mut sync_host = || match (self.is_host(), options.is_brief) {
             (true, _) => Ok(SyncReport::default()),
             // The node's own process keeps the ledger up to date.
             _ if self.role() == Role::ClusterNode => Ok(SyncReport::default()),
             (false, false) => self.sync_host(&mut lock(&self.follower)),
-            (false, true) => {
-                // A member that has signed for a candidate asks two servers.
-                let servers = 1 + u32::from(ELECTION.exists(self.dir()));
-                self.sync_host(&mut Replica::new(self.settings.within(BRIEF / servers)))
-            }
+            (false, true) => self.sync_host(brief.get_or_insert_with(|| self.brief_replica())),
         };
 
         let followed = followed_host(self.dir()).ok();
@@ -99,7 +97,7 @@ impl Node {
             true => Executor::InOrder,
             false => self.settings.executor,
         };
-        let mut synced = executor.join(sync_host, || {
+        let mut synced = executor.join(&mut sync_host, || {
             if options.asks_everyone || !self.is_polled() {
                 self.gossip(options.asks_everyone);
             }
@@ -149,6 +147,12 @@ impl Node {
         })
     }
 
+    fn brief_replica(&self) -> Replica {
+        // A member that has signed for a candidate asks two servers.
+        let servers = 1 + u32::from(ELECTION.exists(self.dir()));
+        Replica::new(self.settings.within(BRIEF / servers))
+    }
+
     /// Returns whether a restored replica has synced, and has every entry that it has seen.
     fn awaits_only_signature(&self, synced: &Result<SyncReport, NodeError>) -> bool {
         let warning = synced.as_ref().ok().and_then(|it| it.warning.as_ref());
@@ -167,6 +171,9 @@ impl Node {
                 .store(replica.is_host_waiting, SeqCst);
             let warning = synced?.warning;
             self.note_success();
+            if let Some((url, host)) = &replica.connection {
+                self.note_host_clock(url, host);
+            }
             Ok(SyncReport {
                 warning,
                 has_switched: replica.copy.has_switched,

@@ -1,6 +1,5 @@
 //! Chooses the date of a new statement, and refuses to sign while the clock is known to be wrong.
 
-use crate::node::submit::BRIEF;
 use crate::node::{Node, NodeError};
 use crate::protocol::role::{Admission, Reason};
 use crate::replica::copy::{SKEWED, check_offset};
@@ -41,8 +40,7 @@ impl Node {
             return Ok(now);
         }
 
-        let host = self.settings.within(BRIEF).connect(&url)?;
-        let offset = host.checkpoint().ok().and_then(|_| host.clock_offset());
+        let offset = self.host_clock_offset(&url)?;
         check_offset(offset)?;
         let now = self.ledger.now();
         Ok(match offset {

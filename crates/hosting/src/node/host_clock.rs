@@ -1,0 +1,93 @@
+//! How far the host's clock is from this machine's. Every reply of the host shows that, so a command that has just
+//! synced need not log in again to find out.
+
+use std::time::{Duration, Instant};
+
+use super::submit::BRIEF;
+use super::{Node, NodeError};
+use crate::lock;
+use crate::time::ClockSetting;
+use crate::transport::connection::Connection;
+
+/// How long a reading is used. A user may sit at a prompt for much longer, while the host's clock is changed.
+const MAX_AGE: Duration = Duration::from_secs(60);
+
+/// One measurement of a server's clock.
+pub(super) struct ClockReading {
+    url: String,
+    offset_seconds: i64,
+    taken_at: Instant,
+    own_clock: ClockSetting,
+}
+
+impl ClockReading {
+    fn is_valid(&self, url: &str, now: Instant) -> bool {
+        self.url == url && now < self.taken_at + MAX_AGE && self.own_clock.step_since() == Some(0)
+    }
+}
+
+impl Node {
+    /// Keeps the offset in the reply that `host` has just sent.
+    pub(super) fn note_host_clock(&self, url: &str, host: &Connection) {
+        // Only a command has a breaker. Other programs may bring their own clock, whose steps would go unnoticed.
+        if self.breaker().is_none() {
+            return;
+        }
+        *lock(&self.host_clock) = host.clock_offset().map(|offset_seconds| ClockReading {
+            url: url.to_owned(),
+            offset_seconds,
+            taken_at: Instant::now(),
+            own_clock: ClockSetting::current(),
+        });
+    }
+
+    /// How many seconds the server at `url` is ahead of this machine, or `None` if it does not say.
+    pub(super) fn host_clock_offset(&self, url: &str) -> Result<Option<i64>, NodeError> {
+        if let Some(reading) = &*lock(&self.host_clock)
+            && reading.is_valid(url, Instant::now())
+        {
+            return Ok(Some(reading.offset_seconds));
+        }
+
+        let host = self.settings.within(BRIEF).connect(url)?;
+        if host.checkpoint().is_err() {
+            return Ok(None);
+        }
+        self.note_host_clock(url, &host);
+        Ok(host.clock_offset())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::shifted;
+
+    /// The setting that the clock had before it jumped forward by `seconds`.
+    fn before_step(seconds: i64) -> ClockSetting {
+        let mut setting = serde_json::to_value(ClockSetting::current()).unwrap();
+        let origin = serde_json::from_value(setting["origin"].take()).unwrap();
+        setting["origin"] = serde_json::json!(shifted(origin, -seconds * 1_000_000));
+        serde_json::from_value(setting).unwrap()
+    }
+
+    #[test]
+    fn a_reading_is_used_until_it_is_old_or_the_host_or_the_clock_has_changed() {
+        for (url, age, step, expected) in [
+            ("host", MAX_AGE / 2, 0, true),
+            ("host", MAX_AGE, 0, false),
+            ("successor", Duration::ZERO, 0, false),
+            ("host", Duration::ZERO, 5, false),
+            ("host", Duration::ZERO, -5, false),
+        ] {
+            let reading = ClockReading {
+                url: "host".to_owned(),
+                offset_seconds: 0,
+                taken_at: Instant::now(),
+                own_clock: before_step(step),
+            };
+            let is_valid = reading.is_valid(url, reading.taken_at + age);
+            assert_eq!(is_valid, expected, "{url} {age:?} {step}");
+        }
+    }
+}
