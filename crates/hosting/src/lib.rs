@@ -78,7 +78,7 @@ pub mod internal {
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Plans, Replication,
-        Serving, SyncOptions, check_address, ledger_dir,
+        Serving, SyncOptions, SyncPurpose, check_address, ledger_dir,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::node::{Original, OtherMachine, note_move_to_database, set_original};

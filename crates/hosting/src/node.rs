@@ -153,6 +153,7 @@ pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, note_move_to_database, set_original};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
+pub(crate) use exchange::ExchangeMode;
 pub use former_database::AbandonedDatabase;
 pub(crate) use freshness::HEARTBEAT;
 pub use heartbeats::FindVotingKey;
@@ -163,7 +164,7 @@ pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, ledger_d
 pub use receipts::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
 pub use report::{HostAbsence, NodeReport, Reach};
 pub use snapshot::BackgroundReplay;
-pub use sync::{SyncOptions, SyncReport};
+pub use sync::{SyncOptions, SyncPurpose, SyncReport};
 
 /// An installation: a ledger directory with its keys, as the host, a replica or a cluster node.
 ///

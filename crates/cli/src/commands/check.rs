@@ -29,6 +29,7 @@ use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
 use althing::values::time::Seconds;
+use althing_hosting::internal::SyncOptions;
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
 use althing_views::layout::{self, Text, bold, escaped, fields};
@@ -315,7 +316,7 @@ pub fn moment(
     session: &CliSession,
 ) -> Result<Moment, CliError> {
     if !past.is_given() {
-        session.sync_briefly()?;
+        session.sync_once(SyncOptions::CHECK)?;
     }
     let found = session.state(past)?;
     if let Some(group) = group.filter(|group| *group != found.state.ledger) {

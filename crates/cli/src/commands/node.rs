@@ -123,10 +123,7 @@ pub fn run(
             let gives_advice = !past.is_given() && !output.is_json();
             if gives_advice {
                 // Only a fresh exchange with every peer shows whom a stop would reach.
-                session.sync_once(SyncOptions {
-                    is_brief: true,
-                    asks_everyone: true,
-                })?;
+                session.sync_once(SyncOptions::BRIEF_WITH_EVERYONE)?;
             }
             output.show(&NodeList::of(&session.state(*past)?.settled()))?;
             if gives_advice && let Some(reach) = session.node()?.report()?.reach {

@@ -256,10 +256,7 @@ pub fn run(
 
     if args.discard_history && args.file.is_none() && report.role == Role::Replica {
         // The host may be waiting for the entries that this replica has just given up.
-        session.sync_once(SyncOptions {
-            is_brief: true,
-            asks_everyone: true,
-        })?;
+        session.sync_once(SyncOptions::BRIEF_WITH_EVERYONE)?;
     }
 
     output.report(&report);

@@ -102,10 +102,7 @@ pub fn run(
     if let Some(outage) = session.fetch_database_if_reachable()? {
         session.warn(&format!("{}; using the local cache", escaped(&outage)));
     }
-    session.sync_once(SyncOptions {
-        is_brief: true,
-        asks_everyone: true,
-    })?;
+    session.sync_once(SyncOptions::STOP)?;
 
     let Some(mut key) = key else {
         return planning::dry_run(&key_name, &intent, session, output);

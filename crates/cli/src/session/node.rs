@@ -90,6 +90,7 @@ impl CliSession {
             // statements.
             is_brief: lacks_database,
             asks_everyone: true,
+            ..SyncOptions::default()
         })?;
         let node = self.node()?;
         if lacks_database && node.is_host() {
@@ -147,10 +148,7 @@ impl CliSession {
 
     /// Does the command's one sync with a short timeout, for callers that someone is waiting on.
     pub fn sync_briefly(&self) -> Result<(), CliError> {
-        self.sync_once(SyncOptions {
-            is_brief: true,
-            asks_everyone: false,
-        })
+        self.sync_once(SyncOptions::BRIEF)
     }
 
     /// Syncs once more, briefly, after the command has waited for its user.
@@ -280,6 +278,7 @@ impl CliSession {
         self.warn_unpinned(Replication::of(node).pin_unsynced().err());
         let committed = committed?;
 
+        EnforcementPoints::of(node).fetch_postponed_confirmations();
         if let Err(error) = EnforcementPoints::of(node).confirm_if_decided(&committed.proposals) {
             self.warn(&escaped(&format!("the stop was not confirmed: {error}")));
         }

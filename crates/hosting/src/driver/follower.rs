@@ -204,10 +204,7 @@ impl Node {
         // Without these, the first answers would miss what was revoked while the program was down. The follower's first
         // round meets any failure again, and reports it.
         let _ = self.read_database();
-        let _ = self.sync_with(SyncOptions {
-            is_brief: true,
-            asks_everyone: false,
-        });
+        let _ = self.sync_with(SyncOptions::BRIEF);
         self.start_following(warn)
     }
 

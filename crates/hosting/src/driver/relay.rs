@@ -9,7 +9,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 
 use crate::error::CopyError;
-use crate::node::{Node, NodeError};
+use crate::node::{ExchangeMode, Node, NodeError};
 use crate::peers::SyncMessage;
 use crate::protocol::exchange::Summary;
 use crate::protocol::links::{Effect, Input, Links, Peer, Reply, Urgency};
@@ -311,7 +311,12 @@ impl Relay {
             }
         };
         self.request(connection, move |node, connection, _| {
-            let reply = node.exchange_with(&peer, connection, last, &[], urgency == Urgency::Now);
+            let mode = if urgency == Urgency::Now {
+                ExchangeMode::Urgent
+            } else {
+                ExchangeMode::Full
+            };
+            let reply = node.exchange_with(&peer, connection, last, &[], mode);
             Some(RelayEvent::Exchanged(
                 peer,
                 reply.map(Box::new).map_err(pause_after),
@@ -360,7 +365,7 @@ impl Relay {
         let (url, connection) = self.node.upstream(SHORT_TIMEOUT)?;
         self.request(connection, move |node, connection, _| {
             let feed = connection.stops(seen, node.now()).map_err(NodeError::from);
-            let tag = feed.and_then(|feed| node.receive_feed(&url, feed));
+            let tag = feed.and_then(|feed| node.receive_feed(&url, feed, ExchangeMode::Full));
             Some(RelayEvent::Input(Input::FeedFetched(
                 tag.map_err(pause_after),
             )))

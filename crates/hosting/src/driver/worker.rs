@@ -31,11 +31,6 @@ const IDLE: Duration = Duration::from_secs(60);
 /// How long the confirmation of a pending stop waits, while that stop is still on its way to other members.
 const HEAD_START: Duration = Duration::from_millis(500);
 
-const BRIEFLY: SyncOptions = SyncOptions {
-    is_brief: true,
-    asks_everyone: false,
-};
-
 type Warn = Arc<dyn Fn(&NodeError) + Send + Sync>;
 
 struct Work {
@@ -82,7 +77,7 @@ impl Attempts {
         let node = Arc::clone(node);
         let mut syncing = Threads::default();
         // The outcome shows in the node's fitness and health. If no thread can be started, the next tick tries again.
-        let started = syncing.spawn("sync", move |_| drop(node.sync_with(BRIEFLY)));
+        let started = syncing.spawn("sync", move |_| drop(node.sync_with(SyncOptions::BRIEF)));
         if started.is_ok() {
             self.due = None;
             self.syncing = Some(syncing);
@@ -232,7 +227,7 @@ impl BackgroundWorker {
             .is_ok_and(|now| !now.pending().is_empty())
         {
             // The confirmation does not depend on it.
-            let _ = self.node.sync_with(BRIEFLY);
+            let _ = self.node.sync_with(SyncOptions::BRIEF);
         }
         let confirmed = EnforcementPoints::of(&self.node).confirm();
         confirmed.err().iter().for_each(&*self.warn);

@@ -364,6 +364,8 @@ impl EnforcementPoints<'_> {
         if self.node.options.is_offline || is_bare_copy {
             return Ok(());
         }
+        // What this installation signs depends on the reports of its member's retired machines.
+        self.fetch_postponed_confirmations();
         let round = self.node.confirmation_round(LOCK_TIMEOUT);
         if self.node.confirming.has_news.swap(false, Relaxed) {
             self.node.gossip(false);
@@ -371,6 +373,13 @@ impl EnforcementPoints<'_> {
         round?
             .map(drop)
             .ok_or_else(|| self.node.busy_error().into())
+    }
+
+    /// Fetches the confirmations that this process has left with its peers in order to send a stop first.
+    pub fn fetch_postponed_confirmations(&self) {
+        if self.node.peers.has_postponed.swap(false, Relaxed) {
+            self.node.gossip(false);
+        }
     }
 
     /// Confirms at once if one of `proposals` is a stop that has just been decided. A replica without a background

@@ -14,7 +14,7 @@ use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
 use crate::replica::copy::check_not_future;
-use crate::store::confirmations::Holdings;
+use crate::store::confirmations::{ENROLMENTS, Holdings};
 use crate::store::installation::restored;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
@@ -29,6 +29,19 @@ use althing::{Checkpoint, Command, Digest, MlDsaVerifier, NodeId, Signed, State}
 
 /// How far a request's date may be off, in seconds. A clock that is too wrong to cosign with must still pass stops on.
 const REQUEST_WINDOW: u64 = 2 * 3_600;
+
+/// Which confirmations an exchange carries. Each costs its receiver an fsync, and no denial depends on any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ExchangeMode {
+    /// All that either side lacks.
+    Full,
+    /// Only enrolments and retirements, for a command that is in a hurry. Those can't wait, because this may be the
+    /// installation's last contact before it confirms a stop. If it did not know of its member's other machines then, it
+    /// would confirm for them too.
+    Enrolments,
+    /// None. A background process uses this to fetch a new stop, and follows it with a full exchange.
+    Urgent,
+}
 
 impl Replication<'_> {
     /// Answers a peer's request with what the peer lacks.
@@ -77,6 +90,11 @@ impl Replication<'_> {
         }
 
         self.node.refresh_stop_news();
+        let mode = if message.is_urgent {
+            ExchangeMode::Urgent
+        } else {
+            ExchangeMode::Full
+        };
         Ok(SyncMessage {
             visitors: lock(&self.node.gate).roster.peers(&view.state),
             ticket: self.node.ticket(header.from),
@@ -84,9 +102,7 @@ impl Replication<'_> {
             host_time,
             // The host collects ballots from requests only.
             ballots: Vec::new(),
-            ..self
-                .node
-                .pack(&view, Some(&message), header.from, message.is_urgent)
+            ..self.node.pack(&view, Some(&message), header.from, mode)
         })
     }
 
@@ -174,10 +190,11 @@ impl Node {
         view: &LedgerView,
         theirs: Option<&SyncMessage>,
         to: NodeId,
-        is_urgent: bool,
+        mode: ExchangeMode,
     ) -> SyncMessage {
         let (state, book, mut budget) = (&view.state, self.book(view), Budget::new());
         let pooled = self.shared_stops(view);
+        let is_urgent = mode == ExchangeMode::Urgent;
         let confirmations = if is_urgent {
             self.published_confirmations()
         } else {
@@ -295,19 +312,58 @@ impl Node {
             .cloned()
             .collect();
 
-        if !is_urgent
-            && let Some(theirs) = theirs
-            && theirs.summary.confirmations != confirmations
-        {
-            message.confirmed =
-                Some(Holdings::clone(&self.holdings())).filter(|has| budget.fits(has));
-            if let Some(has) = &theirs.confirmed {
-                let (own, mut has) = (self.holdings(), has.clone());
-                has.retain(|stop, ids| own.get(stop).is_none_or(|own| !own.is_subset(ids)));
-                message.confirmations = self.missing_from(&has, &mut budget);
+        match (mode, theirs) {
+            (_, Some(theirs)) if theirs.summary.confirmations == confirmations => {}
+            (ExchangeMode::Full, Some(theirs)) => {
+                self.pack_confirmations(&mut message, theirs, &mut budget)
             }
+            (ExchangeMode::Enrolments, _) => {
+                self.pack_enrolments(&mut message, theirs, &mut budget)
+            }
+            (ExchangeMode::Full, None) | (ExchangeMode::Urgent, _) => {}
         }
         message
+    }
+
+    /// Lists the confirmations that are stored here, and adds those that the peer lacks.
+    fn pack_confirmations(
+        &self,
+        message: &mut SyncMessage,
+        theirs: &SyncMessage,
+        budget: &mut Budget,
+    ) {
+        let own = self.holdings();
+        message.confirmed = Some(Holdings::clone(&own)).filter(|has| budget.fits(has));
+        if let Some(mut has) = theirs.confirmed.clone() {
+            has.retain(|stop, ids| own.get(stop).is_none_or(|own| !own.is_subset(ids)));
+            message.confirmations = self.missing_from(&has, budget);
+        }
+    }
+
+    /// As [`pack_confirmations`](Self::pack_confirmations), for the enrolments alone. A peer of any release answers only
+    /// for the stops that the list names. The list is short enough for a first message, which saves a round trip.
+    fn pack_enrolments(
+        &self,
+        message: &mut SyncMessage,
+        theirs: Option<&SyncMessage>,
+        budget: &mut Budget,
+    ) {
+        let own = self
+            .holdings()
+            .get(&ENROLMENTS)
+            .cloned()
+            .unwrap_or_default();
+        let at_peer = theirs.and_then(|theirs| theirs.confirmed.as_ref()?.get(&ENROLMENTS));
+        if at_peer == Some(&own) {
+            return;
+        }
+
+        message.confirmed =
+            Some(Holdings::from([(ENROLMENTS, own)])).filter(|has| budget.fits(has));
+        if let Some(ids) = at_peer {
+            let has = Holdings::from([(ENROLMENTS, ids.clone())]);
+            message.confirmations = self.missing_from(&has, budget);
+        }
     }
 
     /// Returns whether a cluster has attested the stored checkpoint in the current term.

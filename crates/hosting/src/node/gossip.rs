@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::value::to_raw_value;
 
-use super::exchange::summary;
+use super::exchange::{ExchangeMode, summary};
 use super::{Node, NodeError, Replication};
 use crate::error::CopyError;
 use crate::peers::{
@@ -57,6 +57,8 @@ pub(super) struct Peers {
     pub(super) open_polls: OpenPolls,
     pub(super) arrivals: Arrivals,
     has_received: AtomicBool,
+    /// True if an exchange of [enrolments](ExchangeMode::Enrolments) has left other confirmations for later.
+    pub(super) has_postponed: AtomicBool,
     /// True if the last sync found the followed server waiting after a restore.
     pub(super) is_host_waiting: AtomicBool,
     /// The head, the tag of the pending stops and the period at the follower's last step.
@@ -108,15 +110,20 @@ impl Node {
     /// Makes one exchange with every peer; a replica without a member's key asks the server that it follows. Former
     /// hosts without an announced address are included if `asks_everyone`. Returns whether a server was reached.
     pub(super) fn gossip(&self, asks_everyone: bool) -> bool {
-        self.gossip_about(&[], asks_everyone)
+        self.gossip_about(&[], asks_everyone, ExchangeMode::Full)
     }
 
     /// As [`gossip`](Self::gossip), but the first message already has all statements on the proposals `stops`.
-    pub(super) fn gossip_about(&self, stops: &[Digest], asks_everyone: bool) -> bool {
+    pub(super) fn gossip_about(
+        &self,
+        stops: &[Digest],
+        asks_everyone: bool,
+        mode: ExchangeMode,
+    ) -> bool {
         if let Some((url, server)) = self.upstream(TIMEOUT) {
             return server
                 .stops(None, self.now())
-                .map(|feed| self.receive_feed(&url, feed))
+                .map(|feed| self.receive_feed(&url, feed, mode))
                 .map_or_else(|error| error.is_unknown_route(), |_| true);
         }
 
@@ -131,7 +138,7 @@ impl Node {
                 .collect();
             let executor = self.settings.executor;
             has_reached |= executor
-                .map(&peers, |peer| self.exchange_once(peer, stops))
+                .map(&peers, |peer| self.exchange_once(peer, stops, mode))
                 .contains(&true);
         }
 
@@ -143,7 +150,7 @@ impl Node {
     pub(super) fn exchange_with_followed(&self) {
         for peer in self.peer_list(false) {
             if peer.is_followed {
-                self.exchange_once(&peer, &[]);
+                self.exchange_once(&peer, &[], ExchangeMode::Full);
             }
         }
     }
@@ -153,7 +160,7 @@ impl Node {
     }
 
     /// Runs one exchange with a peer, and notes the outcome for `status`. Returns whether the peer was reached.
-    pub(super) fn exchange_once(&self, peer: &Peer, stops: &[Digest]) -> bool {
+    fn exchange_once(&self, peer: &Peer, stops: &[Digest], mode: ExchangeMode) -> bool {
         let connection = match self.connect_to_peer(peer, TIMEOUT) {
             Ok(connection) => connection,
             Err(error) => {
@@ -161,7 +168,7 @@ impl Node {
                 return false;
             }
         };
-        match self.exchange_with(peer, &connection, None, stops, false) {
+        match self.exchange_with(peer, &connection, None, stops, mode) {
             Ok(_) => true,
             // The followed server may be a relay, or of a release without exchanges.
             Err(NodeError::Copy(CopyError::Host(error))) if peer.is_followed => {
@@ -330,9 +337,9 @@ impl Node {
         connection: &Connection,
         theirs: Option<SyncMessage>,
         stops: &[Digest],
-        is_urgent: bool,
+        mode: ExchangeMode,
     ) -> Result<SyncMessage, NodeError> {
-        let outcome = self.trade(peer, connection, theirs, stops, is_urgent);
+        let outcome = self.trade(peer, connection, theirs, stops, mode);
         let answer = outcome.as_ref().map(|message| message.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
@@ -384,14 +391,9 @@ impl Node {
         connection: &Connection,
         theirs: Option<SyncMessage>,
         stops: &[Digest],
-        is_urgent: bool,
+        mode: ExchangeMode,
     ) -> Result<SyncMessage, NodeError> {
-        let mut message = self.pack(
-            &*self.view_for_peers()?,
-            theirs.as_ref(),
-            peer.member,
-            is_urgent,
-        );
+        let mut message = self.pack(&*self.view_for_peers()?, theirs.as_ref(), peer.member, mode);
         // The peer may be fetching the entries from the host at this moment.
         message.entries = None;
         // A server leaves no stop out, because the host takes its request as proof that it has missed none.
@@ -415,21 +417,25 @@ impl Node {
                         lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
                     }
                 })?;
-            if is_urgent && !reply.stops.is_empty() {
+            if mode == ExchangeMode::Urgent && !reply.stops.is_empty() {
                 let served = reply.visitors.iter().copied().chain([peer.member]);
                 self.deny_first(&reply.stops, &reply.complete, &served.collect());
             }
             self.unpack(&reply);
 
-            let next = self.pack(
-                &*self.view_for_peers()?,
-                Some(&reply),
-                peer.member,
-                is_urgent,
-            );
-            let has_gained = reply.has_content()
-                && next.summary != message.summary
-                && next.summary != reply.summary;
+            let next = self.pack(&*self.view_for_peers()?, Some(&reply), peer.member, mode);
+            let has_left_out = mode != ExchangeMode::Full
+                && next.summary.confirmations != reply.summary.confirmations;
+            let mut wanted = reply.summary;
+            if has_left_out && mode == ExchangeMode::Enrolments {
+                self.peers.has_postponed.store(true, SeqCst);
+                // Once the enrolments agree, the other confirmations are no reason for another round.
+                if next.confirmed.is_none() {
+                    wanted.confirmations = next.summary.confirmations;
+                }
+            }
+            let has_gained =
+                reply.has_content() && next.summary != message.summary && next.summary != wanted;
             // If the peer's summary has not changed, it refused what it was sent, and another round would send the
             // same.
             let is_stuck = last.replace(reply.summary) == Some(reply.summary);
@@ -439,8 +445,6 @@ impl Node {
                 // The caller keeps the reply as a description of the peer, so drop its payload.
                 (reply.elections, reply.entries, reply.addresses, reply.stops) = Default::default();
                 (reply.confirmed, reply.confirmations) = Default::default();
-                let has_left_out =
-                    is_urgent && next.summary.confirmations != reply.summary.confirmations;
                 // What was stored here during the last round has not been offered yet.
                 if !(owes || has_left_out) && next.summary == message.summary {
                     reply.answered = Some(next.summary);
@@ -464,8 +468,10 @@ impl Node {
 
         peers.iter().find_map(|peer| {
             let connection = self.connect_to_peer(peer, TIMEOUT).ok()?;
-            let request =
-                self.sign_request(&self.pack(&view, None, peer.member, true), peer.member);
+            let request = self.sign_request(
+                &self.pack(&view, None, peer.member, ExchangeMode::Urgent),
+                peer.member,
+            );
             let request = request.ok()?;
             let sample = |_| {
                 let sent_at = self.now();
@@ -514,7 +520,12 @@ impl Node {
     }
 
     /// Takes the complete stops of the server at `url`, and learns whose server it is. Returns the feed's tag.
-    pub(crate) fn receive_feed(&self, url: &str, feed: StopFeed) -> Result<Digest, NodeError> {
+    pub(crate) fn receive_feed(
+        &self,
+        url: &str,
+        feed: StopFeed,
+        mode: ExchangeMode,
+    ) -> Result<Digest, NodeError> {
         let complete: Vec<_> = feed.statements.iter().filter_map(proposal_of).collect();
         self.receive_stops(&feed.statements, &complete);
         self.note_success();
@@ -536,8 +547,14 @@ impl Node {
         }
 
         if feed.confirmations.is_some() && feed.confirmations != self.confirmations_tag() {
-            // If this fails, the next feed triggers another attempt.
-            let _ = self.fetch_confirmations(&self.compared_stops());
+            let stops = if mode == ExchangeMode::Full {
+                self.compared_stops()
+            } else {
+                self.peers.has_postponed.store(true, SeqCst);
+                Vec::new()
+            };
+            // This always brings the enrolments. If it fails, the next feed triggers another attempt.
+            let _ = self.fetch_confirmations(&stops);
         }
         Ok(feed.tag)
     }

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::Node;
 use super::heartbeats::{FindVotingKey, Heartbeats};
+use super::{ExchangeMode, Node};
 use crate::peers::{PeerRequest, SyncMessage};
 use crate::protocol::exchange::Summary;
 use crate::store::queue;
@@ -160,7 +160,9 @@ impl Mesh {
 
     /// Builds and signs a sync message. A broadcast has no single recipient, so it is addressed to its own sender.
     fn sync_message(&self, view: &LedgerView, theirs: Option<&SyncMessage>) -> Option<Message> {
-        let mut message = self.node.pack(view, theirs, self.member, false);
+        let mut message = self
+            .node
+            .pack(view, theirs, self.member, ExchangeMode::Full);
         message.ballots.clear();
         let request = self.node.sign_request(&message, self.member);
         request.ok().map(Message::Sync)

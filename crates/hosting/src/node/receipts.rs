@@ -221,8 +221,5 @@ impl RecordedStop<'_> {
 
 fn catch_up(node: &Node) {
     // Anything that can't be fetched is reported as missing when the time is up.
-    let _ = node.sync_with(SyncOptions {
-        is_brief: true,
-        asks_everyone: false,
-    });
+    let _ = node.sync_with(SyncOptions::BRIEF);
 }

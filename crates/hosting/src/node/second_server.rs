@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use super::{Node, Replication};
+use super::{ExchangeMode, Node, Replication};
 use crate::error::CopyError;
 use crate::lock;
 use crate::protocol::links::Peer;
@@ -77,7 +77,7 @@ impl Node {
         let own_ticket = self
             .own_member(&view.state)
             .and_then(|member| self.ticket(member));
-        let message = self.pack(&view, None, host.node, true);
+        let message = self.pack(&view, None, host.node, ExchangeMode::Urgent);
         let Ok(request) = self.sign_request(&message, host.node) else {
             return false;
         };

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::gate::is_overdue;
-use super::{Node, NodeError};
+use super::{ExchangeMode, Node, NodeError};
 use crate::error::CopyError;
 use crate::lock;
 use crate::protocol::facts::Facts;
@@ -372,7 +372,8 @@ impl Node {
             self.refresh_stop_news();
         } else {
             let stops: Vec<_> = commands.iter().filter_map(proposal_of).collect();
-            self.gossip_about(&stops, false);
+            // More ballots may follow, such as those on identical stops.
+            self.gossip_about(&stops, false, ExchangeMode::Enrolments);
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use super::submit::BRIEF;
-use super::{Node, NodeError};
+use super::{ExchangeMode, Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::lock;
@@ -48,6 +48,54 @@ pub struct SyncOptions {
     pub is_brief: bool,
     /// Ask every peer and former host, even if a background process already does.
     pub asks_everyone: bool,
+    /// What is waiting for the sync.
+    pub purpose: SyncPurpose,
+}
+
+/// What is waiting for a sync, which decides what the sync may leave for later.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum SyncPurpose {
+    /// Anything that may show or sign confirmations.
+    #[default]
+    General,
+    /// An answer, which depends on no confirmation.
+    Check,
+    /// A ballot on a stop, which depends on no confirmation either.
+    Stop,
+}
+
+impl SyncOptions {
+    /// For a caller that someone is waiting on.
+    pub const BRIEF: Self = Self {
+        is_brief: true,
+        asks_everyone: false,
+        purpose: SyncPurpose::General,
+    };
+
+    /// As [`BRIEF`](Self::BRIEF), for a caller that needs a fresh answer from every peer.
+    pub const BRIEF_WITH_EVERYONE: Self = Self {
+        asks_everyone: true,
+        ..Self::BRIEF
+    };
+
+    /// Before `althing check` answers.
+    pub const CHECK: Self = Self {
+        purpose: SyncPurpose::Check,
+        ..Self::BRIEF
+    };
+
+    /// Before `althing stop` signs.
+    pub const STOP: Self = Self {
+        purpose: SyncPurpose::Stop,
+        ..Self::BRIEF_WITH_EVERYONE
+    };
+
+    const fn exchange_mode(self) -> ExchangeMode {
+        match self.purpose {
+            SyncPurpose::General => ExchangeMode::Full,
+            SyncPurpose::Check | SyncPurpose::Stop => ExchangeMode::Enrolments,
+        }
+    }
 }
 
 impl Node {
@@ -92,14 +140,16 @@ impl Node {
         };
 
         let followed = followed_host(self.dir()).ok();
-        let stops = options.asks_everyone.then(|| self.compared_stops());
+        let mode = options.exchange_mode();
+        let wants_confirmations = options.asks_everyone && mode == ExchangeMode::Full;
+        let stops = wants_confirmations.then(|| self.compared_stops());
         let executor = match self.is_alone() {
             true => Executor::InOrder,
             false => self.settings.executor,
         };
         let mut synced = executor.join(&mut sync_host, || {
             if options.asks_everyone || !self.is_polled() {
-                self.gossip(options.asks_everyone);
+                self.gossip_about(&[], options.asks_everyone, mode);
             }
         });
 

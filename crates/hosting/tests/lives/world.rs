@@ -26,11 +26,8 @@ use crate::network::{self, Tampering, Usage, url};
 
 pub const DAY: i64 = 86_400;
 
-/// How `althing status` and `althing stop` sync.
-pub const STATUS: SyncOptions = SyncOptions {
-    is_brief: true,
-    asks_everyone: true,
-};
+/// How `althing status` syncs.
+pub const STATUS: SyncOptions = SyncOptions::BRIEF_WITH_EVERYONE;
 
 fn founding(size: usize, names_host: bool) -> Genesis {
     let plain = genesis(

@@ -81,10 +81,7 @@ impl Plans<'_> {
     /// Briefly fetches what has been signed meanwhile. A stop can't wait, so a failure leaves what is known here.
     pub fn look_again(self) {
         self.node.catch_up_with_database();
-        let _ = self.node.sync_with(SyncOptions {
-            is_brief: true,
-            asks_everyone: true,
-        });
+        let _ = self.node.sync_with(SyncOptions::BRIEF_WITH_EVERYONE);
     }
 
     /// Tries once more to get the member's stops into the ledger, and approves any twins that have turned up. It signs

@@ -4,7 +4,7 @@ use super::commit::Log;
 use super::{Committed, StopOutcome};
 use crate::error::CopyError;
 use crate::node::gossip::TIMEOUT;
-use crate::node::{Node, NodeError, Replication};
+use crate::node::{ExchangeMode, Node, NodeError, Replication};
 use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::proposal_of;
@@ -162,7 +162,7 @@ impl Node {
             return Ok(());
         };
 
-        if self.gossip_about(votes, false) {
+        if self.gossip_about(votes, false, ExchangeMode::Enrolments) {
             return Ok(());
         }
         let hint = if Replication::of(self).doubts_clock() {
@@ -185,8 +185,10 @@ impl Node {
 
         // `gossip` would also count a server that answers but takes no statements.
         let taken = self.settings.executor.map(&self.peer_list(false), |peer| {
-            self.connect_to_peer(peer, TIMEOUT)
-                .is_ok_and(|server| self.exchange_with(peer, &server, None, votes, true).is_ok())
+            self.connect_to_peer(peer, TIMEOUT).is_ok_and(|server| {
+                self.exchange_with(peer, &server, None, votes, ExchangeMode::Urgent)
+                    .is_ok()
+            })
         });
         if taken.contains(&true) {
             return Ok(());

@@ -157,10 +157,7 @@ impl Node {
 
         // A stop from before the listing may have been confirmed without this machine, so it has to be known here
         // before anything starts. A peer has just supplied its entries, in case the host is down.
-        let _ = self.sync_with(SyncOptions {
-            is_brief: true,
-            asks_everyone: false,
-        });
+        let _ = self.sync_with(SyncOptions::BRIEF);
         true
     }
 
