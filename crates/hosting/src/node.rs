@@ -57,6 +57,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | [`sync`] | catches up with the host, and does one step of the background work |
+//! | [`slow_host`] | decides when a stop gives up on syncing with a slow host |
 //! | [`requests`] | answers replicas' logins and requests for entries and checkpoints, and takes back lost entries |
 //! | [`election`] | stands for host, signs for a candidate, and resumes hosting |
 //! | [`restoring`] | collects the replicas' reports that end a host's wait after a restore |
@@ -122,6 +123,7 @@ mod requests;
 mod restoring;
 mod second_server;
 mod servers;
+mod slow_host;
 mod snapshot;
 
 use std::collections::BTreeMap;

@@ -24,6 +24,7 @@ use crate::store::installation::restored;
 use crate::store::place::{change_role, followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::REQUEST_TIMEOUT;
+use crate::transport::allowance::Allowance;
 use crate::transport::breaker::Breaker;
 use crate::transport::connection::{Connection, Connector, HostConnection, HostError};
 use crate::transport::http::HttpHost;
@@ -53,6 +54,8 @@ pub(crate) struct Settings {
     pub timeout: Duration,
     /// Shortens the timeout while a command's user is waiting.
     pub breaker: Option<Arc<Breaker>>,
+    /// Limits the total wait for the followed server before a stop is signed.
+    pub allowance: Option<Arc<Allowance>>,
     /// Connects by other means than HTTP, as in simulations.
     pub connector: Option<Connector>,
     /// Whether to contact several servers concurrently.
@@ -70,6 +73,7 @@ impl Settings {
             wait: LockTimeout::default(),
             timeout: REQUEST_TIMEOUT,
             breaker: None,
+            allowance: None,
             connector: None,
             executor: Executor::Threads,
             loader: ViewLoader::new(dir, Arc::new(MlDsaVerifier)),
@@ -139,6 +143,7 @@ impl Settings {
         let mut host = HttpHost::new(url, Vec::new())?;
         (host.key_store, host.read_token, host.timeout) = (self.keys.clone(), token, self.timeout);
         host.breaker.clone_from(&self.breaker);
+        host.allowance = self.allowance.clone().filter(|it| it.url == url);
         Ok(Arc::new(host))
     }
 }

@@ -3,6 +3,7 @@
 //! The layers above talk to the traits in [`connection`], so tests and the simulator can replace the network. This
 //! folder carries the messages of `peers` and `protocol`, and decides nothing about them.
 
+pub(crate) mod allowance;
 pub(crate) mod breaker;
 pub(crate) mod cluster;
 pub(crate) mod connection;

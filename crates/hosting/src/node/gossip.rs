@@ -4,7 +4,7 @@
 //! that sign for both.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -65,6 +65,8 @@ pub(super) struct Peers {
     pub(super) judged: Mutex<Option<(Digest, Digest, u64)>>,
     /// When this process last got an answer from the host or a peer.
     pub(super) succeeded_at: Mutex<Option<Instant>>,
+    /// The longest ledger that a peer has reported in a reply, which is not verified.
+    pub(super) most_entries: AtomicU64,
     /// The term that each member last reported, which is not verified.
     pub(super) terms: Mutex<BTreeMap<NodeId, u64>>,
 }
@@ -422,6 +424,9 @@ impl Node {
                 self.deny_first(&reply.stops, &reply.complete, &served.collect());
             }
             self.unpack(&reply);
+            self.peers
+                .most_entries
+                .fetch_max(reply.summary.entries, SeqCst);
 
             let next = self.pack(&*self.view_for_peers()?, Some(&reply), peer.member, mode);
             let has_left_out = mode != ExchangeMode::Full

@@ -1,5 +1,6 @@
 //! Catching up with the host, and a server's background duties.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
@@ -11,12 +12,13 @@ use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
-use crate::replica::Replica;
+use crate::replica::{Replica, Settings};
 use crate::store::installation::{guards, restored};
 use crate::store::place::{change_role, followed_host, is_same_url};
 use crate::store::queue;
 use crate::threads::{self, Executor};
 use crate::time::seconds;
+use crate::transport::allowance::Allowance;
 use crate::transport::connection::Connection;
 use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
@@ -60,7 +62,7 @@ pub enum SyncPurpose {
     General,
     /// An answer, which depends on no confirmation.
     Check,
-    /// A ballot on a stop, which depends on no confirmation either.
+    /// A ballot on a stop, which depends on no confirmation either, and can do without a slow host.
     Stop,
 }
 
@@ -129,6 +131,7 @@ impl Node {
             return Ok(SyncReport::default());
         }
 
+        let allowance = self.allowance_for(options.purpose);
         // A second sync uses the same replica, and so the same login.
         let mut brief = None;
         let mut sync_host = || match (self.is_host(), options.is_brief) {
@@ -136,7 +139,9 @@ impl Node {
             // The node's own process keeps the ledger up to date.
             _ if self.role() == Role::ClusterNode => Ok(SyncReport::default()),
             (false, false) => self.sync_host(&mut lock(&self.follower)),
-            (false, true) => self.sync_host(brief.get_or_insert_with(|| self.brief_replica())),
+            (false, true) => {
+                self.sync_host(brief.get_or_insert_with(|| self.brief_replica(allowance.clone())))
+            }
         };
 
         let followed = followed_host(self.dir()).ok();
@@ -150,6 +155,9 @@ impl Node {
         let mut synced = executor.join(&mut sync_host, || {
             if options.asks_everyone || !self.is_polled() {
                 self.gossip_about(&[], options.asks_everyone, mode);
+            }
+            if let Some(allowance) = &allowance {
+                self.limit_wait_for_host(allowance);
             }
         });
 
@@ -197,10 +205,13 @@ impl Node {
         })
     }
 
-    fn brief_replica(&self) -> Replica {
+    fn brief_replica(&self, allowance: Option<Arc<Allowance>>) -> Replica {
         // A member that has signed for a candidate asks two servers.
         let servers = 1 + u32::from(ELECTION.exists(self.dir()));
-        Replica::new(self.settings.within(BRIEF / servers))
+        Replica::new(Settings {
+            allowance,
+            ..self.settings.within(BRIEF / servers)
+        })
     }
 
     /// Returns whether a restored replica has synced, and has every entry that it has seen.

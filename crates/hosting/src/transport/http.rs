@@ -19,6 +19,7 @@ use crate::protocol::exchange::{self, Summary};
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
 use crate::time::seconds;
+use crate::transport::allowance::Allowance;
 use crate::transport::breaker::{Breaker, FIRST_REPLY};
 use crate::transport::cluster::ClusterStatus;
 use crate::transport::connection::{ClusterStart, HostConnection, HostError};
@@ -56,6 +57,7 @@ pub struct HttpHost {
     /// The longest silence. A transfer that makes progress may take any time.
     pub(crate) timeout: Duration,
     pub(crate) breaker: Option<Arc<Breaker>>,
+    pub(crate) allowance: Option<Arc<Allowance>>,
     /// True for a peer, whose replies are limited in size and in total time.
     is_peer: bool,
     session: Mutex<Option<Zeroizing<String>>>,
@@ -149,6 +151,7 @@ impl HttpHost {
             isolation: Mutex::default(),
             is_waiting_after_restore: AtomicBool::new(false),
             breaker: None,
+            allowance: None,
         }
     }
 
@@ -217,6 +220,23 @@ impl HttpHost {
     }
 
     pub(crate) fn send(
+        &self,
+        path: &str,
+        body: Option<&str>,
+        wait: Duration,
+    ) -> Result<HttpResponse, HostError> {
+        let Some(allowance) = &self.allowance else {
+            return self.send_with_timeouts(path, body, wait);
+        };
+        // The breaker is not told, so that a slow host still gets enough time to take the stop afterwards.
+        allowance.check()?;
+        let started = Instant::now();
+        let response = self.send_with_timeouts(path, body, wait);
+        allowance.spend(started.elapsed());
+        response
+    }
+
+    fn send_with_timeouts(
         &self,
         path: &str,
         body: Option<&str>,
