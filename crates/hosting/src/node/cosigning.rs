@@ -1,6 +1,6 @@
 //! Collects the cosigned checkpoints that receipts need: on request, and automatically after each change of members.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::{ClusterRole, Node, NodeError, Replication};
 use crate::error::CopyError;
@@ -11,8 +11,9 @@ use crate::store::installation::guards::has_replicas;
 use crate::store::kept_checkpoints::{self, MemberChange};
 use crate::store::place::known_checkpoint;
 use crate::time::{Stamp, stamp};
+use crate::transport::connection::HostError;
 use crate::{history, keyring, threads};
-use althing::authorization::Role;
+use althing::authorization::{Fault, Role};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
@@ -49,11 +50,12 @@ impl Node {
         let mut older = None;
         let mut must_record = !self.ends_with_record(&view);
         for _ in 0..=ATTEMPTS {
+            let mut timeout = TIMEOUT;
             if must_record {
-                self.submit(&[Command::RecordState])?;
+                timeout = self.record_state()?;
                 view = self.ledger.view()?;
             }
-            let Some(checkpoint) = self.collect_signatures(&view, signers)? else {
+            let Some(checkpoint) = self.collect_signatures(&view, signers, timeout)? else {
                 must_record = true;
                 continue;
             };
@@ -89,6 +91,33 @@ impl Node {
         self.options.is_offline || self.is_host() && !has_replicas(self.dir())
     }
 
+    /// Has the state recorded, and returns how much of [`TIMEOUT`] is left for the signatures.
+    ///
+    /// Every member cosigns the record at once, so the host is slowest just when a replica fetches it. After a timeout
+    /// only the sync is repeated, because another record would make them all sign again.
+    fn record_state(&self) -> Result<Duration, NodeError> {
+        let before = self.ledger.view()?.head;
+        let was_following = self.role() == Role::Replica && !self.local().has(Fault::Unreachable);
+        let Err(error) = self.submit(&[Command::RecordState]) else {
+            return Ok(TIMEOUT);
+        };
+        let is_unreachable = matches!(
+            error,
+            NodeError::Copy(CopyError::Host(HostError::Unreachable { .. }))
+        );
+        if !was_following || !is_unreachable {
+            return Err(error);
+        }
+
+        let started = Instant::now();
+        let fetched = threads::retry(TIMEOUT, POLL, || {
+            self.sync().ok()?;
+            (self.ledger.view().ok()?.head != before).then_some(())
+        });
+        fetched.ok_or(error)?;
+        Ok(TIMEOUT.saturating_sub(started.elapsed()))
+    }
+
     fn ends_with_record(&self, view: &LedgerView) -> bool {
         let last = history::entry(&self.files(), view.head.seq);
         last.is_some_and(|entry| matches!(entry.event, Event::StateRecorded(_)))
@@ -100,6 +129,7 @@ impl Node {
         &self,
         view: &LedgerView,
         signers: &mut [JournaledKey],
+        timeout: Duration,
     ) -> Result<Option<Checkpoint>, NodeError> {
         if !self.ends_with_record(view) {
             return Ok(None);
@@ -128,7 +158,7 @@ impl Node {
         let timeout = if self.expects_nobody() {
             Duration::ZERO
         } else {
-            TIMEOUT
+            timeout
         };
         let ended = threads::retry(timeout, POLL, || {
             if self.role() == Role::Replica && !has_majority(&all, state) {
