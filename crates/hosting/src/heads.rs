@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::store::place;
-use crate::time::{TOLERANCE, seconds};
+use crate::time::{TOLERANCE, difference, seconds};
 use althing::authorization::quorum::{attestors, is_attested, quorum_time};
 use althing::chain::checkpoint::CheckpointError;
 use althing::keys::MlDsaVerifier;
@@ -18,6 +18,9 @@ use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
 use althing::{Checkpoint, Digest, NodeId, State, Timestamp};
 
+/// How long after a write a server collects further signatures in memory.
+const BATCH_MICROS: i64 = 1_000_000;
+
 /// The signed heads of the ledger in a directory.
 #[derive(Debug)]
 pub struct SignedHeads {
@@ -25,16 +28,20 @@ pub struct SignedHeads {
     pub(crate) key: Option<JournaledKey>,
     /// The latest checkpoint. Its signatures are all verified, so a request has to verify only the new one.
     last: Option<Checkpoint>,
-    /// What was last written to disk.
-    stored: Option<CheckpointSummary>,
+    stored: Option<StoredCheckpoint>,
+    /// True if new signatures may wait for a [`flush`](Self::flush). Storing each at once takes a write of all
+    /// signatures for every member, while every other request for a checkpoint waits.
+    pub(crate) batches: bool,
+    has_unstored: bool,
 }
 
-/// A checkpoint is written again only when its summary changes. So newer dates alone cost one fsync a minute.
-#[derive(Debug, PartialEq, Eq)]
-struct CheckpointSummary {
+/// What was last written to disk.
+#[derive(Debug)]
+struct StoredCheckpoint {
     head: TreeHead,
     signatures: usize,
-    minute: u64,
+    has_majority: bool,
+    at: Timestamp,
 }
 
 impl SignedHeads {
@@ -47,6 +54,8 @@ impl SignedHeads {
             key,
             last: None,
             stored: None,
+            batches: false,
+            has_unstored: false,
         }
     }
 
@@ -74,7 +83,7 @@ impl SignedHeads {
         }
 
         let all = merge(&head, last, &others, state, now)?;
-        Ok(self.keep(all, now))
+        Ok(self.keep(all, state, now))
     }
 
     /// Adds members' cosignatures to the current head.
@@ -89,7 +98,7 @@ impl SignedHeads {
     ) -> Result<Checkpoint, SignError> {
         let present = self.present(view, now)?;
         let all = merge(present.head(), Some(&present), &[given], &view.state, now)?;
-        Ok(self.keep(all, now))
+        Ok(self.keep(all, &view.state, now))
     }
 
     /// Replaces the stored checkpoint with one that this host signed before it was restored.
@@ -99,22 +108,61 @@ impl SignedHeads {
         CHECKPOINT.write(&self.dir, &checkpoint.to_string())
     }
 
-    fn keep(&mut self, checkpoint: Checkpoint, now: Timestamp) -> Checkpoint {
-        let summary = CheckpointSummary {
-            head: *checkpoint.head(),
-            signatures: checkpoint.note().signatures().len(),
-            minute: seconds(now) / 60,
-        };
-        if self.stored.as_ref() != Some(&summary) {
-            // If the write fails, the worst outcome is that members cosign again after a restart.
-            let written = CHECKPOINT.write(&self.dir, &checkpoint.to_string());
-            if written.is_ok() {
-                self.stored = Some(summary);
-            }
+    /// Stores the signatures that are still only in memory, once they are due. Other processes read them from the file.
+    pub(crate) fn flush(&mut self, view: &LedgerView, now: Timestamp) {
+        // Another process may have stored a later head.
+        if self.has_unstored
+            && let Some(last) = self.last.take_if(|last| *last.head() == view.tree_head())
+        {
+            self.keep(last, &view.state, now);
         }
+    }
+
+    fn keep(&mut self, checkpoint: Checkpoint, state: &State, now: Timestamp) -> Checkpoint {
+        let signatures = checkpoint.note().signatures().len();
+        // If the write fails, the worst outcome is that members cosign again after a restart.
+        if self.must_store(&checkpoint, state, now)
+            && CHECKPOINT.write(&self.dir, &checkpoint.to_string()).is_ok()
+        {
+            self.stored = Some(StoredCheckpoint {
+                head: *checkpoint.head(),
+                signatures,
+                has_majority: has_majority(&checkpoint, state),
+                at: now,
+            });
+        }
+        self.has_unstored = self
+            .stored
+            .as_ref()
+            .is_some_and(|stored| stored.signatures != signatures);
         self.last = Some(checkpoint.clone());
         checkpoint
     }
+
+    fn must_store(&self, checkpoint: &Checkpoint, state: &State, now: Timestamp) -> bool {
+        let Some(stored) = &self.stored else {
+            return true;
+        };
+        if stored.head != *checkpoint.head() {
+            return true;
+        }
+        let signatures = checkpoint.note().signatures().len();
+        if signatures == stored.signatures {
+            // Newer dates alone cost one write a minute.
+            return seconds(stored.at) / 60 != seconds(now) / 60;
+        }
+
+        let is_batch_over = difference(now, stored.at).abs() >= BATCH_MICROS
+            || signatures == state.members.iter().count();
+        // A receipt is waiting for the majority.
+        !self.batches || is_batch_over || !stored.has_majority && has_majority(checkpoint, state)
+    }
+}
+
+/// Returns whether members with more than half of the weight have signed.
+pub(crate) fn has_majority(verified: &Checkpoint, state: &State) -> bool {
+    let endorsement = verified.endorsement(&state.head_signers(), &UncheckedSignatures);
+    endorsement.is_ok_and(|endorsement| endorsement.is_settled())
 }
 
 /// A hash of a checkpoint's head and signers. It leaves out `caller`, whose signature a relay may never get.

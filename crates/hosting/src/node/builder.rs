@@ -492,6 +492,9 @@ impl NodeBuilder {
             key => key?,
         };
 
+        // Only a server has the background work that stores the end of a batch.
+        lock(&node.heads).batches = true;
+
         node.server = Some(Server {
             instance: uuid::Uuid::new_v4().to_string(),
             secret: Digest::of(uuid::Uuid::new_v4().as_bytes()),

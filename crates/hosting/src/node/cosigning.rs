@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::{ClusterRole, Node, NodeError, Replication};
 use crate::error::CopyError;
-use crate::heads::{merge, sign_head};
+use crate::heads::{has_majority, merge, sign_head};
 use crate::protocol::role::Reason;
 use crate::protocol::start::Phase;
 use crate::store::installation::guards::has_replicas;
@@ -17,7 +17,6 @@ use althing::authorization::{Fault, Role};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
-use althing::replay::UncheckedSignatures;
 use althing::side_files::CHECKPOINT;
 use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State, Timestamp};
 
@@ -175,11 +174,6 @@ impl Node {
         let is_overtaken = ended.is_some() && !has_majority(&all, state);
         Ok((!is_overtaken).then_some(all))
     }
-}
-
-fn has_majority(verified: &Checkpoint, state: &State) -> bool {
-    let endorsement = verified.endorsement(&state.head_signers(), &UncheckedSignatures);
-    endorsement.is_ok_and(|endorsement| endorsement.is_settled())
 }
 
 /// Returns whether members that can run a server have more than half of the weight. A passkey signs no checkpoints.

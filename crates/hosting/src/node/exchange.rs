@@ -117,9 +117,27 @@ impl Replication<'_> {
         if seen != Some(signers_tag(&whole, caller)) {
             return Ok(whole);
         }
+        Ok(self.shortened(whole, caller))
+    }
+
+    /// Adds the signatures in `given` to the head. A caller that names itself gets back only the host's signature and its
+    /// own, and learns of new signers with its next heartbeat.
+    pub fn cosign(
+        &self,
+        caller: Option<NodeId>,
+        given: Checkpoint,
+    ) -> Result<Checkpoint, NodeError> {
+        let whole = self.node.checkpoint(Some(given))?;
+        if caller.is_none() {
+            return Ok(whole);
+        }
+        Ok(self.shortened(whole, caller))
+    }
+
+    fn shortened(&self, whole: Checkpoint, caller: Option<NodeId>) -> Checkpoint {
         let view = self.node.ledger.last_view();
         let short = view.and_then(|view| shorten(&whole, caller, &view.state));
-        Ok(short.unwrap_or(whole))
+        short.unwrap_or(whole)
     }
 
     /// The complete pending stops, for replicas with a token.

@@ -378,6 +378,8 @@ impl Node {
             self.check_key(replica, &view);
         }
 
+        lock(&self.heads).flush(&view, self.now());
+
         let admission = self.admission(&[])?;
         if admission == Admission::Record {
             self.record_kept(replica, self.phase(&view.state) == Phase::Running)?;

@@ -57,6 +57,12 @@ pub trait HostConnection {
     /// Adds signatures to the host's head, and returns it with all of them.
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError>;
 
+    /// As [`cosign`](Self::cosign), but the server may return only the host's signature and the caller's.
+    #[doc(hidden)]
+    fn cosign_as(&self, _caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        self.cosign(checkpoint)
+    }
+
     /// Submits a statement, and returns the numbers of the entries that it produced.
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError>;
 

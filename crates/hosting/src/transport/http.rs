@@ -400,6 +400,15 @@ impl HttpHost {
         self.send(path, Some(&self.text(&signed)?), Duration::ZERO)
     }
 
+    fn post_checkpoint(
+        &self,
+        path: &str,
+        checkpoint: &Checkpoint,
+    ) -> Result<Checkpoint, HostError> {
+        let body = json!({"checkpoint": checkpoint.to_string()}).to_string();
+        self.note(&self.ask(path, Some(&body), Duration::ZERO)?)
+    }
+
     pub(crate) fn malformed(&self, problem: &dyn ToString) -> HostError {
         HostError::Malformed {
             url: self.url.clone(),
@@ -462,8 +471,12 @@ impl HostConnection for HttpHost {
     }
 
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
-        let body = json!({"checkpoint": checkpoint.to_string()}).to_string();
-        self.note(&self.ask(CHECKPOINT, Some(&body), Duration::ZERO)?)
+        self.post_checkpoint(CHECKPOINT, checkpoint)
+    }
+
+    fn cosign_as(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        // Earlier releases ignore the query.
+        self.post_checkpoint(&format!("{CHECKPOINT}?member={caller}"), checkpoint)
     }
 
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {

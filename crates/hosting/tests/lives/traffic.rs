@@ -45,8 +45,8 @@ fn an_idle_replica_gets_two_signatures_until_another_member_has_signed() {
         world.signatures.load(SeqCst)
     };
 
-    assert_eq!([2, 3, 1, 1].map(sent_to), [2, 3, 4, 2]);
-    assert_eq!([4, 1, 1].map(sent_to), [5, 5, 2]);
+    assert_eq!([2, 3, 1, 1].map(sent_to), [2, 2, 2, 2]);
+    assert_eq!([4, 1, 1].map(sent_to), [2, 5, 2]);
 
     let stored = CHECKPOINT.read(world.dir(1)).unwrap().unwrap();
     let stored = Checkpoint::parse(stored.as_bytes()).unwrap();

@@ -165,6 +165,7 @@ fn following() -> Vec<Endpoint> {
             .gives_text("text/plain; charset=utf-8"),
         post("signCheckpoint", "/v1/checkpoint", hosting::cosign, Submit)
             .says("Adds signatures of members to the head")
+            .takes("member")
             .accepts(inline::<hosting::CosignRequest>)
             .gives_text("text/plain; charset=utf-8"),
         post("logIn", "/v1/session", hosting::log_in, None)

@@ -202,14 +202,20 @@ pub(crate) struct CosignRequest {
 }
 
 /// Adds signatures to the head.
-pub(crate) async fn cosign(asker: Asker, body: RequestBody) -> Result<Response, HttpError> {
+pub(crate) async fn cosign(
+    asker: Asker,
+    mut parameters: Parameters,
+    body: RequestBody,
+) -> Result<Response, HttpError> {
+    // This route has always ignored unknown parameters.
+    let member = parameters.take("member")?;
     let CosignRequest { checkpoint } = body.parse()?;
     let given = Checkpoint::parse(checkpoint.as_bytes());
     let given = given.map_err(|error| HttpError::bad_request(error.code(), error))?;
     Ok(note(
         &asker
             .service
-            .on_node(|node| node.checkpoint(Some(given)))
+            .on_node(move |node| Replication::of(node).cosign(member, given))
             .await?,
     ))
 }

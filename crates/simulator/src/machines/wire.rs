@@ -209,6 +209,13 @@ impl<F: Faults> HostConnection for Wire<F> {
         self.signed(Some(checkpoint.clone()))
     }
 
+    fn cosign_as(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        self.call(|node| {
+            let reply = Replication::of(node).cosign(Some(caller), checkpoint.clone())?;
+            Ok(F::shown_checkpoint(self, reply))
+        })
+    }
+
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
         self.call(|node| match F::omits(self, command) {
             true => Ok(Vec::new()),

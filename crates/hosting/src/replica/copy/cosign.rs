@@ -4,7 +4,7 @@ use std::io;
 
 use super::{CopyStatus, LedgerCopy, Synced};
 use crate::error::CopyError;
-use crate::heads::{merge, sign_head};
+use crate::heads::{has_majority, merge, sign_head};
 use crate::history::contains;
 use crate::store::installation::restored;
 use crate::store::place::{self, Lock};
@@ -124,7 +124,7 @@ impl LedgerCopy {
         }
         let own = own?;
 
-        let all = vec![host.cosign(&own)?, own, at_host];
+        let all = vec![host.cosign_as(node, &own)?, own, at_host];
         *shown = self.keep_checkpoint(all, shown, state, now)?;
         Ok(())
     }
@@ -237,12 +237,6 @@ pub(super) fn host_time(verified: &Checkpoint, state: &State) -> Option<u64> {
     }
     let key = state.members.get(state.host.node)?.head_key()?;
     Some(verified.cosignature_of(state.host.node, key)?.posix_seconds)
-}
-
-fn has_majority(verified: &Checkpoint, state: &State) -> bool {
-    let endorsement =
-        verified.endorsement(&state.head_signers(), &althing::replay::UncheckedSignatures);
-    endorsement.is_ok_and(|endorsement| endorsement.is_settled())
 }
 
 pub(crate) const fn check_not_future(time: u64, now: Timestamp) -> Result<(), CopyError> {
