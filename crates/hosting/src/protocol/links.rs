@@ -230,7 +230,7 @@ impl Links {
         // Every member's confirmations arrive, even if all of them come through the host.
         let others = self.links.len().max(self.members.saturating_sub(1));
         let fives = u32::try_from(others.div_ceil(5)).unwrap_or(u32::MAX);
-        Timer::Background.duration() * fives.max(1)
+        (Timer::Background.duration() * fives.max(1)).min(Timer::LongestBackground.duration())
     }
 
     /// When the next background exchange may start. An attempt to reach a peer that is down does not delay it.

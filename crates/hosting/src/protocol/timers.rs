@@ -16,6 +16,8 @@ pub(crate) enum Timer {
     /// batched. It applies once per five other members, because every member confirms every stop to every
     /// other, and that work must not delay the next stop.
     Background,
+    /// The limit of that time in a large group. A confirmation may take two hops, and a receipt waits only ten seconds.
+    LongestBackground,
     /// How much longer such an exchange waits while another is running, which may bring the same confirmations.
     Overlap,
     /// The longest time for which stops in quick succession hold back the confirmations.
@@ -40,7 +42,7 @@ impl Timer {
             Self::SlowExchange => 250,
             Self::Lag => 400,
             Self::Background | Self::Reconnect => 500,
-            Self::Unreachable | Self::Overlap => 2_000,
+            Self::Unreachable | Self::Overlap | Self::LongestBackground => 2_000,
             Self::Failed => 4_000,
             Self::Probe => 5_000,
             Self::Refused | Self::Burst => 30_000,

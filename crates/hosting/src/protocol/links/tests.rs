@@ -104,6 +104,17 @@ fn confirmations_that_arrive_close_together_wake_the_peers_once() {
 }
 
 #[test]
+fn the_pause_for_confirmations_grows_with_the_group_up_to_two_seconds() {
+    for (members, pause) in [(6, 500), (16, 1_500), (21, 2_000), (100, 2_000)] {
+        let mut links = agreed(true);
+        links.handle(Input::Ledger { members, stops: 0 }, at(1_000));
+        links.handle(Input::ConfirmationsChanged, at(1_000));
+        assert_eq!(links.due(at(999 + pause)), [], "{members}");
+        assert_eq!(links.due(at(1_000 + pause)), [Effect::PublishConfirmations]);
+    }
+}
+
+#[test]
 fn stops_in_quick_succession_hold_back_the_confirmations_for_thirty_seconds_at_most() {
     let mut links = agreed(true);
     let published_at = (1..=200).map(|number| {
