@@ -91,8 +91,12 @@ pub(super) fn avoid_rival(
 /// Refuses an approval of a defeated vote once a rival has opened in its place. Otherwise members who changed their
 /// minds could put both grants in force.
 pub(super) fn stay_defeated(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
+    // Listings call this for every open renewal, and the search for rivals reads every open vote.
+    if !replaces_any(&vote.content.action) || !gives_way(state, vote) {
+        return Ok(());
+    }
     let mut rivals = rivals(state, &vote.content.action, &vote.content.parameters);
-    match rivals.find(|rival| rival.opened_at > vote.opened_at && gives_way(state, vote)) {
+    match rivals.find(|rival| rival.opened_at > vote.opened_at) {
         Some(rival) => Err(Hazard::contested(
             format!(
                 "this was rejected, and vote {} has taken its place",
@@ -112,11 +116,7 @@ fn rivals<'a>(
 ) -> impl Iterator<Item = &'a ProposalState> {
     let restates = restated(state, action, parameters).is_some();
     // Listings call this for every open vote, and most replace nothing, so skip the search for those.
-    let replaces = action
-        .grants()
-        .is_some_and(|(_, terms)| !terms.replaces.is_empty());
-
-    let candidates = replaces
+    let candidates = replaces_any(action)
         .then(|| state.proposals.open())
         .into_iter()
         .flatten();
@@ -127,6 +127,12 @@ fn rivals<'a>(
             && (restates || restated(state, &other.action, &other.parameters).is_some())
             && !is_outgrown(state, open)
     })
+}
+
+fn replaces_any(action: &Action) -> bool {
+    action
+        .grants()
+        .is_some_and(|(_, terms)| !terms.replaces.is_empty())
 }
 
 /// Returns whether an open vote can pass only if a member takes back a rejection.

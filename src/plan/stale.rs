@@ -92,11 +92,17 @@ pub fn opposing_vote<'a>(state: &'a State, stop: &ProposalState) -> Option<&'a P
     if stop.ended.is_some() || terms.grant_id.is_some() {
         return None;
     }
-    let mut votes = state.proposals.latest_about(terms.subject.as_str());
-    votes.find(|vote| {
-        let keeps_some = state.grants.stands(vote.id) || is_for_one_grant(&vote.content.action);
-        keeps_some && has_passed_since(vote, stop.content.created_at)
-    })
+
+    // A subject's history can be long, and each of its votes would have to be decoded before the stop is signed.
+    let ended = state.proposals.last_ended();
+    let ended_since = ended.take_while(|(_, end)| end.at > stop.content.created_at);
+    let opposing = ended_since.map(|(vote, _)| vote).filter(|vote| {
+        let action = &vote.content.action;
+        vote.status == ProposalStatus::Passed
+            && action.subject().as_deref() == Some(terms.subject.as_str())
+            && (state.grants.stands(vote.id) || is_for_one_grant(action))
+    });
+    opposing.max_by_key(|vote| vote.entry)
 }
 
 /// When the group lifted a freeze that has passed. `None` if it has not, or the freeze ran out first.
