@@ -12,6 +12,7 @@ mod relying;
 mod restoring;
 mod routine;
 mod stopping;
+mod urgency;
 
 use std::cell::{Cell, RefCell};
 use std::fs;

@@ -1,12 +1,13 @@
 //! What is sent and read when little or nothing is new.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::SeqCst;
 
 use althing::Checkpoint;
 use althing::side_files::{CHECKPOINT, CONFIRMATIONS};
 use althing::storage::files;
 use althing::testing::actions::{authorize, freeze, revoke};
-use althing_hosting::internal::{EnforcementPoints, Replication};
+use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
 use serde_json::Value;
 
 use crate::stops::stop;
@@ -51,6 +52,52 @@ fn an_idle_replica_gets_two_signatures_until_another_member_has_signed() {
     let stored = CHECKPOINT.read(world.dir(1)).unwrap().unwrap();
     let stored = Checkpoint::parse(stored.as_bytes()).unwrap();
     assert_eq!(stored.note().signatures().len(), 5);
+}
+
+#[test]
+fn the_host_stores_cosignatures_at_a_majority_after_a_second_and_once_it_has_all() {
+    let world = World::new(7);
+    world.settle();
+    world.pass_at(0, &[0, 1, 2, 3, 4, 5], authorize("y"));
+    // Unlike `World::step`, this lets no time pass.
+    let stored_after_step = |member| {
+        assert!(world.node(member).unwrap().step().unwrap().is_none());
+        let stored = althing_hosting::known_checkpoint(world.dir(0)).unwrap();
+        stored.note().signatures().len()
+    };
+
+    assert_eq!([1, 2, 3, 4, 0].map(stored_after_step), [1, 1, 4, 4, 4]);
+    world.wait(1);
+    assert_eq!([0, 5, 6].map(stored_after_step), [5, 5, 7]);
+}
+
+#[test]
+fn a_command_in_a_hurry_gets_the_enrolments_and_nothing_else_in_one_request() {
+    for options in [SyncOptions::CHECK, SyncOptions::STOP] {
+        let world = World::new(3);
+        world.pass_at(0, &[0, 1], freeze("old", 3));
+        world.settle();
+        world.stop(2);
+        for member in [0, 1] {
+            EnforcementPoints::of(&world.node(member).unwrap())
+                .confirm()
+                .unwrap();
+        }
+        let stored_at = |member| {
+            BTreeSet::from_iter(files::list(&CONFIRMATIONS.path(world.dir(member))).unwrap())
+        };
+        let mut enrolments = stored_at(0);
+        enrolments.retain(|name| name.starts_with("00000000-"));
+        assert_eq!((enrolments.len(), stored_at(0).len()), (2, 4));
+
+        *world.wiretap.lock().unwrap() = Some(Vec::new());
+        world
+            .cli(2, |node| Replication::of(node).sync_with(options))
+            .unwrap();
+        assert_eq!(stored_at(2), enrolments);
+        // One for each announced server, of which the member's own is down.
+        assert_eq!(world.wiretap.lock().unwrap().take().unwrap().len(), 3);
+    }
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(super) fn group() -> Year {
     group
 }
 
-fn redirect(group: &Year, name: &str, url: &str) {
+pub(super) fn redirect(group: &Year, name: &str, url: &str) {
     althing_hosting::set_followed_host(&group.one(name).home.join("althing-ledger"), Some(url))
         .unwrap();
 }
