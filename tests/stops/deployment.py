@@ -1,6 +1,5 @@
 """Builds a plan's group as the manual describes it, up to the point where the first model could start."""
 
-import shutil
 import socket
 import subprocess
 from pathlib import Path
@@ -28,8 +27,10 @@ class Deployment:
         self._programs = programs
         self._directory = directory
         self._logs = logs
+        self._founders_keys = directory / "founders"
 
-        self.network = Network(any(fault.is_cut for fault in plan.faults), self._owner_of)
+        has_proxies = plan.has("slow-server") or any(fault.is_cut for fault in plan.faults)
+        self.network = Network(has_proxies, self._owner_of)
         self.addresses = {each.name: self.network.address(each.name) for each in plan.machines if each.has_server}
         self.certificates = directory if plan.has("wrapper-without-ca-file") else None
         self.installations: dict[str, Installation] = {}
@@ -109,8 +110,7 @@ class Deployment:
     def _found(self) -> None:
         """Founds the group and passes the grants with all keys in one place, and then hands the keys out."""
         host = self[HOST]
-        all_keys = self._directory / "founders"
-        host.environment["ALTHING_KEYS"] = str(all_keys)
+        host.environment["ALTHING_KEYS"] = str(self._founders_keys)
         members = self.plan.members
         for member in members:
             self.member_ids[member] = host.must("key", "new", member)["did"]
@@ -130,8 +130,17 @@ class Deployment:
         for machine in self.plan.machines:
             if machine.upstream is None:
                 can_vote = machine.name == self.plan.voter(machine.member) or machine.store == "node"
-                self[machine.name].copy_key(all_keys, machine.member, can_vote)
-        shutil.rmtree(all_keys)
+                self[machine.name].copy_key(self._founders_keys, machine.member, can_vote)
+
+    def grant_at_host(self) -> None:
+        """Passes another grant of the subject with the founders' keys, so that no replica has to fetch it to vote."""
+        host = self[HOST]
+        members = self.plan.members
+        keys = ["--keys", str(self._founders_keys)]
+        grant = [f"authorize-{self.plan.subject_kind}", SUBJECT, "--duration", "400d", "--title", "Longer"]
+        vote = host.must("propose", *grant, "--approve", "--as", HOST, *keys)["proposal_id"]
+        for member in members[1 : len(members) // 2 + 1]:
+            host.must("vote", vote, "approve", "--as", member, *keys)
 
     def play_prelude(self) -> None:
         """Has a bare majority freeze the subject for a day, which is the freeze's last one, and perhaps lift that."""

@@ -92,6 +92,13 @@ class Nemesis:
     def pause_server(self, fault: Fault) -> None:
         self._pause(self._server_pids(fault))
 
+    def slow_server(self, fault: Fault) -> None:
+        self._deployment.network.slow_down(fault.target, fault.amount / 1000)
+
+    def grant_unseen(self, fault: Fault) -> None:
+        """The stop has to end this grant too, although a signer that does not follow the host has yet to fetch it."""
+        self._deployment.grant_at_host()
+
     def restart_server(self, fault: Fault) -> None:
         processes.kill(self._server_pids(fault))
         self._deployment.start_server(fault.target)

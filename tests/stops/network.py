@@ -1,4 +1,4 @@
-"""Loopback ports, and proxies that can cut a machine's links.
+"""Loopback ports, and proxies that can cut a machine's links or slow its server down.
 
 Every machine uses the same address for a server, because that address is signed. So a proxy tells its clients apart
 by finding the process that owns the other end of the connection.
@@ -7,6 +7,7 @@ by finding the process that owns the other end of the connection.
 import socket
 import struct
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -39,6 +40,7 @@ class Connection:
     destination: str
     source: str | None = None
     """The client's machine. It is looked up only while there is a cut, because that takes time."""
+    awaits_reply: bool = False
 
 
 class Network:
@@ -48,6 +50,7 @@ class Network:
         self._reserved: list[socket.socket] = []
         self._connections: list[Connection] = []
         self._cuts: list[Fault] = []
+        self._delays: dict[str, float] = {}
         self._healed = threading.Event()
 
     def address(self, machine: str) -> Address:
@@ -73,7 +76,12 @@ class Network:
             if any(cut.kind == "cut-with-reset" for cut in self._cuts_of(connection)):
                 _shut(connection.client)
 
+    def slow_down(self, machine: str, seconds: float) -> None:
+        """Holds back each reply of the machine's server."""
+        self._delays[machine] = seconds
+
     def heal(self) -> None:
+        self._delays = {}
         self._cuts = []
         self._healed.set()
 
@@ -118,6 +126,11 @@ class Network:
         with suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while (data := source.recv(1 << 16)) and self._may_pass(connection):
+                if source is connection.client:
+                    connection.awaits_reply = True
+                elif connection.awaits_reply:
+                    connection.awaits_reply = False
+                    time.sleep(self._delays.get(connection.destination, 0))
                 sink.sendall(data)
         # A silent cut also hides that the other end has gone.
         self._may_pass(connection)

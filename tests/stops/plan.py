@@ -1,4 +1,4 @@
-"""What a seed draws: a deployment, the entrances to watch, up to two faults and a stop. It does not fix the timing."""
+"""What a seed draws: a deployment, the entrances to watch, a few faults and a stop. It does not fix the timing."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -51,7 +51,7 @@ class Fault:
     other: str | None = None
     """For a cut, the other end of the one link that is cut. Without it, all of the target's links are cut."""
     amount: int = 0
-    """The size of a fault that has one. For a clock, it is in seconds."""
+    """The size of a fault that has one. For a clock, it is in seconds, and for a slow server in milliseconds."""
 
     def __str__(self) -> str:
         link = f" from {self.other}" if self.other else ""

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 
-from layout import DATABASE, HOST
+from layout import DATABASE, HOST, Machine
 
 from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Wording, draw_in
 
@@ -151,6 +151,23 @@ def _on_last_day(random: Random, plan: Plan) -> Plan:
     return replace(_typed_once(random, plan, [*_STOP_COMMANDS, "revoke-the-grant"]), prelude="last-day")
 
 
+def _slow_host(random: Random, plan: Plan) -> Plan:
+    """The host answers within a command's timeouts, but a sync takes longer than a stop waits for a hung host."""
+    moment: Moment = "midway" if random.random() < 0.3 else "before"
+    fault = Fault("slow-server", HOST, moment, amount=random.choice([600, 900, 1200]))
+    return replace(plan, faults=(fault,), limit=None)
+
+
+def _unseen_grant(random: Random, plan: Plan) -> Plan:
+    """A laptop proposes the revocation. If its clock is slow, only the ledger can date that after the latest grant."""
+    (slow,) = _slow_host(random, plan).faults
+    faults = [replace(slow, moment="before"), Fault("grant-unseen", HOST)]
+    if random.random() < 0.5:
+        faults.append(Fault("shift-clock", "laptop", amount=-30))
+    machines = (*(each for each in plan.machines if each.name != "laptop"), Machine("laptop", "b", "replica"))
+    return replace(plan, machines=machines, signers=("laptop", "c"), faults=tuple(faults), revokes=True, limit=None)
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -180,6 +197,11 @@ SERIES: list[list[tuple[str, Theme]]] = [
         (deployment, theme)
         for deployment in _HOSTED
         for theme in (_on_last_day, _after_lift, _on_last_day, _leftover_by_id)
+    ],
+    [
+        (deployment, theme)
+        for deployment in ("servers", "serverless", "clients", "host-database")
+        for theme in (_unseen_grant, _slow_host)
     ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
