@@ -207,7 +207,7 @@ impl ProposalForm {
             && !self.value(NARROWS).is_empty()
             && !self.is_narrower(state, terms)
         {
-            let problem = "to limit it, keep the limits that it has, and add a condition in words, a limit such as ward=icu, or an earlier end";
+            let problem = "to limit it, keep the limits that it has, don't extend it, and add a condition in words, a limit such as ward=icu, or an earlier end";
             return Err(self.problem("scope", problem));
         }
         // The rules reject an empty change and ignore display names. To change only the display name, restate the

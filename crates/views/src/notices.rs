@@ -24,7 +24,7 @@ use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, live_grants};
 use crate::model::system_uses::Use;
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
-use crate::model::versions::VersionIndex;
+use crate::model::versions::{Version, VersionIndex};
 use crate::model::vote_state::VoteState;
 use crate::wording::names::Names;
 use crate::wording::words::{self};
@@ -212,9 +212,9 @@ impl<'a> Notifier<'a> {
     /// Whether a past event is recent, and the group has passed nothing about its system since.
     fn is_news(&self, event: &Event<'_>) -> bool {
         self.now < event.at.saturating_add(NEWS)
-            && !self
-                .votes_after(event)
-                .any(|(_, outcome)| outcome == Outcome::Passed)
+            && !self.votes_after(event).any(|(later, outcome)| {
+                outcome == Outcome::Passed && !is_elsewhere(event.proposal, later)
+            })
     }
 
     /// The votes on the same use, or on its whole system, that have ended since an event.
@@ -285,4 +285,19 @@ impl<'a> Notifier<'a> {
             notice.offer(label, form.link());
         }
     }
+}
+
+/// Whether a vote approves another environment than a version's. One on staging settles nothing about production.
+fn is_elsewhere(version: &ProposalState, vote: &ProposalState) -> bool {
+    let (Some((_, own)), Some((_, other))) = (
+        version.content.action.grants(),
+        vote.content.action.grants(),
+    ) else {
+        return false;
+    };
+    Version::of(&own.scope).is_stated()
+        && !own
+            .scope
+            .without_version()
+            .overlaps(&other.scope.without_version())
 }

@@ -16,7 +16,14 @@ impl ProposalForm {
     pub(crate) fn dated(&self, now: Timestamp) -> Self {
         let mut form = self.clone();
         if let Ok(length) = input::length(self.value("duration")) {
-            form = form.and("duration", duration(length.counted_from(now)));
+            let length = length.counted_from(now);
+            if self.value(NARROWS).is_empty() || self.value("expires_at").is_empty() {
+                form = form.and("duration", duration(length));
+            } else {
+                // A length counts from the decision, so a late vote could make a limit outlast the old end.
+                form.values.remove("duration");
+                form = form.and("expires_at", now.saturating_add(length));
+            }
         }
         if let Ok(length) = input::length(self.value("review_date")) {
             form = form.and(
@@ -40,10 +47,6 @@ impl ProposalForm {
 
         match (self.typed("duration", input::term)?, until) {
             (None, _) | (Some(Term::NoEnd), None) => Ok((None, until)),
-            // A limit's "Until" is the old end, and the form is refused if the length goes beyond that.
-            (Some(Term::For(length)), _) if !self.value(NARROWS).is_empty() => {
-                Ok((Some(length.nominal()), None))
-            }
             (Some(Term::For(length)), _) => Ok((Some(length.nominal()), until)),
             (Some(Term::Until(end)), None) => Ok((None, Some(end))),
             (Some(Term::Until(end)), Some(until)) if end <= until => Ok((None, Some(end))),

@@ -1,7 +1,9 @@
 //! The list of a system's versions, their names, and what is said when one of them ends.
 
 use crate::forms::request::RequestForm;
+use crate::model::notices::Topic;
 use crate::model::review::Conclusion;
+use crate::model::timeline::Timeline;
 use crate::pages::review;
 use crate::wording::warnings::Warnings;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -35,6 +37,13 @@ fn terms(scope: &str) -> GrantTerms {
         terms.scope.allow(key, &value).unwrap();
     }
     terms
+}
+
+fn lasting(days: u32, scope: &str) -> GrantTerms {
+    GrantTerms {
+        duration_seconds: Some(Seconds::days(days)),
+        ..terms(scope)
+    }
 }
 
 fn context(text: &str) -> Context {
@@ -329,10 +338,7 @@ fn after_a_lift_an_owner_is_told_what_stays_revoked_and_all_that_may_run() {
 #[test]
 fn a_teams_link_never_moves_to_another_environment() {
     let mut group = TestGroup::of(&[1]);
-    let brief = GrantTerms {
-        duration_seconds: Some(Seconds::days(20)),
-        ..terms("env=prod artifact=1")
-    };
+    let brief = lasting(20, "env=prod artifact=1");
     let linked = pass(&mut group, brief, "Chat 1");
     let next = pass(&mut group, terms("env=prod artifact=2"), "Chat 2");
     pass(&mut group, terms("env=test artifact=3"), "Chat 3");
@@ -386,10 +392,7 @@ fn a_limit_on_one_version_says_that_the_others_escape_it() {
 #[test]
 fn a_review_offers_a_renewal_if_the_approval_would_end_during_its_vote() {
     let mut group = TestGroup::of(&[1]);
-    let brief = GrantTerms {
-        duration_seconds: Some(Seconds::days(20)),
-        ..terms("artifact=1")
-    };
+    let brief = lasting(20, "artifact=1");
     let id = pass(&mut group, brief, "Chat 1");
     let offers = |group: &TestGroup| {
         let reviewed = Names::of(&group.state).use_of_grant(id).unwrap();
@@ -405,10 +408,7 @@ fn a_review_offers_a_renewal_if_the_approval_would_end_during_its_vote() {
 #[test]
 fn a_limits_length_takes_the_place_of_the_old_end_only_if_it_is_shorter() {
     let mut group = TestGroup::of(&[1]);
-    let quarter = GrantTerms {
-        duration_seconds: Some(Seconds::days(90)),
-        ..terms("artifact=1")
-    };
+    let quarter = lasting(90, "artifact=1");
     let id = pass(&mut group, quarter, "Chat 1");
     let form = Conclusion::Limit
         .form(&group.state, &Names::of(&group.state), id, group.now)
@@ -416,11 +416,36 @@ fn a_limits_length_takes_the_place_of_the_old_end_only_if_it_is_shorter() {
     let draft = |length| {
         form.clone()
             .and("duration", length)
+            .dated(group.now)
             .draft_at(&group.state, group.now)
     };
 
     assert!(draft("100 days").is_err());
     let action = draft("30 days").unwrap().action;
+    let end = group.now.saturating_add(Seconds::days(30));
+    group.wait_days(6);
     let limit = group.pass(&[0], action);
-    assert_eq!(shown(&group), [limit]);
+    assert_eq!(group.state.grants.get(limit).unwrap().expires_at, Some(end));
+}
+
+#[test]
+fn an_expiry_stays_news_until_the_group_decides_on_the_same_environment() {
+    for (later, is_news) in [
+        ("env=test artifact=2", true),
+        ("env=prod artifact=2", false),
+    ] {
+        let mut group = TestGroup::of(&[1]);
+        let expired = pass(&mut group, lasting(20, "env=prod artifact=1"), "Chat 1");
+        group.wait_days(21);
+        pass(&mut group, terms(later), "Chat 2");
+
+        let notices = Timeline::of(&settled(&group)).notices(&Names::of(&group.state));
+        assert_eq!(
+            notices
+                .iter()
+                .any(|it| it.proposal_id == expired && it.topic == Topic::Expired),
+            is_news,
+            "{later}"
+        );
+    }
 }

@@ -20,7 +20,7 @@ use crate::text::plural;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, GrantKind, GrantTerms, ProposalStatus, State, Subject};
+use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalStatus, State, Subject};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verb {
@@ -476,6 +476,15 @@ fn term_of_approval(
     if verb.keeps_terms() {
         term += ", as before";
         start = format!("Only the facts change. As before, it may {does} {link} ");
+        let own = names
+            .use_of_vote(vote)
+            .map(|own| own.grants)
+            .unwrap_or_default();
+        let is_other =
+            |id: &GrantId| !terms.replaces.contains(id) && was_live(names.state(), *id, Some(vote));
+        if names.is_for_people() && own.iter().any(is_other) {
+            rest += ". Its other approvals stay as they are";
+        }
     } else if is_conditional {
         term += ", with conditions";
     }
