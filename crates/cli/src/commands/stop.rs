@@ -24,6 +24,9 @@ use althing_hosting::internal::{Plans, SyncOptions};
 use althing_views::layout::escaped;
 use althing_views::wording::plan::WordedPlan;
 
+const MAY_BE_BEHIND: &str = "this replica could not sync, so it may lack a new model. If the name is right, run \
+    `althing block NAME` where it is served, and repeat this command";
+
 /// Arguments of `stop`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -115,10 +118,19 @@ pub fn run(
 
     let plan = planning::agree(&key, &intent, session).map_err(|mut error| {
         error.message = format!("nothing was stopped: {}", error.message);
+        if error.code == "subject.unknown" && session.trouble().is_some() {
+            error.hint = Some(MAY_BE_BEHIND.to_owned());
+        }
         error
     })?;
 
     let running = Plans::of(session.unsynced_node()?).may_still_run(&plan.plan.wanted_stops());
+    if session.trouble().is_some()
+        && session.confirms()
+        && plan.plan.steps.iter().any(|step| step.draft.is_some())
+    {
+        output.say("Sending your vote to the other members first, and then to the host.\n");
+    }
     let committed = session.commit(&mut key, &plan.plan);
     let signed = SignedStop {
         session,

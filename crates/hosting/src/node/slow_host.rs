@@ -30,7 +30,7 @@ impl Node {
     }
 
     /// Without another server, the ballot has to wait for the host in any case.
-    fn has_reached_other_server(&self) -> bool {
+    pub(super) fn has_reached_other_server(&self) -> bool {
         let answers = lock(&self.peers.answers);
         answers
             .iter()

@@ -58,8 +58,14 @@ impl SignedStop<'_> {
         // An incomplete vote has gone far enough once the ledger has it.
         let should_repeat = !will_wait && (outcome.stopped || self.is_unrecorded());
         if should_repeat && let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {
-            text.warning(format!(
-                "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.",
+            let argument = match &outcome.subject {
+                FreezeTarget::Everything => "NAME".to_owned(),
+                FreezeTarget::Subject(subject) => match &state {
+                    Some(state) => layout::argument(state, subject),
+                    None => layout::shell_word(subject.as_str()),
+                },
+            };
+            text.warning(format!("It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block {argument}`.",
                 escaped(&members)
             ));
         }

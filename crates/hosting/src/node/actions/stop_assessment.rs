@@ -5,7 +5,7 @@ use super::{AlsoSigned, Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
-use althing::authorization::{Authorizer, NextChange, Standing};
+use althing::authorization::{Authorizer, Fault, NextChange, Standing};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, Seconds, Subject, Timestamp};
@@ -133,10 +133,11 @@ impl Node {
         let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
         warnings.extend(assessment.warnings());
 
+        let headline = self.unless_cut_off(assessment.headline());
         let summary = StopSummary {
             subject: FreezeTarget::Subject(subject.clone()),
-            stopped: assessment.is_stopped(),
-            sentence: assessment.headline().to_string(),
+            stopped: assessment.is_stopped() && !matches!(headline, Headline::Unknown),
+            sentence: headline.to_string(),
             frozen_until: if revokes {
                 None
             } else {
@@ -178,6 +179,8 @@ impl Node {
             None => Headline::Ended,
         };
 
+        let headline = self.unless_cut_off(headline);
+
         let mut freezes = state.grants.freezes(now.max(state.now));
         let recorded = freezes.find(|(target, _)| **target == FreezeTarget::Everything);
         let recorded_until = recorded.map(|(_, freeze)| freeze.until);
@@ -188,7 +191,7 @@ impl Node {
         let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
-            stopped: is_recorded || is_complete,
+            stopped: (is_recorded || is_complete) && !matches!(headline, Headline::Unknown),
             sentence: headline.to_string(),
             frozen_until: recorded_until.max(pending_until),
             stops: Vec::from_iter(stop),
@@ -198,6 +201,15 @@ impl Node {
             not_reached,
             warnings: warnings.iter().map(ToString::to_string).collect(),
         })
+    }
+
+    /// A replica that has reached no server may have missed a lift or a new grant, so an old stop is no success.
+    fn unless_cut_off<'a>(&self, headline: Headline<'a>) -> Headline<'a> {
+        let is_cut_off = self.local().has(Fault::Unreachable) && !self.has_reached_other_server();
+        match headline {
+            Headline::AsOfLastSync if is_cut_off => Headline::Unknown,
+            other => other,
+        }
     }
 
     /// The warnings that any kind of stop can have.

@@ -44,6 +44,8 @@ impl StopOutcome {
     }
 
     /// Returns whether enough members have signed. This installation then denies the subject, recorded or not.
+    ///
+    /// It is false if a replica finds an old stop, and can reach no server to learn whether that still holds.
     #[must_use]
     pub const fn is_stopped(&self) -> bool {
         self.summary.stopped

@@ -10,6 +10,8 @@ use althing::authorization::NextChange;
 pub(super) enum Headline<'a> {
     Recorded,
     AsOfLastSync,
+    /// It was stopped at the last sync, and no server can say whether the group has allowed it again.
+    Unknown,
     /// A revocation needs more approvals, and a freeze denies meanwhile.
     OnlyFrozen(&'a StopProgress),
     /// A freeze needs more approvals, while an earlier one is in force.
@@ -35,6 +37,10 @@ impl fmt::Display for Headline<'_> {
             Self::Recorded => f.write_str("Stopped, and in the ledger."),
             Self::AsOfLastSync => f.write_str(
                 "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.",
+            ),
+            Self::Unknown => f.write_str(
+                "It may be running. It was stopped at this replica's last sync, so there is nothing to sign, but no \
+                 server can be reached. Block it where it is served, or repeat this command.",
             ),
             Self::OnlyFrozen(stop) => write!(f, "Frozen, but not revoked yet. {}.", stop.needed()),
             Self::NotExtended(stop) => write!(f, "The freeze is not extended yet. {}.", stop.needed()),
