@@ -73,6 +73,6 @@ class Advice(GroupTest):
         self.assertRegex(why, "(?s)Leaks.*Agreed")
         self.assertNotIn(grant[:8], why)
 
+        self.assertIn("not confirmed", self.host.output("status --as ada"))
         self.decide("lift-freeze fraud")
-        self.assertIn("No confirmation", self.host.output("status --as ada"))
-        self.assertNotIn("No confirmation", self.host.output("status --as ada", in_days(2)))
+        self.assertNotIn("not confirmed", self.host.output("status --as ada"))

@@ -399,8 +399,13 @@ fn interruption(
         }
         _ => String::new(),
     };
+    let reason = if only_retires(names.state(), &new.terms, id) {
+        "If that is still in use"
+    } else {
+        "To avoid an outage there"
+    };
     Some(format!(
-        "{system} stops {when} wherever it runs{place}.{gap} To avoid an outage there, don't replace that {noun}."
+        "{system} stops {when} wherever it runs{place}.{gap} {reason}, don't replace that {noun}."
     ))
 }
 
