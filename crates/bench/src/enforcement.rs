@@ -176,8 +176,13 @@ pub fn wrapper(dir: &Path, url: Option<&str>, model: usize) -> Outcome<Running> 
             .env("ALTHING_STATE", dir.join("state"))
             .env("ALTHING_URL", url);
     }
+    wrap(run, &format!("m{model}"))
+}
+
+/// Starts a model under the command `run`. The model prints `term` when it gets SIGTERM.
+pub fn wrap(mut run: Command, model: &str) -> Outcome<Running> {
     let script = "trap 'echo term' TERM; (echo up; exec sleep 3600) & wait";
-    let mut wrapper = Running::start(run.args([&format!("m{model}"), "--", "sh", "-c", script]))?;
+    let mut wrapper = Running::start(run.args([model, "--", "sh", "-c", script]))?;
     wrapper.expect("up")?;
     Ok(wrapper)
 }

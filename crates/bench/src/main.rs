@@ -13,6 +13,7 @@ mod builds;
 mod clients;
 mod cluster;
 mod enforcement;
+mod estates;
 mod fan_out;
 mod footprint;
 mod full_replay;
@@ -25,8 +26,11 @@ mod plans;
 mod program;
 mod records;
 mod replicas;
+mod side_by_side;
+mod slow_link;
 mod start_up;
 mod stops;
+mod urgent;
 mod wrappers;
 
 use std::env;
@@ -54,10 +58,10 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, footprint, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, fan-out, cluster, idle, inventory,
+PART is ledgers, start-up, footprint, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers`, `stops`, `fan-out` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
-Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
+`ledgers`, `stops`, `urgent`, `estates`, `fan-out` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
 const MEMBERS: usize = 64;
@@ -104,6 +108,8 @@ fn run() -> Outcome {
         ("clients", clients::record),
         ("replicas", stops::at_length),
         ("stops", stops::by_path),
+        ("urgent", urgent::measure),
+        ("estates", estates::measure),
         ("fan-out", fan_out::cost),
         ("cluster", cluster::measure),
         ("idle", idle::traffic),

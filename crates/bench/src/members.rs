@@ -105,7 +105,8 @@ impl Server {
         Self::serve_with(None, dir, access, address, url)
     }
 
-    fn serve_with(
+    /// As [`serve`](Self::serve), with another build if one is given.
+    pub fn serve_with(
         build: Option<&Path>,
         dir: &Path,
         access: &str,
@@ -133,6 +134,10 @@ impl Server {
         self.signal("TERM")?;
         self.process.wait()?;
         Ok(())
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.process.id()
     }
 
     /// Sends the process a signal, such as `STOP`.

@@ -75,6 +75,15 @@ struct Revocation {
 impl Group {
     /// Starts a group that runs `build`, or else this build. Returns once the members have discovered each other.
     pub fn start(build: Option<&Path>, layout: Layout) -> Outcome<Self> {
+        Self::start_behind(build, layout, Ok)
+    }
+
+    /// As [`start`](Self::start). The host announces the address that `front` returns for its own.
+    pub fn start_behind(
+        build: Option<&Path>,
+        layout: Layout,
+        front: impl Fn(SocketAddr) -> Outcome<SocketAddr>,
+    ) -> Outcome<Self> {
         let root = new_dir()?;
         let dir = |member: usize| root.path().join(member.to_string());
         let (group, ballots) = prepare(layout)?;
@@ -85,6 +94,7 @@ impl Group {
             let address = free_address();
             let url = match member {
                 _ if member >= layout.announcing => None,
+                0 => Some(front(address)?),
                 1.. if layout.has_proxies => Some(proxy(address)?),
                 _ => Some(address),
             };
@@ -108,13 +118,42 @@ impl Group {
         Ok(group)
     }
 
-    fn dir(&self, member: usize) -> PathBuf {
+    pub fn dir(&self, member: usize) -> PathBuf {
         self.root.path().join(member.to_string())
+    }
+
+    /// A command of the group's build on a member's machine.
+    pub fn command(&self, member: usize, line: &str) -> Outcome<std::process::Command> {
+        command_of(self.build.as_deref(), &self.dir(member), line)
+    }
+
+    /// Returns the next model whose revocation lacks one ballot, for a caller that has the last voter sign it.
+    pub fn take_model(&mut self) -> Outcome<String> {
+        let (model, _) = self.ballots.pop().ok_or("no revocation is left")?;
+        Ok(actions::model(&model.to_string()).to_string())
+    }
+
+    /// Adds an entry that is no stop.
+    pub fn propose(&mut self, model: &str) -> Outcome {
+        let draft = self.members.draft(0, actions::authorize(model));
+        let proposal = Command::Propose(self.members.signers[0].sign(draft));
+        let (entrance, headers) = &self.entrance;
+        let mut client = self.servers[*entrance].connect()?;
+        client.send(
+            "POST /v1/statements",
+            headers,
+            &serde_json::to_string(&proposal)?,
+        )?;
+        let reply = client.receive()?;
+        if !reply.contains("\"recorded\"") {
+            return Err(reply.into());
+        }
+        Ok(())
     }
 
     fn enter_at(&mut self, member: usize) -> Outcome {
         let line = "token create bench --scope submit --json";
-        let mut create = command_of(self.build.as_deref(), &self.dir(member), line)?;
+        let mut create = self.command(member, line)?;
         let token: serde_json::Value = serde_json::from_str(&output(&mut create)?)?;
         let secret = token["secret"].as_str().ok_or("no token")?;
         self.entrance = (member, format!("authorization: Bearer {secret}\r\n"));
@@ -158,9 +197,15 @@ impl Group {
     pub fn revoke(&mut self, count: usize) -> Outcome<Vec<Duration>> {
         let mut delays = Vec::new();
         for _ in 0..count {
-            delays.extend(self.send_ballot()?.await_denials()?);
+            self.await_idle()?;
+            delays.extend(self.revoke_at_once()?);
         }
         Ok(delays)
+    }
+
+    /// Revokes one model, however busy the servers are.
+    pub fn revoke_at_once(&mut self) -> Outcome<Vec<Duration>> {
+        self.send_ballot()?.await_denials()
     }
 
     /// Waits until the servers have finished with the last stop. They all share this machine, where confirming one stop
@@ -174,9 +219,8 @@ impl Group {
         })
     }
 
-    /// Sends the next deciding ballot, once the group is idle.
+    /// Sends the next deciding ballot.
     fn send_ballot(&mut self) -> Outcome<Revocation> {
-        self.await_idle()?;
         let (model, ballot) = self.ballots.pop().ok_or("no revocation is left")?;
         let (entrance, headers) = &self.entrance;
         let check = format!("GET /v1/check?kind=model&subject=urn:model:{model}");
