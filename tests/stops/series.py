@@ -159,13 +159,16 @@ def _slow_host(random: Random, plan: Plan) -> Plan:
 
 
 def _unseen_grant(random: Random, plan: Plan) -> Plan:
-    """A laptop proposes the revocation. If its clock is slow, only the ledger can date that after the latest grant."""
+    """A grant passes just before a laptop signs. With a slow clock, only the ledger can date its ballot after that."""
     (slow,) = _slow_host(random, plan).faults
-    faults = [replace(slow, moment="before"), Fault("grant-unseen", HOST)]
+    decides = random.random() < 0.7
+    signers = ("c", "laptop") if decides else ("laptop", "c")
+    moment: Moment = "midway" if decides else "before"
+    faults = [replace(slow, moment=moment), Fault("grant-unseen", HOST, moment)]
     if random.random() < 0.5:
         faults.append(Fault("shift-clock", "laptop", amount=-30))
     machines = (*(each for each in plan.machines if each.name != "laptop"), Machine("laptop", "b", "replica"))
-    return replace(plan, machines=machines, signers=("laptop", "c"), faults=tuple(faults), revokes=True, limit=None)
+    return replace(plan, machines=machines, signers=signers, faults=tuple(faults), revokes=True, limit=None)
 
 
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
