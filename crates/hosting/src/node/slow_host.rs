@@ -1,7 +1,7 @@
 //! Decides when a stop gives up on syncing with a slow host.
 //!
-//! The sync then fails as it does with a hung host, with the same warning and the same fault, because the signer may
-//! have missed a grant.
+//! The sync then fails as it does with a hung host, with the same warning and the same fault, because the host has
+//! signed nothing to show that the replica is current.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use super::submit::BRIEF;
 use super::{Node, SyncPurpose};
 use crate::lock;
+use crate::protocol::links::Peer;
 use crate::transport::allowance::Allowance;
 
 impl Node {
@@ -24,17 +25,21 @@ impl Node {
     /// Gives a slow host no more time than a hung one, if the exchange with the peers has shown that the stop can do
     /// without it.
     pub(super) fn limit_wait_for_host(&self, allowance: &Allowance) {
-        if self.has_reached_other_server() && !self.lacks_reported_entries() {
+        // Without another server, the ballot has to wait for the host in any case.
+        let has_other_way = self.has_answer_from(|peer| !peer.is_followed);
+        // The peers of a slow host are behind too, so only its own answer shows that nothing is missing.
+        let is_current =
+            self.has_answer_from(|peer| peer.is_followed) && !self.lacks_reported_entries();
+        if has_other_way && is_current {
             allowance.limit_to(BRIEF);
         }
     }
 
-    /// Without another server, the ballot has to wait for the host in any case.
-    pub(super) fn has_reached_other_server(&self) -> bool {
+    pub(super) fn has_answer_from(&self, is_meant: impl Fn(&Peer) -> bool) -> bool {
         let answers = lock(&self.peers.answers);
         answers
             .iter()
-            .any(|(peer, answer)| !peer.is_followed && answer.is_ok())
+            .any(|(peer, answer)| is_meant(peer) && answer.is_ok())
     }
 
     /// The missing entries may hold the very grant that is to be stopped. A false report only makes the sync finish.

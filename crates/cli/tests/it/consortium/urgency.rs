@@ -129,6 +129,20 @@ fn a_stop_waits_for_a_slow_host_that_is_the_only_server() {
 }
 
 #[test]
+fn a_stop_waits_for_a_slow_host_that_has_not_said_how_long_its_ledger_is() {
+    let group = four_members();
+    let relay = Relay::start(&group, "c", |routes| {
+        if count(routes, BALLOT) > 0 {
+            return Duration::ZERO;
+        }
+        let is_exchange = routes.last().unwrap().contains("/peers/");
+        Duration::from_secs(if is_exchange { 30 } else { 1 })
+    });
+    group.run("c", STOP).exits(3);
+    assert_eq!(count(&relay.before_ballot(), CHECKPOINT), 1);
+}
+
+#[test]
 fn a_stop_waits_for_a_grant_that_only_a_slow_host_has() {
     let group = four_members();
     group.stop("b");

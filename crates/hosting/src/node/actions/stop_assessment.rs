@@ -205,7 +205,7 @@ impl Node {
 
     /// A replica that has reached no server may have missed a lift or a new grant, so an old stop is no success.
     fn unless_cut_off<'a>(&self, headline: Headline<'a>) -> Headline<'a> {
-        let is_cut_off = self.local().has(Fault::Unreachable) && !self.has_reached_other_server();
+        let is_cut_off = self.local().has(Fault::Unreachable) && !self.has_answer_from(|_| true);
         match headline {
             Headline::AsOfLastSync if is_cut_off => Headline::Unknown,
             other => other,
