@@ -16,7 +16,7 @@ STALE = "stale alarms"
 LOST = "lost processes"
 """Only in the group that follows the advice."""
 
-LEAVE_OUT = "do not replace the"
+LEAVE_OUT = "don't replace that"
 """The one advice that is not a command: to leave `--replaces` out of a scheduled switch."""
 
 QUIET_PERIOD = 8 * DAY

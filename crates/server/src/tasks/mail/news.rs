@@ -88,7 +88,7 @@ impl News<'_> {
         if recipient.gets_everything {
             self.add_findings(&mut letter, sent.is_none());
         }
-        self.add_spare(&mut letter, &spare);
+        self.add_spare(&mut letter, &spare, recipient);
         letter
     }
 
@@ -214,7 +214,7 @@ impl News<'_> {
     }
 
     /// Lists each spare grant once, at the end of a letter. Only its last call starts a letter.
-    fn add_spare(&self, letter: &mut Letter, spare: &[&Notice]) {
+    fn add_spare(&self, letter: &mut Letter, spare: &[&Notice], recipient: Recipient) {
         let key = |notice: &Notice| format!("spare:{}", notice.proposal_id);
         let mut new = Vec::new();
         for notice in spare.iter().filter(|it| it.topic == Topic::Expiring) {
@@ -241,7 +241,10 @@ impl News<'_> {
                     "On {}, {name} loses its approval {extent}. Renew it only if it still runs elsewhere.",
                     moment(notice.at)
                 );
-                let text = escaped(&sentence) + "\n" + &self.link("", &notice.link());
+                let mut text = escaped(&sentence) + "\n" + &self.link("", &notice.link());
+                if recipient.gets_alerts {
+                    text += &format!("althing propose renew {}\n", notice.proposal_id.short());
+                }
                 let headline = "unused versions expire".to_owned();
                 letter.add(rank, Section::OtherVersions.heading(), headline, text);
             }
