@@ -44,6 +44,7 @@ pub const RECORDS_NO_PERSONS: &str = "records.no-persons";
 pub const RESTORE_WAITING: &str = "restore.waiting";
 pub const STATEMENT_FUTURE: &str = "statement.future";
 pub const SUBJECT_AMBIGUOUS: &str = "subject.ambiguous";
+pub const SUBJECT_UNKNOWN: &str = "subject.unknown";
 pub const UPSTREAM_FAILED: &str = "upstream.failed";
 
 /// The start of every code for a ledger that contradicts a signed head.

@@ -190,7 +190,7 @@ impl SubjectName {
             None => format!("if the name is right, write it in full, such as {subject}"),
         };
         NameError {
-            code: "subject.unknown",
+            code: codes::SUBJECT_UNKNOWN,
             message: format!("the ledger has no {what} named {self}: {advice}"),
         }
     }

@@ -20,7 +20,7 @@ use althing::names::NameError;
 use althing::plan::{Intent, Wish};
 use althing::values::label::Prose;
 use althing_hosting::StopRequest;
-use althing_hosting::internal::{Plans, SyncOptions};
+use althing_hosting::internal::{Plans, SyncOptions, codes};
 use althing_views::layout::escaped;
 use althing_views::wording::plan::WordedPlan;
 
@@ -118,7 +118,7 @@ pub fn run(
 
     let plan = planning::agree(&key, &intent, session).map_err(|mut error| {
         error.message = format!("nothing was stopped: {}", error.message);
-        if error.code == "subject.unknown" && session.trouble().is_some() {
+        if error.code == codes::SUBJECT_UNKNOWN && session.trouble().is_some() {
             error.hint = Some(MAY_BE_BEHIND.to_owned());
         }
         error
