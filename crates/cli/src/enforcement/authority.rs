@@ -174,16 +174,15 @@ impl Authority {
             kind, subject, at, ..
         } = decision;
 
-        // If their own grant expired or was revoked, a comparison would suggest that these files had changed.
-        if decision
+        // If their own grant expired or was revoked, that is the reason. A comparison with the versions that were
+        // allowed beside them would suggest that these files had changed.
+        let own_end = decision
             .ended_grant
-            .is_some_and(|ended| ended.replaced_by.is_none())
-        {
-            return FilesDenial {
-                denied: Some(artifact.digest()),
-                ..FilesDenial::default()
-            };
-        }
+            .filter(|ended| ended.replaced_by.is_none());
+        let uncompared = FilesDenial {
+            denied: Some(artifact.digest()),
+            ..FilesDenial::default()
+        };
 
         match self {
             Self::Local { node, .. } => {
@@ -193,8 +192,16 @@ impl Authority {
                 };
                 let approved =
                     ApprovedFiles::instead_of(authorizer.state(), *kind, subject, context, *at);
+                let grants = approved
+                    .iter()
+                    .filter_map(|it| authorizer.state().grants.get(it.grant));
+                let last_approval = grants.map(|grant| grant.granted_at).max();
+                if own_end.is_some_and(|ended| last_approval < Some(ended.at)) {
+                    return uncompared;
+                }
                 FilesDenial::of(artifact, &approved)
             }
+            Self::Remote(_) if own_end.is_some() => uncompared,
             Self::Remote(server) => FilesDenial::from_server(artifact, server, &decision.query),
         }
     }
