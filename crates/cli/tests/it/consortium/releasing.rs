@@ -251,8 +251,9 @@ fn ten_releases_fail_no_request_and_leave_three_versions() {
     let faulty = team.release(8);
     let mut leftover = team.deploy(7).unwrap();
     let status = team.group.ok("host", "status").stdout;
+    let digest = team.group.ok("ci", "artifact ../v8").stdout;
     assert!(
-        status.says(&format!("under grant {faulty}, with environment=prod")),
+        status.says(&format!("with environment=prod, files {digest:.8}")),
         "{status}"
     );
     team.revoke(&faulty);
