@@ -129,7 +129,8 @@ pub fn run(
         && session.confirms()
         && plan.plan.steps.iter().any(|step| step.draft.is_some())
     {
-        output.say("Sending your vote to the other members first, and then to the host.\n");
+        output
+            .say("Sending your vote. A slow host delays the result, but not the other servers.\n");
     }
     let committed = session.commit(&mut key, &plan.plan);
     let signed = SignedStop {
