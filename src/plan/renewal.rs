@@ -260,6 +260,13 @@ pub fn last_renewal(state: &State, id: GrantId) -> GrantId {
     renewals.last().unwrap_or(id)
 }
 
+/// The renewal that now stands in place of a grant, if there is one.
+#[must_use]
+pub fn standing_renewal(state: &State, id: GrantId) -> Option<GrantId> {
+    let last = last_renewal(state, id);
+    (last != id && state.grants.stands(last)).then_some(last)
+}
+
 /// Whether half of a grant's term has passed.
 #[must_use]
 pub fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {

@@ -6,7 +6,7 @@ use crate::guards::{Hazard, keep_rejection, match_urn};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
-use crate::plan::renewal::last_renewal;
+use crate::plan::renewal::standing_renewal;
 use crate::plan::wider::is_disowned;
 use crate::plan::{Consequences, Future, PlanStep, Prospect, StatementDraft, crossing, past_of};
 use crate::rules::action::{Action, FreezeTarget, Matter};
@@ -361,10 +361,9 @@ fn refuse_renewed_grant(state: &State, action: &Action) -> Result<(), Hazard> {
     let Some(id) = action.revokes().and_then(|(_, terms)| terms.grant_id) else {
         return Ok(());
     };
-    let current = last_renewal(state, id);
-    if current == id || !state.grants.stands(current) {
+    let Some(current) = standing_renewal(state, id) else {
         return Ok(());
-    }
+    };
 
     let message = format!(
         "this would stop nothing, because {} has been renewed as {}",

@@ -13,7 +13,7 @@ use crate::exit::ExitReason;
 use crate::resolve;
 use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::renewal::{Renewal, RenewalError, hides_file_names, last_renewal};
+use althing::plan::renewal::{Renewal, RenewalError, hides_file_names, standing_renewal};
 use althing::plan::request::{GrantRequest, RequestedAction};
 use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
@@ -196,10 +196,7 @@ fn explain(error: RenewalError, renewal: &Renewal, state: &State) -> CliError {
     match error {
         RenewalError::Scope(error) => CliError::usage("proposal.scope", error.to_string()),
         RenewalError::NoGrant => {
-            let current = renewal
-                .grant
-                .map(|id| last_renewal(state, id))
-                .filter(|id| Some(*id) != renewal.grant && state.grants.stands(*id));
+            let current = renewal.grant.and_then(|id| standing_renewal(state, id));
             let hint = match current {
                 Some(id) => format!(
                     "it has been renewed; to renew it again: althing propose renew {}",
