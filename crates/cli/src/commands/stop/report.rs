@@ -58,15 +58,10 @@ impl SignedStop<'_> {
         // An incomplete vote has gone far enough once the ledger has it.
         let should_repeat = !will_wait && (outcome.stopped || self.is_unrecorded());
         if should_repeat && let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {
-            let argument = match &outcome.subject {
-                FreezeTarget::Everything => "NAME".to_owned(),
-                FreezeTarget::Subject(subject) => match &state {
-                    Some(state) => layout::argument(state, subject),
-                    None => layout::shell_word(subject.as_str()),
-                },
-            };
-            text.warning(format!("It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block {argument}`.",
-                escaped(&members)
+            text.warning(format!(
+                "It may not have reached {} yet. Repeat this command until it has, or ask them to run `{}`.",
+                escaped(&members),
+                block_command(&outcome.subject, state.as_ref())
             ));
         }
         self.output.report(&StopReport {
@@ -82,17 +77,12 @@ impl SignedStop<'_> {
 
     /// Whether the subject is stopped, and what to do next.
     fn result(&self, outcome: &StopSummary, state: Option<&State>, may_run: bool) -> Text {
-        let (name, argument) = match (&outcome.subject, state) {
-            (FreezeTarget::Everything, _) => ("Everything".to_owned(), layout::shell_word("*")),
-            (FreezeTarget::Subject(subject), Some(state)) => (
-                layout::name(state, subject),
-                layout::argument(state, subject),
-            ),
-            (FreezeTarget::Subject(subject), None) => (
-                layout::bare_name(subject),
-                layout::shell_word(subject.as_str()),
-            ),
+        let name = match (&outcome.subject, state) {
+            (FreezeTarget::Everything, _) => "Everything".to_owned(),
+            (FreezeTarget::Subject(subject), Some(state)) => layout::name(state, subject),
+            (FreezeTarget::Subject(subject), None) => layout::bare_name(subject),
         };
+        let argument = argument(&outcome.subject, state);
         let revoke = format!("althing stop {argument} --revoke --reason TEXT");
         let sentence = bold(&escaped(&outcome.sentence));
         let frozen_until = outcome.frozen_until.map(layout::time);
@@ -135,17 +125,16 @@ impl SignedStop<'_> {
             }
             text.append(self.offers.commands().unwrap_or_default());
 
-            let (what, argument) = match outcome.subject {
-                FreezeTarget::Everything => ("a model", "NAME"),
-                FreezeTarget::Subject(_) => ("it", argument.as_str()),
+            let what = match outcome.subject {
+                FreezeTarget::Everything => "a model",
+                FreezeTarget::Subject(_) => "it",
             };
+            let block = block_command(&outcome.subject, state);
             if may_run && has_known_users(self.session.ledger_dir()) {
-                text.line(format!(
-                    "To stop {what} on this installation now: althing block {argument}"
-                ));
+                text.line(format!("To stop {what} on this installation now: {block}"));
             } else if may_run {
                 text.line(format!(
-                    "To stop {what} now, run this where it is served: althing block {argument}"
+                    "To stop {what} now, run this where it is served: {block}"
                 ));
             }
         }
@@ -153,19 +142,34 @@ impl SignedStop<'_> {
     }
 }
 
+/// The target as `althing stop` takes it. Without the state, only the full name is certain to be unambiguous.
+fn argument(target: &FreezeTarget, state: Option<&State>) -> String {
+    match (target, state) {
+        (FreezeTarget::Everything, _) => layout::shell_word("*"),
+        (FreezeTarget::Subject(subject), Some(state)) => layout::argument(state, subject),
+        (FreezeTarget::Subject(subject), None) => layout::shell_word(subject.as_str()),
+    }
+}
+
+/// The command that stops the target on one machine. It takes only one name at a time.
+fn block_command(target: &FreezeTarget, state: Option<&State>) -> String {
+    match target {
+        FreezeTarget::Everything => "althing block NAME".to_owned(),
+        FreezeTarget::Subject(_) => format!("althing block {}", argument(target, state)),
+    }
+}
+
 /// The warning for a stop that is not in the database yet. Machines that use the database hear of such a stop from
 /// their peers only if they have a machine key.
 fn not_in_database(target: &FreezeTarget) -> String {
-    let (what, argument) = match target {
-        FreezeTarget::Everything => ("their models".to_owned(), "NAME".to_owned()),
-        FreezeTarget::Subject(subject) => (
-            layout::bare_name(subject),
-            layout::shell_word(subject.as_str()),
-        ),
+    let what = match target {
+        FreezeTarget::Everything => "their models".to_owned(),
+        FreezeTarget::Subject(subject) => layout::bare_name(subject),
     };
+    let block = block_command(target, None);
     format!(
         "the database does not have this stop yet, so its machines without a machine key keep running {what}. Run \
-         `althing block {argument}` on each of them, and repeat this command until the stop is in the ledger."
+         `{block}` on each of them, and repeat this command until the stop is in the ledger."
     )
 }
 
