@@ -57,6 +57,8 @@ pub(super) struct Peers {
     pub(super) open_polls: OpenPolls,
     pub(super) arrivals: Arrivals,
     has_received: AtomicBool,
+    /// Held while a command in a hurry stores a reply.
+    unpacking: Mutex<()>,
     /// True if an exchange of [enrolments](ExchangeMode::Enrolments) has left other confirmations for later.
     pub(super) has_postponed: AtomicBool,
     /// True if the last sync found the followed server waiting after a restore.
@@ -423,7 +425,10 @@ impl Node {
                 let served = reply.visitors.iter().copied().chain([peer.member]);
                 self.deny_first(&reply.stops, &reply.complete, &served.collect());
             }
+            // Every peer sends the same missed stops. Side by side, each thread would verify and store them all.
+            let turn = (mode == ExchangeMode::Enrolments).then(|| lock(&self.peers.unpacking));
             self.unpack(&reply);
+            drop(turn);
             self.peers
                 .most_entries
                 .fetch_max(reply.summary.entries, SeqCst);
