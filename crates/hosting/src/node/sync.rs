@@ -161,7 +161,9 @@ impl Node {
             }
         });
 
-        let has_more_to_send = self.peers.take_received() && synced.is_ok();
+        // Most statements that peers supply to a replica that was behind are in the entries that it has just fetched.
+        let has_more_to_send =
+            self.peers.take_received() && synced.is_ok() && self.has_unrecorded_stops();
         // A restored replica needs two host signatures with different dates. Wait for the second, so that the user need
         // not run the command twice.
         let awaits_signature = !options.is_brief && self.awaits_only_signature(&synced);
@@ -212,6 +214,13 @@ impl Node {
             allowance,
             ..self.settings.within(BRIEF / servers)
         })
+    }
+
+    fn has_unrecorded_stops(&self) -> bool {
+        let Ok(view) = self.ledger.view() else {
+            return true;
+        };
+        !self.shared_stops(&view).ids.is_empty()
     }
 
     /// Returns whether a restored replica has synced, and has every entry that it has seen.

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::SeqCst;
 
-use althing::Checkpoint;
 use althing::side_files::{CHECKPOINT, CONFIRMATIONS};
 use althing::storage::files;
 use althing::testing::actions::{authorize, freeze, revoke};
+use althing::{Checkpoint, ProposalStatus};
 use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
 use serde_json::Value;
 
-use crate::stops::stop;
+use crate::stops::{statuses, stop};
 use crate::world::World;
 
 /// A group of three whose host is down, and whose replicas have `count` complete stops.
@@ -98,6 +98,26 @@ fn a_command_in_a_hurry_gets_the_enrolments_and_nothing_else_in_one_request() {
         // One for each announced server, of which the member's own is down.
         assert_eq!(world.wiretap.lock().unwrap().take().unwrap().len(), 3);
     }
+}
+
+#[test]
+fn a_command_brings_the_host_the_stop_that_a_peer_has_just_supplied() {
+    let world = World::new(3);
+    world.settle();
+    world.stop(0);
+    world.stop(2);
+    add_stops(&world, 0..1);
+    world.start(0);
+    world.wait(10);
+    assert!(statuses(&world, 0, &freeze("0", 3)).is_empty());
+
+    world
+        .cli(2, |node| Replication::of(node).sync_with(SyncOptions::STOP))
+        .unwrap();
+    assert_eq!(
+        statuses(&world, 0, &freeze("0", 3)),
+        [ProposalStatus::Passed]
+    );
 }
 
 #[test]
