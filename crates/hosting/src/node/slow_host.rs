@@ -22,16 +22,17 @@ impl Node {
         Some(Arc::new(Allowance::unlimited(self.followed_url()?)))
     }
 
-    /// Gives a slow host no more time than a hung one, if the exchange with the peers has shown that the stop can do
-    /// without it.
+    /// Gives a slow host no more time than a hung one, as far as the exchange with the peers has shown that the stop
+    /// can do without it.
     pub(super) fn limit_wait_for_host(&self, allowance: &Allowance) {
         // Without another server, the ballot has to wait for the host in any case.
-        let has_other_way = self.has_answer_from(|peer| !peer.is_followed);
-        // The peers of a slow host are behind too, so only its own answer shows that nothing is missing.
-        let is_current =
-            self.has_answer_from(|peer| peer.is_followed) && !self.lacks_reported_entries();
-        if has_other_way && is_current {
+        if self.has_answer_from(|peer| !peer.is_followed) {
             allowance.limit_to(BRIEF);
+        }
+        // The peers of a slow host are behind too, so only its own answer shows that nothing is missing. Without that
+        // answer, the sync goes on until it has fetched all entries.
+        if self.has_answer_from(|peer| peer.is_followed) && !self.lacks_reported_entries() {
+            allowance.note_all_entries();
         }
     }
 
@@ -42,7 +43,7 @@ impl Node {
             .any(|(peer, answer)| is_meant(peer) && answer.is_ok())
     }
 
-    /// The missing entries may hold the very grant that is to be stopped. A false report only makes the sync finish.
+    /// A false report only makes the sync ask the host for entries.
     fn lacks_reported_entries(&self) -> bool {
         let reported = self.peers.most_entries.load(SeqCst);
         !self

@@ -1,6 +1,7 @@
 //! A limit on the total time that a series of requests waits for one server. Timeouts don't give that, because a slow
 //! server meets each of them.
 
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
@@ -13,6 +14,8 @@ pub(crate) struct Allowance {
     pub(crate) url: String,
     spent: Mutex<Duration>,
     limit: OnceLock<Duration>,
+    /// The limit applies only once this is true, because a missing entry may be the very grant that is to be stopped.
+    has_all_entries: AtomicBool,
 }
 
 impl Allowance {
@@ -21,6 +24,7 @@ impl Allowance {
             url,
             spent: Mutex::default(),
             limit: OnceLock::new(),
+            has_all_entries: AtomicBool::new(false),
         }
     }
 
@@ -29,12 +33,20 @@ impl Allowance {
         self.limit.get_or_init(|| limit);
     }
 
+    /// Notes that the server has no entry that the replica lacks.
+    pub(crate) fn note_all_entries(&self) {
+        self.has_all_entries.store(true, SeqCst);
+    }
+
     pub(super) fn spend(&self, waited: Duration) {
         *lock(&self.spent) += waited;
     }
 
     /// Fails as a timeout does if no time is left for another request.
     pub(super) fn check(&self) -> Result<(), HostError> {
+        if !self.has_all_entries.load(SeqCst) {
+            return Ok(());
+        }
         match self.limit.get() {
             Some(limit) if *lock(&self.spent) >= *limit => Err(HostError::Unreachable {
                 url: self.url.clone(),

@@ -451,7 +451,15 @@ impl HostConnection for HttpHost {
                     _ => Err(error),
                 }
             }
-            lines => lines,
+            Ok(lines) => {
+                if let Some(allowance) = &self.allowance
+                    && lines.is_empty()
+                {
+                    allowance.note_all_entries();
+                }
+                Ok(lines)
+            }
+            Err(error) => Err(error),
         }
     }
 

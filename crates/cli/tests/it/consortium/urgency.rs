@@ -8,6 +8,7 @@ use std::time::Duration;
 use althing::Checkpoint;
 use althing::side_files::CONFIRMATIONS;
 use althing::storage::files;
+use serde_json::Value;
 
 use super::Year;
 use super::following::{group, redirect};
@@ -21,6 +22,7 @@ const LAPTOP: &str = "--ledger laptop --state laptop-state";
 
 const BALLOT: &str = "POST /v1/statements";
 const CHECKPOINT: &str = "GET /v1/checkpoint";
+const ENTRIES: &str = "GET /v1/entries";
 const LOGIN: &str = "POST /v1/session";
 const RECORD: &str = "POST /v1/state-records";
 
@@ -90,17 +92,27 @@ fn a_stop_is_signed_after_four_requests_with_one_login() {
     let relay = Relay::start(&group, "c", |_| Duration::ZERO);
     group.run("c", STOP).exits(3);
 
-    let entries = "GET /v1/entries";
-    assert_eq!(relay.before_ballot(), [entries, LOGIN, entries, CHECKPOINT]);
+    assert_eq!(relay.before_ballot(), [ENTRIES, LOGIN, ENTRIES, CHECKPOINT]);
 }
 
 #[test]
-fn a_signer_that_has_missed_the_proposal_logs_in_once_too() {
+fn a_signer_that_has_missed_the_proposal_logs_in_and_syncs_once_too() {
     let group = four_members();
     group.run("b", STOP).exits(3);
-    let relay = Relay::start(&group, "c", |_| Duration::ZERO);
+    // The peers' statements thus arrive before the entries that record them.
+    let relay = Relay::start(&group, "c", |routes| {
+        Duration::from_millis(if routes.last().unwrap() == LOGIN {
+            500
+        } else {
+            0
+        })
+    });
     group.ok("c", STOP);
-    assert_eq!(count(&relay.before_ballot(), LOGIN), 1);
+
+    let routes = relay.before_ballot();
+    assert_eq!(count(&routes, LOGIN), 1);
+    // One is refused, one brings the proposal, and one finds no more.
+    assert!(count(&routes, ENTRIES) <= 3, "{routes:?}");
 }
 
 #[test]
@@ -129,7 +141,7 @@ fn a_stop_waits_for_a_slow_host_that_is_the_only_server() {
 }
 
 #[test]
-fn a_stop_waits_for_a_slow_host_that_has_not_said_how_long_its_ledger_is() {
+fn a_stop_waits_for_the_entries_of_a_slow_host_that_has_not_said_how_long_its_ledger_is() {
     let group = four_members();
     let relay = Relay::start(&group, "c", |routes| {
         if count(routes, BALLOT) > 0 {
@@ -139,7 +151,7 @@ fn a_stop_waits_for_a_slow_host_that_has_not_said_how_long_its_ledger_is() {
         Duration::from_secs(if is_exchange { 30 } else { 1 })
     });
     group.run("c", STOP).exits(3);
-    assert_eq!(count(&relay.before_ballot(), CHECKPOINT), 1);
+    assert_eq!(relay.before_ballot(), [ENTRIES, LOGIN, ENTRIES]);
 }
 
 #[test]
@@ -160,12 +172,13 @@ fn a_stop_waits_for_a_grant_that_only_a_slow_host_has() {
     redirect(&group, "b", &down);
     group.serve_with("b", &format!("--url {}", group.url("b")));
 
-    let relay = Relay::slow(&group, "c");
+    Relay::slow(&group, "c");
     let stop = group
-        .run("c", "stop urn:m:new --revoke --reason Incident")
+        .run("c", "stop urn:m:new --revoke --reason Incident --json")
         .exits(3);
-    assert_ne!(count(&relay.before_ballot(), CHECKPOINT), 0);
-    assert!(!stop.stderr.says("using the local replica"), "{stop:#?}");
+    let stop: Value = serde_json::from_str(&stop.stdout).unwrap();
+    let ended = &stop["plan"]["steps"][0]["consequences"]["changes"][0];
+    assert_eq!(ended["grant"], proposed["proposal_id"]);
 }
 
 #[test]
