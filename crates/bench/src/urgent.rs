@@ -71,7 +71,7 @@ impl Scene {
     }
 
     /// The milliseconds from the start of the command until a model at a peer gets SIGTERM.
-    fn time_to_sigterm(&mut self, fault: impl Fn(&Self) -> Outcome) -> Outcome<f64> {
+    fn time_to_sigterm(&mut self, fault: impl Fn(&mut Self) -> Outcome) -> Outcome<f64> {
         let model = self.group.take_model()?;
         let mut wrapper = wrap(self.group.command(PEER, "run")?, &model)?;
         self.group.await_idle()?;
@@ -99,10 +99,11 @@ fn from_enter() -> Outcome {
         "ms from Enter to SIGTERM at a peer",
         "the same with a hung host",
         "the same with 1.2 s for each of the host's replies",
+        "the same for a laptop that lacks an entry",
         "requests in a row before the ballot",
         "logins among them",
     ];
-    let round = |scene: &mut Scene, _| {
+    let round = |scene: &mut Scene, number: usize| {
         let healthy = scene.time_to_sigterm(|_| Ok(()))?;
         let all = scene.link.take_requests().into_iter();
         let before = all.take_while(|request| !request.contains("/v1/statements"));
@@ -117,10 +118,17 @@ fn from_enter() -> Outcome {
             scene.link.set_delay(SLOW_REPLY_MILLIS);
             Ok(())
         })?;
+        let behind = scene.time_to_sigterm(|scene| {
+            scene.group.propose(&format!("new-{number}"))?;
+            scene.group.await_idle()?;
+            scene.link.set_delay(SLOW_REPLY_MILLIS);
+            Ok(())
+        })?;
         Ok([
             healthy,
             hung,
             slow,
+            behind,
             requests.len() as f64,
             logins.count() as f64,
         ])
@@ -128,14 +136,14 @@ fn from_enter() -> Outcome {
     report(
         rows,
         ROUNDS,
-        |build| Scene::start(build, 5, 3 * ROUNDS),
+        |build| Scene::start(build, 5, 4 * ROUNDS),
         round,
     )
 }
 
 fn old_confirmations() -> Outcome {
     let rows = [
-        "fsyncs before the ballot, after 20 missed stops among 10 members",
+        "fsyncs before the ballot, after 20 missed stops among 10 members, with a slow host",
         "those for confirmations",
     ];
     let round = |scene: &mut Scene, _| {
@@ -147,6 +155,8 @@ fn old_confirmations() -> Outcome {
             .await_confirmations(scene.group.servers.len() * (1 + MISSED_STOPS))?;
         scene.group.await_idle()?;
 
+        // This is the worst case, in which the peers' statements always arrive before the host's entries.
+        scene.link.set_delay(SLOW_REPLY_MILLIS);
         let model = scene.group.take_model()?;
         let stop = scene.stop(&model)?;
         let log = scene.group.dir(scene.laptop).join("fsyncs");
