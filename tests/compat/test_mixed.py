@@ -390,7 +390,9 @@ except althing.Unreachable as error:
 @pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no inventory")
 def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp_path):
     home = restore(RELEASED.name, "host", tmp_path / "host")
-    old, new = (Machine(program, home, clock_at(RESUMED)) for program in (OLD, CURRENT))
+    # Two calls could round to different seconds, and the later program would then not see the last proposal yet.
+    clock = clock_at(RESUMED)
+    old, new = (Machine(program, home, clock) for program in (OLD, CURRENT))
     # The frozen ledgers state no facts, so the release adds some, and then changes them.
     for purpose in "Warning", "Triage":
         (home / "systems.csv").write_text(f"name,owner,purpose,risk\nSepsis,Ward,{purpose},high\n")
