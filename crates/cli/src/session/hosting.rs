@@ -104,7 +104,7 @@ impl From<CopyError> for CliError {
                 refused
             }
             CopyError::Host(HostError::Unreachable { .. }) => Self::new(exit, code, text).hint(
-                "the local replica can still be read; if the host stays down, a member can start a failover with `althing host stand`",
+                "try again; the local replica can still be read. If the host stays down, a member can start a failover with `althing host stand`",
             ),
             CopyError::Kept(cause) if cause.code().starts_with(codes::CLUSTER_PREFIX) => Self::new(exit, code, text)
                 .hint("the node sends it by itself; `althing status` shows whether it is in the ledger"),

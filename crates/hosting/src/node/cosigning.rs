@@ -95,6 +95,11 @@ impl Node {
     /// Every member cosigns the record at once, so the host is slowest just when a replica fetches it. After a timeout
     /// only the sync is repeated, because another record would make them all sign again.
     fn record_state(&self) -> Result<Duration, NodeError> {
+        if self.has_host_timed_out() {
+            // If this fails too, the attempt below reports it.
+            threads::retry(TIMEOUT, POLL, || self.sync().ok());
+        }
+
         let before = self.ledger.view()?.head;
         let was_following = self.role() == Role::Replica && !self.local().has(Fault::Unreachable);
         let Err(error) = self.submit(&[Command::RecordState]) else {
@@ -115,6 +120,14 @@ impl Node {
         });
         fetched.ok_or(error)?;
         Ok(TIMEOUT.saturating_sub(started.elapsed()))
+    }
+
+    /// Returns whether this command's sync has just timed out. Unlike a refused connection, that may be one slow reply.
+    fn has_host_timed_out(&self) -> bool {
+        let (Some(breaker), Some(url)) = (self.breaker(), self.followed_url()) else {
+            return false;
+        };
+        breaker.has_timed_out(&url, Instant::now())
     }
 
     fn ends_with_record(&self, view: &LedgerView) -> bool {

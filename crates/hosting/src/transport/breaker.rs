@@ -68,6 +68,10 @@ impl Breaker {
         }
     }
 
+    pub(crate) fn has_timed_out(&self, url: &str, now: Instant) -> bool {
+        self.requests.has_replied(url, now) == Some(false)
+    }
+
     /// Notes a reply or a timeout.
     pub(crate) fn note(&self, url: &str, has_replied: bool, at: Instant) {
         self.requests.note(url, has_replied, at);

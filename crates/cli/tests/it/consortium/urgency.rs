@@ -216,21 +216,25 @@ fn a_laptop_that_has_only_checked_does_not_confirm_for_its_members_other_machine
 
 #[test]
 fn a_receipt_survives_one_slow_reply_without_a_second_record() {
-    let group = four_members();
-    let grant = group.decide("authorize-model urn:m:new", &["a", "b", "c"]);
-    let mut has_hung = false;
-    let relay = Relay::start(&group, "c", move |routes| {
-        if has_hung || count(routes, RECORD) == 0 || routes.last().unwrap() != CHECKPOINT {
-            return Duration::ZERO;
-        }
-        has_hung = true;
-        Duration::from_secs(30)
-    });
+    for is_after_record in [false, true] {
+        let group = four_members();
+        let grant = group.decide("authorize-model urn:m:new", &["a", "b", "c"]);
+        let mut has_hung = false;
+        let relay = Relay::start(&group, "c", move |routes| {
+            let is_due = !is_after_record || count(routes, RECORD) > 0;
+            if has_hung || !is_due || routes.last().unwrap() != CHECKPOINT {
+                // Longer than a command waits for a host that has just timed out.
+                return Duration::from_millis(200);
+            }
+            has_hung = true;
+            Duration::from_secs(30)
+        });
 
-    group.ok("c", &format!("receipt create {grant}"));
-    let routes = relay.0.lock().unwrap();
-    // The route is asked twice, because the first request finds that it needs a login.
-    assert_eq!(count(&routes, RECORD), 2, "{routes:?}");
+        group.ok("c", &format!("receipt create {grant}"));
+        let routes = relay.0.lock().unwrap();
+        // A first request that is refused for lack of a login records nothing.
+        assert!(count(&routes, RECORD) <= 2, "{routes:?}");
+    }
 }
 
 #[test]
