@@ -171,6 +171,11 @@ def _unseen_grant(random: Random, plan: Plan) -> Plan:
     return replace(plan, machines=machines, signers=signers, faults=tuple(faults), revokes=True, limit=None)
 
 
+def _own_words_with_slow_host(random: Random, plan: Plan) -> Plan:
+    """A ballot that decides nothing does not wait for the host, and the offers still have to add up."""
+    return replace(_own_words(random, plan), faults=_slow_host(random, plan).faults)
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -206,6 +211,7 @@ SERIES: list[list[tuple[str, Theme]]] = [
         for deployment in ("servers", "serverless", "clients", "host-database")
         for theme in (_unseen_grant, _slow_host)
     ],
+    [(deployment, _own_words_with_slow_host) for deployment in ("servers", "serverless", "host-database")],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
 

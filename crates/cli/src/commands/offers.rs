@@ -10,7 +10,7 @@ use althing::plan::{Caution, Plan, Wish};
 use althing::values::label::Prose;
 use althing::{Action, NodeId, ProposalId, State};
 use althing_app::invitations::Invitations;
-use althing_hosting::internal::Plans;
+use althing_hosting::internal::{Plans, SyncOptions};
 use althing_hosting::{OtherStop, StopState};
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::terminal::{self, Needs};
@@ -109,7 +109,7 @@ impl<'a> Offers<'a> {
         }
 
         // The group may have decided while the member was reading.
-        Plans::of(node).look_again();
+        Plans::of(node).look_again(SyncOptions::STOP);
         if self
             .open()?
             .iter()

@@ -278,7 +278,6 @@ impl CliSession {
         self.warn_unpinned(Replication::of(node).pin_unsynced().err());
         let committed = committed?;
 
-        EnforcementPoints::of(node).fetch_postponed_confirmations();
         if let Err(error) = EnforcementPoints::of(node).confirm_if_decided(&committed.proposals) {
             self.warn(&escaped(&format!("the stop was not confirmed: {error}")));
         }

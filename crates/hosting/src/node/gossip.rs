@@ -24,6 +24,7 @@ use crate::protocol::situation::Situation;
 use crate::protocol::statements::proposal_of;
 use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
+use crate::transport::allowance::Allowance;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
 use althing::ledger::LedgerView;
@@ -61,6 +62,8 @@ pub(super) struct Peers {
     unpacking: Mutex<()>,
     /// True if an exchange of [enrolments](ExchangeMode::Enrolments) has left other confirmations for later.
     pub(super) has_postponed: AtomicBool,
+    /// How long the last sync has waited for the followed server, if that sync was for a stop.
+    pub(super) last_allowance: Mutex<Option<Arc<Allowance>>>,
     /// True if the last sync found the followed server waiting after a restore.
     pub(super) is_host_waiting: AtomicBool,
     /// The head, the tag of the pending stops and the period at the follower's last step.

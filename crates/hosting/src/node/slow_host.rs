@@ -1,4 +1,4 @@
-//! Decides when a stop gives up on syncing with a slow host.
+//! Decides when a stop gives up on a slow host.
 //!
 //! The sync then fails as it does with a hung host, with the same warning and the same fault, because the host has
 //! signed nothing to show that the replica is current.
@@ -10,16 +10,29 @@ use super::submit::BRIEF;
 use super::{Node, SyncPurpose};
 use crate::lock;
 use crate::protocol::links::Peer;
+use crate::protocol::stops::StopState;
 use crate::transport::allowance::Allowance;
+use crate::transport::connection::HostError;
+use althing::Command;
 
 impl Node {
     /// Starts to count the wait for the followed server, if a stop is waiting. A check does not give up on a host that
     /// answers, which may be the only server that knows of a revocation.
     pub(super) fn allowance_for(&self, purpose: SyncPurpose) -> Option<Arc<Allowance>> {
-        if purpose != SyncPurpose::Stop {
-            return None;
-        }
-        Some(Arc::new(Allowance::unlimited(self.followed_url()?)))
+        let allowance = match purpose {
+            SyncPurpose::Stop => self.followed_url().map(Allowance::unlimited).map(Arc::new),
+            SyncPurpose::General | SyncPurpose::Check => None,
+        };
+        lock(&self.peers.last_allowance).clone_from(&allowance);
+        allowance
+    }
+
+    /// The reason to leave `commands` to the exchange with the peers, the host among them. A stop that still lacks
+    /// approvals must not wait for a slow host, because its signer may be about to decide another member's stop.
+    pub(super) fn reason_not_to_forward(&self, commands: &[Command]) -> Option<HostError> {
+        let too_slow = lock(&self.peers.last_allowance).as_ref()?.check().err()?;
+        let stop = self.stop_progress_of(commands)?;
+        (stop.state == StopState::Collecting).then_some(too_slow)
     }
 
     /// Gives a slow host no more time than a hung one, as far as the exchange with the peers has shown that the stop
@@ -43,8 +56,8 @@ impl Node {
             .any(|(peer, answer)| is_meant(peer) && answer.is_ok())
     }
 
-    /// A false report only makes the sync ask the host for entries.
-    fn lacks_reported_entries(&self) -> bool {
+    /// Reports are not verified, so use this only to be more careful.
+    pub(super) fn lacks_reported_entries(&self) -> bool {
         let reported = self.peers.most_entries.load(SeqCst);
         !self
             .ledger

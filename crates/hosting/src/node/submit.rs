@@ -338,6 +338,13 @@ impl Node {
             .into());
         }
 
+        if let Some(reason) = self.reason_not_to_forward(commands) {
+            let error = self.keep_stops(commands, CopyError::Host(reason).into())?;
+            if error.is_kept() {
+                return Err(error);
+            }
+        }
+
         let is_down = self.local().has(Fault::Unreachable);
         let outcomes = self.with(&mut lock(&self.sender), |replica| {
             let host = match (place::followed_host(self.dir())?, &replica.copy.view) {

@@ -43,14 +43,14 @@ impl Allowance {
     }
 
     /// Fails as a timeout does if no time is left for another request.
-    pub(super) fn check(&self) -> Result<(), HostError> {
+    pub(crate) fn check(&self) -> Result<(), HostError> {
         if !self.has_all_entries.load(SeqCst) {
             return Ok(());
         }
         match self.limit.get() {
             Some(limit) if *lock(&self.spent) >= *limit => Err(HostError::Unreachable {
                 url: self.url.clone(),
-                problem: "it responds too slowly".to_owned(),
+                problem: "it is slow, and a stop does not wait for it".to_owned(),
             }),
             _ => Ok(()),
         }

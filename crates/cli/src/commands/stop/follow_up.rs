@@ -67,6 +67,8 @@ impl SignedStop<'_> {
         if let Some(outcome) = &outcome {
             self.report(outcome, false);
         }
+        // Only now, because an offer may have needed another ballot.
+        EnforcementPoints::of(node).fetch_postponed_confirmations();
         Ok(outcome.is_some_and(|outcome| outcome.stopped))
     }
 

@@ -143,6 +143,8 @@ fn a_stop_waits_for_a_slow_host_that_is_the_only_server() {
 #[test]
 fn a_stop_waits_for_the_entries_of_a_slow_host_that_has_not_said_how_long_its_ledger_is() {
     let group = four_members();
+    group.run("b", STOP).exits(3);
+    group.ok("c", "status");
     let relay = Relay::start(&group, "c", |routes| {
         if count(routes, BALLOT) > 0 {
             return Duration::ZERO;
@@ -150,8 +152,24 @@ fn a_stop_waits_for_the_entries_of_a_slow_host_that_has_not_said_how_long_its_le
         let is_exchange = routes.last().unwrap().contains("/peers/");
         Duration::from_secs(if is_exchange { 30 } else { 1 })
     });
-    group.run("c", STOP).exits(3);
+    group.ok("c", STOP);
     assert_eq!(relay.before_ballot(), [ENTRIES, LOGIN, ENTRIES]);
+}
+
+#[test]
+fn an_incomplete_stop_leaves_a_slow_host_to_the_exchange_so_that_an_offer_need_not_wait() {
+    let group = four_members();
+    let relay = Relay::slow(&group, "c");
+    group.run("c", STOP).exits(3);
+    assert_eq!(count(&relay.0.lock().unwrap(), BALLOT), 0);
+
+    eventually(|| {
+        group
+            .ok("a", "log --json")
+            .stdout
+            .contains("emergency-freeze")
+    });
+    group.ok("d", STOP);
 }
 
 #[test]

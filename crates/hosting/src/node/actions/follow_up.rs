@@ -78,10 +78,10 @@ impl Plans<'_> {
         self.with_stops(|stops, _| stops.unrecorded_by(member))
     }
 
-    /// Briefly fetches what has been signed meanwhile. A stop can't wait, so a failure leaves what is known here.
-    pub fn look_again(self) {
+    /// Fetches what has been signed meanwhile. A stop can't wait, so a failure leaves what is known here.
+    pub fn look_again(self, options: SyncOptions) {
         self.node.catch_up_with_database();
-        let _ = self.node.sync_with(SyncOptions::BRIEF_WITH_EVERYONE);
+        let _ = self.node.sync_with(options);
     }
 
     /// Tries once more to get the member's stops into the ledger, and approves any twins that have turned up. It signs
@@ -92,7 +92,8 @@ impl Plans<'_> {
     pub fn pursue_stops(self, key: &mut JournaledKey) -> Result<bool, NodeError> {
         let node = self.node;
         let member = self.member_of(key)?;
-        self.look_again();
+        // The sync delivers the ballots, so it must not give up on a slow host.
+        self.look_again(SyncOptions::BRIEF_WITH_EVERYONE);
 
         // This comes before the twins, because only a ledger that has the member's votes has all earlier ones too.
         let unrecorded = self.unrecorded_stops(member)?;
