@@ -2,6 +2,7 @@
 
 mod confirming;
 mod cursors;
+mod cut_off;
 mod following;
 mod hearing;
 mod machine_list;

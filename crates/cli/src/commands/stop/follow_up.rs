@@ -75,15 +75,15 @@ impl SignedStop<'_> {
     /// How far the member's own stop has come or, if an accepted offer has done as much, that one.
     fn outcome(&mut self) -> Result<Option<StopSummary>, CliError> {
         let plans = Plans::of(self.session.node()?);
-        let member = self.plan.plan.member;
+        let plan = &self.plan.plan;
         if let Some(accepted) = self.offers.sufficient()?
-            && let Some(outcome) = plans.stop_summary(member, slice::from_ref(&accepted))?
+            && let Some(outcome) = plans.stop_summary(plan, slice::from_ref(&accepted))?
             && outcome.stopped
         {
             self.revokes = accepted.revokes().is_some();
             return Ok(Some(outcome));
         }
-        Ok(plans.stop_summary(member, &self.plan.plan.wanted_stops())?)
+        Ok(plans.stop_summary(plan, &plan.wanted_stops())?)
     }
 
     pub(super) fn is_unrecorded(&self) -> bool {

@@ -12,6 +12,7 @@ use althing::{State, Timestamp};
 use althing_app::blocks::has_known_users;
 use althing_app::situation::Situation;
 use althing_app::status::Alert;
+use althing_hosting::StopState;
 use althing_hosting::internal::{Plans, Replication, StopSummary};
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::owners;
@@ -86,11 +87,11 @@ impl SignedStop<'_> {
         let revoke = format!("althing stop {argument} --revoke --reason TEXT");
         let sentence = bold(&escaped(&outcome.sentence));
         let frozen_until = outcome.frozen_until.map(layout::time);
-        let votes = || outcome.stops.iter().map(|stop| stop.proposal);
 
         let mut text = Text::new();
         if outcome.stopped {
-            let ids = Vec::from_iter(votes().map(|id| format!(" ({})", id.short())));
+            let stops = outcome.stops.iter();
+            let ids = Vec::from_iter(stops.map(|stop| format!(" ({})", stop.proposal.short())));
             text.line(match frozen_until {
                 Some(end) => format!("{sentence} {name} is frozen until {end}{}.", ids.concat()),
                 None if self.revokes => format!("{sentence} {name} is revoked."),
@@ -101,8 +102,12 @@ impl SignedStop<'_> {
                 FreezeTarget::Everything => format!("All models and agents: {sentence}"),
                 FreezeTarget::Subject(_) => sentence,
             });
-            let votes = votes().filter_map(|id| state?.proposals.get(id));
-            let open = votes.filter(|vote| vote.ended.is_none());
+            let open = outcome
+                .stops
+                .iter()
+                .filter(|stop| stop.state == StopState::Collecting)
+                .filter_map(|stop| state?.proposals.get(stop.proposal))
+                .filter(|vote| vote.ended.is_none());
             if let Some(deadline) = open.map(|vote| vote.deadline).min() {
                 let command = match self.revokes {
                     true => revoke,

@@ -279,19 +279,3 @@ fn a_cosigner_gets_two_signatures_back_and_one_of_an_earlier_release_all() {
         assert_eq!(reply.note().signatures().len(), expected, "{parameter}");
     }
 }
-
-#[test]
-fn an_old_stop_is_a_success_only_if_some_server_answers() {
-    let group = four_members();
-    group.run("a", STOP).exits(3);
-    group.ok("b", STOP);
-    group.ok("d", "status");
-
-    group.stop("a");
-    group.ok("d", STOP);
-
-    group.stop("b");
-    group.run("d", STOP).exits(3);
-    let unknown = group.run("d", "stop new --reason Incident").exits(2);
-    assert!(unknown.stderr.says("althing block"), "{}", unknown.stderr);
-}

@@ -71,7 +71,7 @@ impl Node {
             Wish::FreezeEverything { .. } => {
                 let (mut committed, votes) = self.submit_plan(key, plan, log)?;
                 let stop = votes.first().and_then(|hash| self.stop_progress(hash));
-                let summary = self.freeze_of_everything(stop, &committed)?;
+                let summary = self.freeze_of_everything(stop, plan.at, &committed)?;
                 committed.stop_summary = Some(summary);
                 Ok(committed)
             }

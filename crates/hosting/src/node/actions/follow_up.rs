@@ -8,6 +8,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::stops::KnownStops;
 use crate::store::queue;
 use althing::ledger::signing::JournaledKey;
+use althing::plan::Plan;
 use althing::plan::stale::{is_for_one_grant, is_lifted, stop_target};
 use althing::rules::action::FreezeTarget;
 use althing::{Action, Digest, GrantKind, NodeId, ProposalId, State};
@@ -105,13 +106,15 @@ impl Plans<'_> {
         Ok(false)
     }
 
-    /// How far the stops in `wanted` have come by now. They have one target, and the member has approved them.
+    /// How far the stops in `wanted` have come by now. They have one target, and the member has approved them in `plan`
+    /// or since.
     pub fn stop_summary(
         self,
-        member: NodeId,
+        plan: &Plan,
         wanted: &[Action],
     ) -> Result<Option<StopSummary>, NodeError> {
         let node = self.node;
+        let member = plan.member;
         let Some(target) = wanted.first().and_then(stop_target) else {
             return Ok(None);
         };
@@ -141,7 +144,8 @@ impl Plans<'_> {
             ..Committed::default()
         };
         let FreezeTarget::Subject(subject) = target else {
-            return Ok(Some(node.freeze_of_everything(stops.pop(), &committed)?));
+            let summary = node.freeze_of_everything(stops.pop(), plan.at, &committed)?;
+            return Ok(Some(summary));
         };
         let revoked = wanted.iter().find_map(Action::revokes);
         let is_model = !state.grants.of(GrantKind::Model, &subject).is_empty();
@@ -150,7 +154,8 @@ impl Plans<'_> {
             None if is_model => GrantKind::Model,
             None => GrantKind::Agent,
         };
-        let outcome = node.stop_outcome(kind, subject, revoked.is_some(), stops, &committed)?;
+        let outcome =
+            node.stop_outcome(kind, subject, revoked.is_some(), stops, plan.at, &committed)?;
         Ok(Some(outcome.summary))
     }
 }

@@ -119,7 +119,7 @@ impl Node {
             .iter()
             .filter_map(|hash| self.stop_progress(hash))
             .collect();
-        let outcome = self.stop_outcome(kind, subject, revokes, stops, &committed)?;
+        let outcome = self.stop_outcome(kind, subject, revokes, stops, plan.at, &committed)?;
         Ok((committed, outcome))
     }
 

@@ -1,11 +1,13 @@
-//! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies.
+//! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies, and
+//! only if the group can't have allowed it again unnoticed.
 
 use super::stop_wording::{Headline, Warning};
 use super::{AlsoSigned, Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
+use crate::protocol::links::Peer;
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
-use althing::authorization::{Authorizer, Fault, NextChange, Standing};
+use althing::authorization::{Authorizer, NextChange, Standing};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, Seconds, Subject, Timestamp};
@@ -94,13 +96,14 @@ impl Assessment<'_> {
 }
 
 impl Node {
-    /// Works out what to tell a member who has just approved the votes in `stops`.
+    /// Works out what to tell a member who has approved the votes in `stops`, in a plan dated `asked_at`.
     pub(super) fn stop_outcome(
         &self,
         kind: GrantKind,
         subject: Subject,
         revokes: bool,
         mut stops: Vec<StopProgress>,
+        asked_at: Timestamp,
         committed: &Committed,
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
@@ -133,10 +136,16 @@ impl Node {
         let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
         warnings.extend(assessment.warnings());
 
-        let headline = self.unless_cut_off(assessment.headline());
+        let is_denied = assessment.is_stopped();
+        let is_unknown = is_denied && self.may_be_undone(&assessment.stops, asked_at, &authorizer);
+        let headline = if is_unknown {
+            Headline::Unknown
+        } else {
+            assessment.headline()
+        };
         let summary = StopSummary {
             subject: FreezeTarget::Subject(subject.clone()),
-            stopped: assessment.is_stopped() && !matches!(headline, Headline::Unknown),
+            stopped: is_denied && !is_unknown,
             sentence: headline.to_string(),
             frozen_until: if revokes {
                 None
@@ -153,10 +162,11 @@ impl Node {
         Ok(StopOutcome { subject, summary })
     }
 
-    /// Works out what to tell a member who has just approved `stop`, a vote to freeze everything.
+    /// As [`stop_outcome`](Self::stop_outcome), for a vote to freeze everything.
     pub(super) fn freeze_of_everything(
         &self,
         stop: Option<StopProgress>,
+        asked_at: Timestamp,
         committed: &Committed,
     ) -> Result<StopSummary, NodeError> {
         let report = self.report()?;
@@ -170,7 +180,10 @@ impl Node {
         });
         let is_recorded = freeze_to_sign(FreezeTarget::Everything, state, now).is_none();
         let is_complete = (stop.as_ref()).is_some_and(|stop| stop.state != StopState::Collecting);
+        let is_denied = is_recorded || is_complete;
+        let is_unknown = is_denied && self.may_be_undone(stop.as_slice(), asked_at, &authorizer);
         let headline = match &stop {
+            _ if is_unknown => Headline::Unknown,
             None if is_recorded && authorizer.health().problem().is_some() => {
                 Headline::AsOfLastSync
             }
@@ -178,8 +191,6 @@ impl Node {
             Some(stop) => Headline::Progress(stop),
             None => Headline::Ended,
         };
-
-        let headline = self.unless_cut_off(headline);
 
         let mut freezes = state.grants.freezes(now.max(state.now));
         let recorded = freezes.find(|(target, _)| **target == FreezeTarget::Everything);
@@ -191,7 +202,7 @@ impl Node {
         let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
-            stopped: (is_recorded || is_complete) && !matches!(headline, Headline::Unknown),
+            stopped: is_denied && !is_unknown,
             sentence: headline.to_string(),
             frozen_until: recorded_until.max(pending_until),
             stops: Vec::from_iter(stop),
@@ -203,13 +214,34 @@ impl Node {
         })
     }
 
-    /// A replica that has reached no server may have missed a lift or a new grant, so an old stop is no success.
-    fn unless_cut_off<'a>(&self, headline: Headline<'a>) -> Headline<'a> {
-        let is_cut_off = self.local().has(Fault::Unreachable) && !self.has_answer_from(|_| true);
-        match headline {
-            Headline::AsOfLastSync if is_cut_off => Headline::Unknown,
-            other => other,
+    /// Returns whether the group may have lifted a stop, or given a new grant, without this installation knowing. That
+    /// is so for any stop from before `asked_at`, recorded here or not, unless the installation has caught up.
+    fn may_be_undone(
+        &self,
+        stops: &[StopProgress],
+        asked_at: Timestamp,
+        authorizer: &Authorizer,
+    ) -> bool {
+        let is_new = |stop: &StopProgress| stop.decided_at.is_some_and(|at| at >= asked_at);
+        !stops.iter().any(is_new) && !self.has_caught_up(authorizer)
+    }
+
+    /// Returns whether this installation has the entries of its own source, or else all that a peer has.
+    fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
+        let has_source = if self.is_host() {
+            self.ledger.database_outage().is_none()
+        } else {
+            authorizer.health().problem().is_none()
+        };
+        if has_source {
+            return true;
         }
+
+        // The member's own server may be just as cut off.
+        let state = &authorizer.view().state;
+        let own = self.own_member(state);
+        let knows_more = |peer: &Peer| peer.member == state.host.node || Some(peer.member) != own;
+        self.has_answer_from(knows_more) && !self.lacks_reported_entries()
     }
 
     /// The warnings that any kind of stop can have.

@@ -45,7 +45,7 @@ impl StopOutcome {
 
     /// Returns whether enough members have signed. This installation then denies the subject, recorded or not.
     ///
-    /// It is false if a replica finds an old stop, and can reach no server to learn whether that still holds.
+    /// It is false if the stop was complete before this call, and the node can't learn whether it still holds.
     #[must_use]
     pub const fn is_stopped(&self) -> bool {
         self.summary.stopped

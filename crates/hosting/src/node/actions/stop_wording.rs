@@ -10,7 +10,7 @@ use althing::authorization::NextChange;
 pub(super) enum Headline<'a> {
     Recorded,
     AsOfLastSync,
-    /// It was stopped at the last sync, and no server can say whether the group has allowed it again.
+    /// It was stopped earlier, and no server can say whether the group has allowed it again.
     Unknown,
     /// A revocation needs more approvals, and a freeze denies meanwhile.
     OnlyFrozen(&'a StopProgress),
@@ -39,8 +39,8 @@ impl fmt::Display for Headline<'_> {
                 "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.",
             ),
             Self::Unknown => f.write_str(
-                "It may be running. It was stopped at this replica's last sync, so there is nothing to sign, but no \
-                 server can be reached. Block it where it is served, or repeat this command.",
+                "It may be running elsewhere. It was stopped earlier, but this machine can't find out whether that \
+                 still holds. Block it where it is served, or repeat this command.",
             ),
             Self::OnlyFrozen(stop) => write!(f, "Frozen, but not revoked yet. {}.", stop.needed()),
             Self::NotExtended(stop) => write!(f, "The freeze is not extended yet. {}.", stop.needed()),

@@ -61,6 +61,11 @@ pub struct StopProgress {
     pub denies_until: Option<Timestamp>,
     /// The subject's grants that this installation still allows, although the stop is complete.
     pub remaining_grants: Vec<GrantId>,
+    /// When it became complete, if that is known.
+    #[serde(skip)]
+    pub(crate) decided_at: Option<Timestamp>,
+    #[serde(skip)]
+    is_for_one_grant: bool,
 }
 
 impl StopProgress {
@@ -76,6 +81,8 @@ impl StopProgress {
             obstacle: None,
             denies_until: None,
             remaining_grants: Vec::new(),
+            decided_at: None,
+            is_for_one_grant: is_for_one_grant(&proposal.action),
         }
     }
 
@@ -108,6 +115,8 @@ impl StopProgress {
             obstacle: Some("its ballots could not be stored here"),
             denies_until: denial.until,
             remaining_grants: Vec::new(),
+            decided_at: denial.since(),
+            is_for_one_grant: recorded.is_some_and(|it| is_for_one_grant(&it.action)),
         }
     }
 
@@ -127,6 +136,7 @@ impl StopProgress {
             if !stop.denies() {
                 return None;
             }
+            progress.decided_at = stop.stored.verdict.as_ref().map(|verdict| verdict.at);
             let until = stop.denial.as_ref().map(|denial| denial.until());
             progress.denies_until = until.filter(|until| *until != Timestamp::MAX);
             progress.obstacle = match stop.obstacle {
@@ -218,7 +228,10 @@ pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Optio
 
     let vote = recorded.filter(|vote| vote.content.action.is_stop())?;
     match vote.status {
-        ProposalStatus::Passed => Some(StopProgress::new(hash, &vote.content, StopState::Recorded)),
+        ProposalStatus::Passed => Some(StopProgress {
+            decided_at: vote.ended.as_ref().map(|end| end.at),
+            ..StopProgress::new(hash, &vote.content, StopState::Recorded)
+        }),
         ProposalStatus::Open => {
             let membership = Membership::of(state);
             let rivals = minority_freezes(stops.iter().map(|stop| stop.stored));
@@ -262,15 +275,22 @@ impl fmt::Display for StopProgress {
         let command = self.command();
         if !self.remaining_grants.is_empty() {
             let grants: Vec<_> = self.remaining_grants.iter().map(|id| id.short()).collect();
-            write!(
-                f,
-                "Stopped only in part: grant {} still allows it. To end that too, members run `{command}`.",
-                grants.join(", ")
-            )?;
+            let grants = grants.join(", ");
+            if self.is_for_one_grant {
+                write!(
+                    f,
+                    "One grant is revoked; not in the ledger yet. Other grants stay: {grants}."
+                )?;
+            } else {
+                write!(
+                    f,
+                    "Stopped only in part: grant {grants} still allows it. To end that too, members run `{command}`."
+                )?;
+            }
             return match (self.obstacle, self.denies_until) {
                 (Some(obstacle), Some(until)) => write!(
                     f,
-                    " This stop can't enter the ledger: {obstacle}. Unless members sign it again, the other grants allow again at {until}."
+                    " This stop can't enter the ledger: {obstacle}. Unless members sign it again, its denial ends at {until}."
                 ),
                 (Some(obstacle), None) => {
                     write!(f, " This stop can't enter the ledger: {obstacle}.")

@@ -440,6 +440,22 @@ fn in_an_outage_a_stop_names_who_keeps_running_and_its_advice_works() {
     assert_eq!(screen.matches("postgres://").count(), 1, "{screen}");
 }
 
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn in_an_outage_a_freeze_that_has_been_lifted_since_is_no_success() {
+    const FREEZE: &str = "stop triage --reason Drill";
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+    let laptop = Machine::on_database(&cluster).with_keys_of(&ada);
+    for _ in 0..2 {
+        assert_eq!(laptop.json(FREEZE)["stopped"], true);
+    }
+    ada.json("propose lift-freeze triage --title Mistake --approve");
+
+    cluster.stop(0);
+    assert_eq!(laptop.exit_code(FREEZE), 3);
+}
+
 /// Locks the table. The lock ends before an ordinary write would give up, so a stop that waited would be recorded.
 fn lock_table(cluster: &PostgresCluster, mode: &str) -> postgres::Client {
     let mut client = cluster.client();

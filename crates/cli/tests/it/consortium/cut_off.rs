@@ -1,0 +1,82 @@
+//! What a stop reports on a replica that can't reach the host.
+
+use serde_json::Value;
+
+use super::Year;
+use super::stopping::four_members;
+use crate::harness::Says as _;
+
+const STOP: &str = "stop urn:m:x --reason Incident";
+
+/// Whether the report says "stopped", which the exit code must agree with.
+fn is_stopped(group: &Year, member: &str, stop: &str) -> bool {
+    let ran = group.run(member, &format!("{stop} --json"));
+    let report: Value = serde_json::from_str(&ran.stdout).unwrap();
+    let is_stopped = report["stopped"].as_bool().unwrap();
+    ran.exits(if is_stopped { 0 } else { 3 });
+    is_stopped
+}
+
+#[test]
+fn an_earlier_stop_is_a_success_only_if_another_members_server_answers() {
+    for stop in [STOP, "stop * --reason Incident"] {
+        for is_recorded in [true, false] {
+            let group = four_members();
+            if !is_recorded {
+                group.stop("a");
+            }
+            assert!(!is_stopped(&group, "c", stop));
+            assert!(is_stopped(&group, "d", stop));
+            if is_recorded {
+                group.ok("b", "status");
+                group.stop("a");
+            }
+
+            assert!(is_stopped(&group, "d", stop), "{stop} {is_recorded}");
+            assert!(!is_stopped(&group, "b", stop), "{stop} {is_recorded}");
+            group.stop("b");
+            for member in ["b", "d"] {
+                assert!(!is_stopped(&group, member, stop), "{stop} {is_recorded}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_deciding_ballot_is_a_success_although_no_server_answers() {
+    let group = four_members();
+    assert!(!is_stopped(&group, "c", STOP));
+    group.ok("d", "status");
+    group.stop("a");
+    group.stop("b");
+    assert!(is_stopped(&group, "d", STOP));
+}
+
+#[test]
+fn a_model_that_the_replica_may_have_missed_can_be_blocked() {
+    let group = four_members();
+    group.stop("a");
+    let unknown = group.run("d", "stop new --reason Incident").exits(2);
+    assert!(unknown.stderr.says("althing block"), "{}", unknown.stderr);
+}
+
+#[test]
+fn revoking_one_version_brings_no_advice_to_revoke_the_others() {
+    let group = four_members();
+    let bad = group.decide("authorize-model urn:m:x --version 2", &["a", "b", "c"]);
+    let revoke = format!("propose revoke-model urn:m:x --grant {bad} --title Bad --approve");
+    let vote = format!(
+        "vote {} approve",
+        group.json("a", &revoke)["proposal_id"].as_str().unwrap()
+    );
+    group.ok("b", &vote);
+    group.ok("d", "status");
+    group.stop("a");
+
+    let said = group.run("d", &vote).exits(1).stderr;
+    let status = group.ok("d", "status urn:m:x").stdout;
+    for text in [said, status] {
+        assert!(text.says("One grant is revoked"), "{text}");
+        assert!(!text.says("stop --revoke"), "{text}");
+    }
+}
