@@ -111,6 +111,10 @@ impl Node {
 
         if is_emergency(plan) {
             self.deliver_stop(&votes, &mut committed)?;
+            if committed.statements.is_empty() {
+                // Without a write, only a read shows whether the database still has the subject stopped, or is down.
+                self.catch_up_with_database();
+            }
         }
         // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
         let other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
