@@ -149,6 +149,19 @@ class Stop(unittest.TestCase):
             self.assertIn(0, [terminal.exit_code() for terminal in terminals])
             self.assertFalse(self.is_allowed())
 
+    def test_a_stop_with_nothing_to_sign_does_not_wait_for_a_vote_on_another_model(self):
+        self.found()
+        self.port = free_port()
+        replica = "--as bo --ledger bo --state bo.state"
+        self.althing(f"{FREEZE} --as ada", code=3)
+        self.althing(f"{FREEZE} --as cy")
+        with self.serving():
+            self.althing(f"join http://127.0.0.1:{self.port} --ledger bo --state bo.state")
+        self.althing(f"stop urn:model:other --reason Unsafe {replica}", code=3)
+
+        terminal = self.enterContext(typed(self.runner, *f"{FREEZE} {replica}".split()))
+        self.assertEqual(terminal.exit_code(), 3)
+
     def test_enter_ends_the_wait_and_a_vote_that_arrives_meanwhile_is_offered(self):
         bo, cy = self.sign_apart(REVOKE, FREEZE)
         bo.answer(WAITING, "")

@@ -47,7 +47,8 @@ impl SignedStop<'_> {
             Err(error) => return Err(error),
         };
 
-        let mut is_willing = true;
+        // With nothing to approve, an unrecorded vote can only be one on another subject.
+        let mut is_willing = !self.plan.plan.wanted_stops().is_empty();
         while let Some(incomplete) = &outcome
             && !incomplete.stopped
         {

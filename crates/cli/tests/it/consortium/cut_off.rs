@@ -18,7 +18,7 @@ fn is_stopped(group: &Year, member: &str, stop: &str) -> bool {
 }
 
 #[test]
-fn an_earlier_stop_is_a_success_only_if_another_members_server_answers() {
+fn without_the_host_an_earlier_stop_is_a_success_only_if_it_is_pending_at_another_member() {
     for stop in [STOP, "stop * --reason Incident"] {
         for is_recorded in [true, false] {
             let group = four_members();
@@ -28,11 +28,11 @@ fn an_earlier_stop_is_a_success_only_if_another_members_server_answers() {
             assert!(!is_stopped(&group, "c", stop));
             assert!(is_stopped(&group, "d", stop));
             if is_recorded {
-                group.ok("b", "status");
+                assert!(is_stopped(&group, "b", stop));
                 group.stop("a");
             }
 
-            assert!(is_stopped(&group, "d", stop), "{stop} {is_recorded}");
+            assert_eq!(is_stopped(&group, "d", stop), !is_recorded, "{stop}");
             assert!(!is_stopped(&group, "b", stop), "{stop} {is_recorded}");
             group.stop("b");
             for member in ["b", "d"] {

@@ -130,6 +130,10 @@ fn a_stop_gives_up_on_a_slow_host_with_a_warning_and_a_check_does_not() {
     assert_eq!(count(&relay.before_ballot(), CHECKPOINT), 0);
     assert!(stop.stderr.says("using the local replica"), "{stop:#?}");
     group.run("b", "check urn:m:x").exits(3);
+
+    // The host's answer to the exchange shows that the stop still holds.
+    Relay::slow(&group, "c");
+    group.ok("c", STOP);
 }
 
 #[test]

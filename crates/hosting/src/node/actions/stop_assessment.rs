@@ -5,7 +5,6 @@ use super::stop_wording::{Headline, Warning};
 use super::{AlsoSigned, Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
-use crate::protocol::links::Peer;
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{Authorizer, NextChange, Standing};
 use althing::rules::action::{FreezeTarget, Matter};
@@ -38,7 +37,6 @@ impl Assessment<'_> {
     fn headline(&self) -> Headline<'_> {
         let is_stopped = self.is_stopped();
         match self.stops.iter().min_by_key(|stop| stop.state) {
-            None if is_stopped && !self.is_healthy() => Headline::AsOfLastSync,
             _ if is_stopped && self.left.is_empty() => Headline::Recorded,
             Some(least) if least.state == StopState::Collecting => self.incomplete(least),
             Some(least) if is_stopped => Headline::Progress(least),
@@ -184,9 +182,6 @@ impl Node {
         let is_unknown = is_denied && self.may_be_undone(stop.as_slice(), asked_at, &authorizer);
         let headline = match &stop {
             _ if is_unknown => Headline::Unknown,
-            None if is_recorded && authorizer.health().problem().is_some() => {
-                Headline::AsOfLastSync
-            }
             _ if is_recorded => Headline::Recorded,
             Some(stop) => Headline::Progress(stop),
             None => Headline::Ended,
@@ -214,8 +209,8 @@ impl Node {
         })
     }
 
-    /// Returns whether the group may have lifted a stop, or given a new grant, without this installation knowing. That
-    /// is so for any stop from before `asked_at`, recorded here or not, unless the installation has caught up.
+    /// Returns whether the group may have lifted a stop from before `asked_at`, or given a new grant, without this
+    /// installation knowing.
     fn may_be_undone(
         &self,
         stops: &[StopProgress],
@@ -223,25 +218,32 @@ impl Node {
         authorizer: &Authorizer,
     ) -> bool {
         let is_new = |stop: &StopProgress| stop.decided_at.is_some_and(|at| at >= asked_at);
-        !stops.iter().any(is_new) && !self.has_caught_up(authorizer)
+        if stops.iter().any(is_new) || self.has_caught_up(authorizer) {
+            return false;
+        }
+
+        // Members who can meet without the host must be told that their stop has passed. Its report names everyone
+        // who is out of reach, until the stop is in the ledger.
+        let is_pending = stops.iter().any(|stop| stop.state != StopState::Recorded);
+        let own = self.own_member(&authorizer.view().state);
+        let has_met = self.has_answer_from(|peer| Some(peer.member) != own);
+        !(is_pending && has_met && !self.lacks_reported_entries())
     }
 
-    /// Returns whether this installation has the entries of its own source, or else all that a peer has.
+    /// Returns whether this installation has all entries of its host, database or cluster. A peer can't vouch for that,
+    /// because it may be just as cut off.
     fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
-        let has_source = if self.is_host() {
-            self.ledger.database_outage().is_none()
-        } else {
-            authorizer.health().problem().is_none()
-        };
-        if has_source {
+        if self.is_host() {
+            return self.ledger.database_outage().is_none();
+        }
+        if authorizer.health().problem().is_none() {
             return true;
         }
 
-        // The member's own server may be just as cut off.
-        let state = &authorizer.view().state;
-        let own = self.own_member(state);
-        let knows_more = |peer: &Peer| peer.member == state.host.node || Some(peer.member) != own;
-        self.has_answer_from(knows_more) && !self.lacks_reported_entries()
+        // The sync may have given up on a slow host that has answered the exchange.
+        let host = authorizer.view().state.host.node;
+        self.has_answer_from(|peer| peer.is_followed && peer.member == host)
+            && !self.lacks_reported_entries()
     }
 
     /// The warnings that any kind of stop can have.

@@ -9,7 +9,6 @@ use althing::authorization::NextChange;
 
 pub(super) enum Headline<'a> {
     Recorded,
-    AsOfLastSync,
     /// It was stopped earlier, and no server can say whether the group has allowed it again.
     Unknown,
     /// A revocation needs more approvals, and a freeze denies meanwhile.
@@ -35,12 +34,9 @@ impl fmt::Display for Headline<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Recorded => f.write_str("Stopped, and in the ledger."),
-            Self::AsOfLastSync => f.write_str(
-                "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.",
-            ),
             Self::Unknown => f.write_str(
-                "It may be running elsewhere. It was stopped earlier, but this machine can't find out whether that \
-                 still holds. Block it where it is served, or repeat this command.",
+                "It was stopped earlier, but this machine can't sync to see whether that still holds. If it is running, \
+                 block it where it is served, and repeat this command.",
             ),
             Self::OnlyFrozen(stop) => write!(f, "Frozen, but not revoked yet. {}.", stop.needed()),
             Self::NotExtended(stop) => write!(f, "The freeze is not extended yet. {}.", stop.needed()),
