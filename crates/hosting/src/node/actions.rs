@@ -13,6 +13,7 @@ mod dating;
 mod follow_up;
 mod prepare;
 mod stop_assessment;
+mod stop_doubt;
 mod stop_outcome;
 mod stop_wording;
 

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::Year;
 use super::stopping::four_members;
 use crate::harness::Says as _;
+use crate::support::waiting::eventually;
 
 const STOP: &str = "stop urn:m:x --reason Incident";
 
@@ -40,6 +41,18 @@ fn without_the_host_an_earlier_stop_is_a_success_only_if_it_is_pending_at_anothe
             }
         }
     }
+}
+
+#[test]
+fn a_repeated_stop_that_only_peers_confirm_keeps_a_warning_until_the_host_is_back() {
+    let group = four_members();
+    group.stop("a");
+    assert!(!is_stopped(&group, "c", STOP));
+    let warnings = || group.json("d", STOP)["warnings"].as_array().unwrap().len();
+
+    assert_eq!([warnings(), warnings(), warnings()], [0, 1, 1]);
+    group.serve("a");
+    eventually(|| warnings() == 0);
 }
 
 #[test]

@@ -1,6 +1,6 @@
-//! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies, and
-//! only if the group can't have allowed it again unnoticed.
+//! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies.
 
+use super::stop_doubt::Doubt;
 use super::stop_wording::{Headline, Warning};
 use super::{AlsoSigned, Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
@@ -131,16 +131,19 @@ impl Node {
             left,
             stops,
         };
-        let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
-        warnings.extend(assessment.warnings());
-
         let is_denied = assessment.is_stopped();
-        let is_unknown = is_denied && self.may_be_undone(&assessment.stops, asked_at, &authorizer);
+        let doubt = is_denied
+            .then(|| self.doubt_about(&assessment.stops, asked_at, &authorizer))
+            .flatten();
+        let is_unknown = doubt == Some(Doubt::Unknown);
         let headline = if is_unknown {
             Headline::Unknown
         } else {
             assessment.headline()
         };
+        let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded, doubt);
+        warnings.extend(assessment.warnings());
+
         let summary = StopSummary {
             subject: FreezeTarget::Subject(subject.clone()),
             stopped: is_denied && !is_unknown,
@@ -179,7 +182,10 @@ impl Node {
         let is_recorded = freeze_to_sign(FreezeTarget::Everything, state, now).is_none();
         let is_complete = (stop.as_ref()).is_some_and(|stop| stop.state != StopState::Collecting);
         let is_denied = is_recorded || is_complete;
-        let is_unknown = is_denied && self.may_be_undone(stop.as_slice(), asked_at, &authorizer);
+        let doubt = is_denied
+            .then(|| self.doubt_about(stop.as_slice(), asked_at, &authorizer))
+            .flatten();
+        let is_unknown = doubt == Some(Doubt::Unknown);
         let headline = match &stop {
             _ if is_unknown => Headline::Unknown,
             _ if is_recorded => Headline::Recorded,
@@ -194,7 +200,7 @@ impl Node {
 
         let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
         let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
-        let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded);
+        let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded, doubt);
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
             stopped: is_denied && !is_unknown,
@@ -209,52 +215,19 @@ impl Node {
         })
     }
 
-    /// Returns whether the group may have lifted a stop from before `asked_at`, or given a new grant, without this
-    /// installation knowing.
-    fn may_be_undone(
-        &self,
-        stops: &[StopProgress],
-        asked_at: Timestamp,
-        authorizer: &Authorizer,
-    ) -> bool {
-        let is_new = |stop: &StopProgress| stop.decided_at.is_some_and(|at| at >= asked_at);
-        if stops.iter().any(is_new) || self.has_caught_up(authorizer) {
-            return false;
-        }
-
-        // Members who can meet without the host must be told that their stop has passed. Its report names everyone
-        // who is out of reach, until the stop is in the ledger.
-        let is_pending = stops.iter().any(|stop| stop.state != StopState::Recorded);
-        let own = self.own_member(&authorizer.view().state);
-        let has_met = self.has_answer_from(|peer| Some(peer.member) != own);
-        !(is_pending && has_met && !self.lacks_reported_entries())
-    }
-
-    /// Returns whether this installation has all entries of its host, database or cluster. A peer can't vouch for that,
-    /// because it may be just as cut off.
-    fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
-        if self.is_host() {
-            return self.ledger.database_outage().is_none();
-        }
-        if authorizer.health().problem().is_none() {
-            return true;
-        }
-
-        // The sync may have given up on a slow host that has answered the exchange.
-        let host = authorizer.view().state.host.node;
-        self.has_answer_from(|peer| peer.is_followed && peer.member == host)
-            && !self.lacks_reported_entries()
-    }
-
     /// The warnings that any kind of stop can have.
     fn stop_warnings<'a>(
         &self,
         also_signed: &'a [AlsoSigned],
         is_unrecorded: bool,
+        doubt: Option<Doubt>,
     ) -> Vec<Warning<'a>> {
         let mut warnings = Vec::from_iter(also_signed.iter().map(Warning::AlsoSigned));
         if is_unrecorded && Replication::of(self).doubts_clock() {
             warnings.push(Warning::ClockInDoubt);
+        }
+        if doubt == Some(Doubt::OnlyPeers) {
+            warnings.push(Warning::OnlyPeers);
         }
         warnings
     }

@@ -28,6 +28,7 @@ pub(super) enum Warning<'a> {
     Returns(&'a Subject, NextChange),
     FrozenWithEverything(&'a Subject),
     ClockInDoubt,
+    OnlyPeers,
 }
 
 impl fmt::Display for Headline<'_> {
@@ -67,6 +68,10 @@ impl fmt::Display for Warning<'_> {
                 f,
                 "Only the freeze of everything stops {subject}, so nothing was signed; to keep it frozen when that is \
                  lifted, run `althing propose emergency-freeze {subject}`"
+            ),
+            Self::OnlyPeers => f.write_str(
+                "This stop passed earlier, and only other members' servers confirm it. If they are cut off too, the \
+                 group may have allowed it again. Repeat this command once this machine can sync.",
             ),
             Self::ClockInDoubt => f.write_str(
                 "This stop can't enter the ledger until the time is confirmed, because this machine's clock may have \

@@ -1,0 +1,53 @@
+//! Decides whether the group may have lifted an earlier stop, or given a new grant, without this installation knowing.
+
+use crate::node::Node;
+use crate::protocol::stops::{StopProgress, StopState};
+use althing::Timestamp;
+use althing::authorization::Authorizer;
+
+/// Why a stop that denies here may no longer hold for the group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
+    /// It is pending at another member too, who may be just as cut off. That is still a success, because members who
+    /// can meet without the host must be told that their stop has passed.
+    OnlyPeers,
+    Unknown,
+}
+
+impl Node {
+    /// There is no doubt about a stop that has passed since the member asked for it.
+    pub(super) fn doubt_about(
+        &self,
+        stops: &[StopProgress],
+        asked_at: Timestamp,
+        authorizer: &Authorizer,
+    ) -> Option<Doubt> {
+        let is_new = |stop: &StopProgress| stop.decided_at.is_some_and(|at| at >= asked_at);
+        if stops.iter().any(is_new) || self.has_caught_up(authorizer) {
+            return None;
+        }
+
+        let is_pending = stops.iter().any(|stop| stop.state != StopState::Recorded);
+        let own = self.own_member(&authorizer.view().state);
+        let has_met = self.has_answer_from(|peer| Some(peer.member) != own);
+        if is_pending && has_met && !self.lacks_reported_entries() {
+            return Some(Doubt::OnlyPeers);
+        }
+        Some(Doubt::Unknown)
+    }
+
+    /// Returns whether this installation has all entries of its host, database or cluster.
+    fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
+        if self.is_host() {
+            return self.ledger.database_outage().is_none();
+        }
+        if authorizer.health().problem().is_none() {
+            return true;
+        }
+
+        // The sync may have given up on a slow host that has answered the exchange.
+        let host = authorizer.view().state.host.node;
+        self.has_answer_from(|peer| peer.is_followed && peer.member == host)
+            && !self.lacks_reported_entries()
+    }
+}
