@@ -274,6 +274,17 @@ class Request(Step):
 
 
 @dataclass(frozen=True)
+class PrunedLate(Step):
+    """A process that took the gate's lease for ended during a jump removes it, after the server has stored it again."""
+
+    def play(self, stage: Stage) -> None:
+        [lease] = stage.leases()
+        [file] = (stage.machine.directory / "ledger" / "leases-v1").glob(f"{lease['id']}*.open")
+        file.unlink()
+        wait_until(stage.leases, "the gate's lease", interval=0.5)
+
+
+@dataclass(frozen=True)
 class GateRests(Step):
     """The gate's lease ends after a minute of true time, which no jump of the clock shortens."""
 

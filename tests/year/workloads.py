@@ -18,6 +18,7 @@ from steps import (
     ProposeAgent,
     ProposeRelease,
     ProposeSwitch,
+    PrunedLate,
     Request,
     RevokeToken,
     Run,
@@ -177,7 +178,7 @@ ROWS = [
     Row(15, "One stray request beside a busy gate (accepted)", [
         (Approve(1, days=90), CALM), (Request(1), CALM), (GateRests(), CALM),
         (Wait(days=1), CALM), (Approve(2), CALM), (Request(2), CALM),
-        (Wait(days=88), CALM), (Request(2), CALM), (Wait(days=3), CALM), (Request(2), CALM),
+        (Wait(days=88), CALM), (Request(2), CALM), (PrunedLate(), CALM), (Wait(days=3), CALM), (Request(2), CALM),
         (Request(1, is_refused=True), DOWN), (Request(2), DOWN), (Wait(hours=25), DOWN), (Request(2), DOWN),
         (Wait(hours=2), EITHER), (Request(2), CALM),
     ]),

@@ -24,6 +24,10 @@ const IDLE: Duration = Duration::from_secs(60);
 /// After a pause this long, as when the machine has slept, the leases may have been taken for ended.
 const PAUSE: Seconds = Seconds::MINUTE;
 
+/// How long the leases are stored again after a pause. Once is not enough, because another thread or process may have
+/// just read them, and be about to prune them.
+const RECOVERY: Seconds = Seconds::MINUTE;
+
 type GateKey = (Option<GrantId>, Arc<str>);
 
 pub(crate) struct Gates {
@@ -122,7 +126,13 @@ impl Gates {
 
     /// Renews the leases, and stores those that are new, denied or idle. After a failure the next call tries again,
     /// because a lease whose end is not stored would go on being renewed.
-    fn store(&self, node: &Node, now: &Authorizer, has_new_grounds: bool) -> Result<(), NodeError> {
+    fn store(
+        &self,
+        node: &Node,
+        now: &Authorizer,
+        has_new_grounds: bool,
+        is_recovering: bool,
+    ) -> Result<(), NodeError> {
         let started = Instant::now();
         let mut due = Vec::new();
         for (key, gate) in self.lock().iter_mut() {
@@ -137,7 +147,7 @@ impl Gates {
                     denial.is_some(),
                 );
                 due.push((key.clone(), lease));
-            } else if !gate.is_stored {
+            } else if !gate.is_stored || is_recovering {
                 due.push((key.clone(), Lease::clone(&gate.lease)));
             }
         }
@@ -182,16 +192,16 @@ pub(crate) async fn keep_gates(service: Arc<Service>) {
     let mut judged_on = None;
     let mut has_failed = false;
     let mut last_round = Timestamp::MAX;
+    let mut resumed_at = Timestamp::MAX;
     while answers.changed().await.is_ok() {
         let Some(now) = answers.borrow_and_update().clone() else {
             continue;
         };
         if now.now() > last_round.saturating_add(PAUSE) {
-            for gate in service.gates.lock().values_mut() {
-                gate.is_stored = false;
-            }
+            resumed_at = now.now();
         }
         last_round = now.now();
+        let is_recovering = (resumed_at..resumed_at.saturating_add(RECOVERY)).contains(&now.now());
 
         if service.gates.lock().is_empty() {
             continue;
@@ -201,8 +211,11 @@ pub(crate) async fn keep_gates(service: Arc<Service>) {
         judged_on = grounds;
 
         let service = Arc::clone(&service);
-        let stored =
-            blocking(move || service.gates.store(&service.node, &now, has_new_grounds)).await;
+        let stored = blocking(move || {
+            let gates = &service.gates;
+            gates.store(&service.node, &now, has_new_grounds, is_recovering)
+        })
+        .await;
         if !has_failed && let Ok(Err(error)) = &stored {
             tracing::warn!(%error, "the lease of a gate could not be stored");
         }
