@@ -15,10 +15,12 @@ const AFTER_TIMEOUT: Duration = Duration::from_millis(150);
 /// How long a reply or a timeout is remembered. A user may sit at a prompt for much longer.
 const MEMORY: Duration = Duration::from_secs(5);
 
+/// A request that has ended with a reply or a timeout.
 #[derive(Debug, Clone, Copy)]
-struct Contact {
-    has_replied: bool,
-    at: Instant,
+pub(crate) struct Contact {
+    pub(crate) has_replied: bool,
+    pub(crate) sent_at: Instant,
+    pub(crate) ended_at: Instant,
 }
 
 /// The last reply or timeout of each server.
@@ -26,17 +28,17 @@ struct Contact {
 struct LastContacts(Mutex<BTreeMap<String, Contact>>);
 
 impl LastContacts {
-    /// Notes a reply or a timeout. A timeout is ignored while the breaker is open, because a shortened timeout proves
-    /// nothing.
-    fn note(&self, url: &str, has_replied: bool, at: Instant) {
-        if has_replied || self.has_replied(url, at) != Some(false) {
-            lock(&self.0).insert(url.to_owned(), Contact { has_replied, at });
+    /// Notes a reply or a timeout. A timeout is ignored if the request was sent while the breaker was open, because a
+    /// shortened timeout proves nothing.
+    fn note(&self, url: &str, contact: Contact) {
+        if contact.has_replied || self.has_replied(url, contact.sent_at) != Some(false) {
+            lock(&self.0).insert(url.to_owned(), contact);
         }
     }
 
     fn has_replied(&self, url: &str, now: Instant) -> Option<bool> {
         let last = *lock(&self.0).get(url)?;
-        (now < last.at + MEMORY).then_some(last.has_replied)
+        (now < last.ended_at + MEMORY).then_some(last.has_replied)
     }
 }
 
@@ -73,13 +75,13 @@ impl Breaker {
     }
 
     /// Notes a reply or a timeout.
-    pub(crate) fn note(&self, url: &str, has_replied: bool, at: Instant) {
-        self.requests.note(url, has_replied, at);
+    pub(crate) fn note(&self, url: &str, contact: Contact) {
+        self.requests.note(url, contact);
     }
 
     /// Notes the reply to a write, or its timeout.
-    pub(crate) fn note_write(&self, url: &str, has_replied: bool, at: Instant) {
-        self.writes.note(url, has_replied, at);
+    pub(crate) fn note_write(&self, url: &str, contact: Contact) {
+        self.writes.note(url, contact);
     }
 
     /// Returns whether a request with this timeout needs liveness probes, because a user is waiting and the timeout is
@@ -108,6 +110,22 @@ impl Breaker {
 mod tests {
     use super::*;
 
+    fn reply(at: Instant) -> Contact {
+        Contact {
+            has_replied: true,
+            sent_at: at,
+            ended_at: at,
+        }
+    }
+
+    fn timeout(sent_at: Instant, waited: Duration) -> Contact {
+        Contact {
+            has_replied: false,
+            sent_at,
+            ended_at: sent_at + waited,
+        }
+    }
+
     #[test]
     fn five_requests_to_a_hung_server_take_under_three_seconds_and_a_live_one_gets_its_time() {
         let breaker = Breaker::default();
@@ -115,8 +133,9 @@ mod tests {
         let start = Instant::now();
         let mut now = start;
         for _ in 0..5 {
-            now += breaker.timeout("host", usual, true, now);
-            breaker.note("host", false, now);
+            let waited = breaker.timeout("host", usual, true, now);
+            breaker.note("host", timeout(now, waited));
+            now += waited;
         }
         assert!(now - start < Duration::from_secs(3));
 
@@ -126,18 +145,31 @@ mod tests {
             FIRST_REPLY
         );
         breaker.while_following(|| assert_eq!(breaker.timeout("host", usual, false, now), usual));
-        breaker.note("host", true, now);
+        breaker.note("host", reply(now));
         assert_eq!(breaker.timeout("host", usual, true, now), usual);
         assert_eq!(breaker.timeout("host", usual, false, now), FIRST_REPLY);
+    }
+
+    #[test]
+    fn a_shortened_timeout_that_ends_after_the_breaker_has_closed_does_not_open_it_again() {
+        let breaker = Breaker::default();
+        let start = Instant::now();
+        breaker.note("host", timeout(start, FIRST_REPLY));
+
+        let sent_at = start + FIRST_REPLY + MEMORY - AFTER_TIMEOUT / 2;
+        assert!(breaker.has_timed_out("host", sent_at));
+        breaker.note("host", timeout(sent_at, AFTER_TIMEOUT));
+        assert!(!breaker.has_timed_out("host", sent_at + AFTER_TIMEOUT));
     }
 
     #[test]
     fn after_a_hung_write_the_next_is_not_waited_for_although_the_server_replies() {
         let breaker = Breaker::default();
         let usual = Duration::from_secs(20);
-        let now = Instant::now();
-        breaker.note_write("host", false, now);
-        breaker.note("host", true, now);
+        let start = Instant::now();
+        let now = start + usual;
+        breaker.note_write("host", timeout(start, usual));
+        breaker.note("host", reply(now));
         assert_eq!(breaker.timeout("host", usual, true, now), usual);
 
         for (url, at, expected) in [

@@ -20,7 +20,7 @@ use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
 use crate::time::seconds;
 use crate::transport::allowance::Allowance;
-use crate::transport::breaker::{Breaker, FIRST_REPLY};
+use crate::transport::breaker::{Breaker, Contact, FIRST_REPLY};
 use crate::transport::cluster::ClusterStatus;
 use crate::transport::connection::{ClusterStart, HostConnection, HostError};
 use crate::transport::liveness::{Hung, Liveness};
@@ -104,6 +104,7 @@ impl HttpResponse {
 
 #[derive(Clone, Copy)]
 struct Timeouts {
+    chosen_at: Instant,
     connect: Duration,
     silence: Duration,
     /// How long the server may hold a long poll, in addition to `silence`.
@@ -242,16 +243,18 @@ impl HttpHost {
         body: Option<&str>,
         wait: Duration,
     ) -> Result<HttpResponse, HostError> {
+        let now = Instant::now();
         let mut silence = self.timeout;
         if let Some(breaker) = &self.breaker {
             // A host whose disk hangs still answers for its entries from memory, but signs nothing.
             let may_be_slow = !is_checkpoint(path);
-            silence = breaker.timeout(&self.url, silence, may_be_slow, Instant::now());
+            silence = breaker.timeout(&self.url, silence, may_be_slow, now);
             if path == STATEMENTS {
-                silence = breaker.limit_write(&self.url, silence, Instant::now());
+                silence = breaker.limit_write(&self.url, silence, now);
             }
         }
         let mut timeouts = Timeouts {
+            chosen_at: now,
             connect: silence.min(CONNECT),
             silence,
             wait,
@@ -273,7 +276,7 @@ impl HttpHost {
         timeouts.connect = FIRST_REPLY;
         let request = || self.transfer(&agent, path, body, timeouts, || liveness.note());
         liveness.watch(&agent, request).unwrap_or_else(|Hung| {
-            self.note_outcome(path, false);
+            self.note_outcome(path, false, now);
             *lock(&self.agent) = connect(&self.url)?.0;
             Err(HostError::Unreachable {
                 url: self.url.clone(),
@@ -282,13 +285,18 @@ impl HttpHost {
         })
     }
 
-    fn note_outcome(&self, path: &str, has_replied: bool) {
+    fn note_outcome(&self, path: &str, has_replied: bool, sent_at: Instant) {
         let Some(breaker) = &self.breaker else {
             return;
         };
-        breaker.note(&self.url, has_replied, Instant::now());
+        let contact = Contact {
+            has_replied,
+            sent_at,
+            ended_at: Instant::now(),
+        };
+        breaker.note(&self.url, contact);
         if path == STATEMENTS {
-            breaker.note_write(&self.url, has_replied, Instant::now());
+            breaker.note_write(&self.url, contact);
         }
     }
 
@@ -315,7 +323,7 @@ impl HttpHost {
             sent => sent,
         };
         if matches!(sent, Ok(_) | Err(ureq::Error::Timeout(_))) {
-            self.note_outcome(path, sent.is_ok());
+            self.note_outcome(path, sent.is_ok(), timeouts.chosen_at);
         }
 
         let failed = |error: ureq::Error| HostError::Unreachable {
