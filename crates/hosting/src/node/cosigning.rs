@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{ClusterRole, Node, NodeError, Replication};
+use super::{ClusterRole, Node, NodeError, Replication, SyncReport};
 use crate::error::CopyError;
 use crate::heads::{has_majority, merge, sign_head};
 use crate::protocol::role::Reason;
@@ -97,7 +97,7 @@ impl Node {
     fn record_state(&self) -> Result<Duration, NodeError> {
         if self.has_host_timed_out() {
             // If this fails too, the attempt below reports it.
-            threads::retry(TIMEOUT, POLL, || self.sync().ok());
+            threads::retry(TIMEOUT, POLL, || self.sync_again().ok());
         }
 
         let before = self.ledger.view()?.head;
@@ -115,7 +115,7 @@ impl Node {
 
         let started = Instant::now();
         let fetched = threads::retry(TIMEOUT, POLL, || {
-            self.sync().ok()?;
+            self.sync_again().ok()?;
             (self.ledger.view().ok()?.head != before).then_some(())
         });
         fetched.ok_or(error)?;
@@ -128,6 +128,19 @@ impl Node {
             return false;
         };
         breaker.has_timed_out(&url, Instant::now())
+    }
+
+    /// Gives the next request to the host its usual timeout, for a caller that retries within a time limit of its own.
+    /// After one slow reply, a distant host would otherwise miss every shortened timeout for most of that time.
+    pub(super) fn forget_host_timeout(&self) {
+        if let (Some(breaker), Some(url)) = (self.breaker(), self.followed_url()) {
+            breaker.forget_timeout(&url);
+        }
+    }
+
+    fn sync_again(&self) -> Result<SyncReport, NodeError> {
+        self.forget_host_timeout();
+        self.sync()
     }
 
     fn ends_with_record(&self, view: &LedgerView) -> bool {
@@ -175,7 +188,7 @@ impl Node {
         let ended = threads::retry(timeout, POLL, || {
             if self.role() == Role::Replica && !has_majority(&all, state) {
                 // If the sync fails, the result names the members whose signatures are missing.
-                let _ = self.sync();
+                let _ = self.sync_again();
             }
             let stored = Vec::from_iter(known_checkpoint(self.dir()));
             if let Ok(more) = add(Some(&all), &stored) {

@@ -220,6 +220,7 @@ impl RecordedStop<'_> {
 }
 
 fn catch_up(node: &Node) {
+    node.forget_host_timeout();
     // Anything that can't be fetched is reported as missing when the time is up.
     let _ = node.sync_with(SyncOptions::BRIEF);
 }

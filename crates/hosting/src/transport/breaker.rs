@@ -74,6 +74,11 @@ impl Breaker {
         self.requests.has_replied(url, now) == Some(false)
     }
 
+    /// Closes the breaker early. A reply stays remembered.
+    pub(crate) fn forget_timeout(&self, url: &str) {
+        lock(&self.requests.0).retain(|known, last| known != url || last.has_replied);
+    }
+
     /// Notes a reply or a timeout.
     pub(crate) fn note(&self, url: &str, contact: Contact) {
         self.requests.note(url, contact);

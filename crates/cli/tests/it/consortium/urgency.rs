@@ -256,6 +256,14 @@ fn a_receipt_survives_one_slow_reply_without_a_second_record() {
         let routes = relay.0.lock().unwrap();
         // A first request that is refused for lack of a login records nothing.
         assert!(count(&routes, RECORD) <= 2, "{routes:?}");
+
+        // A sync that is cut short by a shortened timeout gets no further than its first request.
+        let mut synced = routes.clone();
+        synced.retain(|route| [ENTRIES, LOGIN, CHECKPOINT].contains(&route.as_str()));
+        assert!(
+            !synced.windows(4).any(|run| run == [ENTRIES; 4]),
+            "{routes:?}"
+        );
     }
 }
 
