@@ -12,7 +12,7 @@ import math
 import os
 import socket
 from contextlib import suppress
-from threading import Event, RLock, Thread
+from threading import RLock, Thread
 from typing import Any
 from uuid import uuid4
 
@@ -20,6 +20,7 @@ from ._question import Question
 from ._retry import send_or_keep
 from ._server import LEASES, Unreachable, ask, timestamp
 from ._spool import Reservation, log
+from ._wakeup import Wakeup
 
 RENEWAL = 5.0
 """Seconds between two renewals."""
@@ -29,7 +30,8 @@ TOLERANCE = 30.0
 
 _open: dict[tuple[int, str, str, float], "_Lease"] = {}
 
-# Reentrant, because a finalizer can release a hold at any point.
+# Reentrant, because a finalizer can release a hold at any point. No thread may be started under it: `start` waits for
+# the new thread, which can run such a finalizer.
 _lock = RLock()
 
 
@@ -44,7 +46,7 @@ os.register_at_fork(after_in_child=_reset_lock)
 class _Lease:
     def __init__(self, question: Question, point: str, term: float) -> None:
         self.holds, self.cause = 0, ""
-        self._question, self._has_ended = question, Event()
+        self._question, self._ended = question, Wakeup()
         self._fields: dict[str, Any] = {
             "id": str(uuid4()),
             "point": point,
@@ -74,14 +76,15 @@ class _Lease:
         return json.dumps({"leases": [self._fields | {"grant": self._question.grant, "end": end}]})
 
     def _renew(self) -> None:
-        while not self._has_ended.is_set():
+        pause = 0.0
+        while not self._ended.wait(pause):
             with suppress(Unreachable):  # The checks report an outage.
                 if "allowed" not in ask("POST", LEASES, self._line()):
                     return
-            self._has_ended.wait(RENEWAL)
+            pause = RENEWAL
 
     def end(self) -> None:
-        self._has_ended.set()
+        self._ended.set()
         line = self._line({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})
         try:
             try:
@@ -106,8 +109,9 @@ class Hold:
             lease = _open.get(self._key) or _open.setdefault(self._key, _Lease(question, point, term))
             lease.holds += 1
             self._lease: _Lease | None = lease
-            if lease.holds == 1:
-                lease.start()
+            is_first = lease.holds == 1
+        if is_first:
+            lease.start()
 
     def cut(self) -> None:
         """Notes that the work is being stopped."""

@@ -14,6 +14,7 @@ import socket
 import subprocess
 import sys
 import sysconfig
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -27,6 +28,8 @@ SHUTDOWN_TIMEOUT = 15.0
 
 CONNECT_TIMEOUT = 2.0
 """The most seconds spent on finding out whether a server is on this process's network."""
+
+_this_thread = threading.local()
 
 
 class NotStarted(Exception):
@@ -90,12 +93,18 @@ class PrivateServer:
 
     @contextmanager
     def _start_lock(self) -> Iterator[None]:
+        # A finalizer can record a stream at any point, and would wait for its own thread.
+        if getattr(_this_thread, "has_start_lock", False):
+            raise NotStarted("its server is starting or stopping")
+
         with open(self._directory / "start", "w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
             try:
+                _this_thread.has_start_lock = True
+                fcntl.flock(lock, fcntl.LOCK_EX)
                 yield
             finally:
                 fcntl.flock(lock, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
+                _this_thread.has_start_lock = False
 
     def _is_stopping(self) -> bool:
         if self._can_lock_users(fcntl.LOCK_EX):  # Nobody uses the server, but its keeper may not have noticed yet.

@@ -2,12 +2,12 @@
 
 import os
 import time
-from contextlib import suppress
 from pathlib import Path
-from threading import Event, RLock, Thread
+from threading import RLock, Thread
 
 from ._server import Unreachable
 from ._spool import Refused, deliver_unless_busy, has_files, has_work, keep, log, send, spool_directory
+from ._wakeup import Wakeup
 
 INTERVAL = 5.0
 """Seconds between two attempts."""
@@ -15,13 +15,14 @@ INTERVAL = 5.0
 EXIT_TIMEOUT = 10.0
 """The most seconds that delivery adds to a process's exit. What is left waits for the next process."""
 
-_timers: dict[Path, Event] = {}
+_timers: dict[Path, Wakeup] = {}
 """The spools for which a thread of this process is running, and the event that wakes it."""
 
 _swept: set[Path] = set()
 """The spools whose leases this process has looked at since it last added to them."""
 
-# Reentrant, because a finalizer can record a stream at any point.
+# Reentrant, because a finalizer can record a stream at any point. No thread may be started under it: `start` waits for
+# the new thread, which can run such a finalizer.
 _lock = RLock()
 
 
@@ -88,18 +89,21 @@ def deliver_meanwhile(queue: str = "waiting") -> None:
         wake.set()
 
 
-def deliver_later(queue: str = "waiting") -> Event | None:
+def deliver_later(queue: str = "waiting") -> Wakeup | None:
     """If anything waits, makes sure that a timer runs until it is delivered. Returns the event that wakes the timer."""
     if not has_files(queue):
         return None
-    spool = spool_directory()
+    spool, new = spool_directory(), Wakeup()
     with _lock:
-        if spool not in _timers:
-            wake = Event()
-            with suppress(RuntimeError):  # The interpreter is shutting down.
-                Thread(target=_run_timer, args=(spool, wake), name="althing-spool", daemon=True).start()
-                _timers[spool] = wake
-        return _timers.get(spool)
+        wake = _timers.setdefault(spool, new)
+
+    if wake is new:
+        try:
+            Thread(target=_run_timer, args=(spool, wake), name="althing-spool", daemon=True).start()
+        except RuntimeError:  # The interpreter is shutting down.
+            del _timers[spool]
+            return None
+    return wake
 
 
 def deliver_before_leaving() -> None:
@@ -117,11 +121,10 @@ def deliver_before_leaving() -> None:
         log.warning("Records remain in %s for the next process: %s", spool, problem)
 
 
-def _run_timer(spool: Path, wake: Event) -> None:
+def _run_timer(spool: Path, wake: Wakeup) -> None:
     has_warned = False
     while True:
         wake.wait(INTERVAL)
-        wake.clear()
         try:
             if spool_directory() == spool:  # Otherwise, the process has chosen another ledger.
                 deliver_unless_busy()
