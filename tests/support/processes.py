@@ -23,6 +23,12 @@ def run(*command, **options):
     return output(attempt(*command, **options))
 
 
+def process_ids(*parts):
+    """The running processes whose command lines contain all of these parts."""
+    listed = run("ps", "-A", "-ww", "-o", "pid,args")
+    return [int(line.split()[0]) for line in listed.splitlines() if all(str(part) in line for part in parts)]
+
+
 @contextmanager
 def background(*command, **options):
     """Starts a process, and kills it at the end of the block."""

@@ -14,6 +14,7 @@ from urllib.request import urlopen
 import numpy
 import pytest
 from conftest import Ledger
+from support.processes import process_ids
 from support.program import ALTHING
 from support.waiting import wait_until
 
@@ -70,8 +71,7 @@ def stop(ledger):
 
 
 def processes(ledger, word=""):
-    listed = subprocess.run(["ps", "-A", "-ww", "-o", "pid,args"], stdout=subprocess.PIPE, text=True).stdout
-    return [int(line.split()[0]) for line in listed.splitlines() if str(ledger.directory) in line and word in line]
+    return process_ids(ledger.directory, word)
 
 
 def segment_file(ledger):

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from pathlib import Path
 
 from conftest import MODEL
 from support.waiting import TIMEOUT_SECONDS
@@ -50,15 +51,8 @@ threading.setprofile(collect_inside_wait)
 
 COLLECTED_AS_THE_SERVER_RESTARTS = f"""
 import subprocess
-from contextlib import suppress
-from pathlib import Path
-
-def kill_server():
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):
-            words = (process / "cmdline").read_text().split("\\0")
-            if "serve" in words and any(os.getcwd() in word for word in words):
-                os.kill(int(process.name), signal.SIGKILL)
+sys.path.insert(0, {str(Path(__file__).parent)!r})
+from support.processes import process_ids
 
 def collect_and_run(*arguments, run=subprocess.run, **options):
     gc.collect()
@@ -67,8 +61,9 @@ def collect_and_run(*arguments, run=subprocess.run, **options):
 
 althing.init_ledger("althing-ledger", model="{MODEL}")
 abandon("before")
+[server] = process_ids(os.getcwd(), " serve ")
 restarted, subprocess.run = threading.Event(), collect_and_run
-kill_server()
+os.kill(server, signal.SIGKILL)
 while not restarted.is_set():
     list(stream("meanwhile"))
 list(stream("after"))
