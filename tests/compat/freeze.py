@@ -25,6 +25,7 @@ import test_import_files
 import test_installation_files
 import test_lease_files
 import test_local_files
+import test_marker_files
 import test_offer_files
 import test_outage_files
 import test_pipeline_files
@@ -40,6 +41,7 @@ import test_text_log_files
 import test_timely_files
 import test_use_files
 import test_verdict_files
+import test_version_files
 import test_warning_files
 import tour
 from machine import RESUMED, WRITTEN, Machine, clock_at
@@ -80,6 +82,7 @@ SCENARIOS = {
         test_lease_files.fleet,
         test_lease_files.successors,
     ],
+    "markers": [test_marker_files.interrupted_import, test_marker_files.recorded_stop],
     "models": [test_folder_files.file_list],
     "named-logs": [test_anchor_files.named_logs],
     "offers": [test_offer_files.open_revocation],
@@ -101,6 +104,11 @@ SCENARIOS = {
     "timely": [test_timely_files.timely],
     "uses": [test_use_files.second_use, test_use_files.renewal, test_use_files.owners],
     "verdicts": [test_verdict_files.verdicts],
+    "versions": [
+        test_version_files.wrapped_canary,
+        test_version_files.called_canary,
+        test_version_files.refused_version,
+    ],
     "warnings": [test_warning_files.undelivered_mail, test_warning_files.expiring_tokens],
 }
 

@@ -16,13 +16,13 @@ from test_stop_files import AGENT
 LATE = "2025-02-02T12:00:00Z"
 
 
-def submit_without_room(machine: Machine, file: str) -> None:
-    """As on a full disk, the program can create files but can't fill them."""
+def run_without_room(machine: Machine, line: str, room: int = 1024) -> None:
+    """As on a full disk, the program can create files but can't fill them beyond `room` bytes."""
     subprocess.run(
-        [machine.program, "submit", file],
+        [machine.program, *line.split()],
         cwd=machine.home,
         env=machine.env | {"HOME": str(machine.home)},
-        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (1024, 1024)),
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (room, room)),
         restore_signals=False,  # Python ignores SIGXFSZ, which would otherwise end the program.
         capture_output=True,
         timeout=TIMEOUT_SECONDS,
@@ -59,7 +59,7 @@ def verdicts(program: Path, work: Path, saved: Path) -> None:
     revived = receive("revived", proposal=in_time, first=in_time, deciding=LATE)
     late = receive("late", proposal=LATE, first=LATE)
     full = receive("full", proposal=in_time, first=in_time)
-    submit_without_room(full, "deciding.json")
+    run_without_room(full, "submit deciding.json")
     assert (full.home / tour.LEDGER / "local.v1.unstored-stop").exists()
     save(saved, complete=complete, revived=revived, late=late, full=full)
 
