@@ -29,10 +29,10 @@ class Deployment:
         self._logs = logs
         self._founders_keys = directory / "founders"
 
-        has_proxies = plan.has("slow-server") or any(fault.is_cut for fault in plan.faults)
+        has_proxies = plan.has("slow-server") or any(fault.is_cut or fault.reply for fault in plan.faults)
         self.network = Network(has_proxies, self._owner_of)
         self.addresses = {each.name: self.network.address(each.name) for each in plan.machines if each.has_server}
-        self.certificates = directory if plan.has("wrapper-without-ca-file") else None
+        self.certificates = directory if plan.uses_tls or plan.has("wrapper-without-ca-file") else None
         self.installations: dict[str, Installation] = {}
         self.servers: dict[str, subprocess.Popen[bytes]] = {}
         self.databases: list[Database] = []

@@ -43,6 +43,10 @@ def _has_distant_clock(plan: Plan, violation: Violation) -> bool:
     return any(abs(shift.amount) > 2 * HOUR for shift in shifts)
 
 
+def _loses_host_after_the_stop(plan: Plan, violation: Violation) -> bool:
+    return Fault("kill-server", HOST, "after") in plan.faults
+
+
 def _writes_to_stalled_disk(plan: Plan, violation: Violation) -> bool:
     is_embedded = violation.entrance is not None and violation.entrance.kind == "embedded"
     return not is_embedded and any(fault.kind in STALLS and fault.target == violation.machine for fault in plan.faults)
@@ -66,6 +70,13 @@ EXCEPTIONS = (
         "Peers refuse a signed request with such a date, so that nobody can replay an old request.",
         "not acknowledged although the signers could meet",
         _has_distant_clock,
+    ),
+    Exemption(
+        1,
+        "While the host is down, `althing stop` exits with 3 if the stop was in the ledger before the command began.",
+        "Without the host, the command can't tell whether the group has lifted that stop since.",
+        "not acknowledged to a late member",
+        _loses_host_after_the_stop,
     ),
     Exemption(
         3,
@@ -107,7 +118,8 @@ EXCEPTIONS = (
     ),
     Exemption(
         4,
-        "If a stop could not be sent, a signer without a server sends it again only with its next command.",
+        "If a stop could not be sent, a signer without a server sends it again only with its next command."
+        " `althing stop` does not exit with 0 in that case.",
         "No process is left there to send it.",
         "delivered only by a command",
         _has_no_server,

@@ -78,7 +78,17 @@ class Nemesis:
         self._deployment.network.cut(fault)
 
     def cut_with_reset(self, fault: Fault) -> None:
-        self._deployment.network.cut(fault)
+        if fault.reply:
+            self._deployment.network.spoil_reply(fault)
+        else:
+            self._deployment.network.cut(fault)
+
+    def hold_reply(self, fault: Fault) -> None:
+        self._deployment.network.spoil_reply(fault)
+
+    def lose_reply(self, fault: Fault) -> None:
+        """The server has acted on the request, but the client only sees its connection close."""
+        self._deployment.network.spoil_reply(fault)
 
     # Servers and cluster nodes
 

@@ -58,10 +58,23 @@ class Signed(Event):
     machine: str
     is_acknowledged: bool
     names_obstacle: bool = False
-    """Whether it named the members that it waits for, or an error."""
+    """Whether it named the members that it waits for, an error, or that nobody else has its ballot."""
+    exited_with_0: bool = False
+    """Whether an `althing stop` did. In a terminal, a stop also counts as acknowledged once it denies there."""
 
     def __str__(self) -> str:
         return f"STOP at {self.machine}: {'acknowledged' if self.is_acknowledged else 'not acknowledged'}"
+
+
+@dataclass(frozen=True)
+class SignedLate(Event):
+    """The end of an `althing stop` that began after the stop had passed."""
+
+    machine: str
+    is_acknowledged: bool
+
+    def __str__(self) -> str:
+        return f"LATE STOP at {self.machine}: {'acknowledged' if self.is_acknowledged else 'not acknowledged'}"
 
 
 @dataclass(frozen=True)

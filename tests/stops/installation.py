@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -134,11 +134,11 @@ class Installation:
             log.write(f"$ althing {' '.join(words)}  # exit {code}\n".encode() + stderr + shown)
         return Result(code, parse(stdout), stderr.decode(errors="replace"))
 
-    def type(self, *words: str) -> Terminal:
+    def type(self, *words: str, before_signing: Callable[[], None] | None = None) -> Terminal:
         def start(device: int) -> subprocess.Popen[bytes]:
             return self._spawn([self.althing, *words], {"NO_COLOR": "1"}, stdin=device, stdout=device, stderr=device)
 
-        return Terminal(start, self.log("terminal"))
+        return Terminal(start, self.log("terminal"), before_signing)
 
     def must(self, *words: str) -> dict[str, Any]:
         result = self.run(*words)

@@ -38,6 +38,7 @@ _DATABASE_HOST = _main(HOST, "database", True)
 _SERVERLESS_HOST = _main(HOST, "host", False)
 _B = _main("b", "replica", True)
 _C = _main("c", "replica", True)
+_SERVERLESS_B = _main("b", "replica", False)
 _SERVERLESS_C = _main("c", "replica", False)
 _DATABASE_C = _main("c", "database", False)
 _GPU = Machine("gpu", "c", "replica")
@@ -47,7 +48,7 @@ _EDGE = Machine("edge", "c", "token", upstream="c")
 
 LAYOUTS = {
     "servers": Layout((_HOST, _B, _C), (_C, _C, _GPU, _GPU, _HOST)),
-    "serverless": Layout((_HOST, _main("b", "replica", False), _SERVERLESS_C), (*[_SERVERLESS_C] * 4, _HOST)),
+    "serverless": Layout((_HOST, _SERVERLESS_B, _SERVERLESS_C), (*[_SERVERLESS_C] * 4, _HOST)),
     "clients": Layout((_HOST, _B, _C), (_APP, _APP, _EDGE)),
     "host-database": Layout((_DATABASE_HOST, _B, _C), (*[_DATABASE_GPU] * 3, _DATABASE_HOST, _C)),
     "all-database": Layout(
@@ -56,4 +57,6 @@ LAYOUTS = {
     "cluster": Layout(tuple(_main(member, "node", True) for member in "abcd"), (_main("c", "node", True),)),
     "shared-store": Layout(tuple(_main(member, "database", False) for member in "abc"), (_DATABASE_C,)),
     "alone": Layout((_SERVERLESS_HOST,), (_SERVERLESS_HOST,)),
+    "one-host": Layout((_HOST, _SERVERLESS_B, _SERVERLESS_C), (_HOST,)),
+    "one-peer": Layout((_HOST, _B, _SERVERLESS_C), (_HOST, _B)),
 }

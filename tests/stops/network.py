@@ -1,9 +1,10 @@
-"""Loopback ports, and proxies that can cut a machine's links or slow its server down.
+"""Loopback ports, and proxies that can cut a machine's links, slow its server down, or spoil one reply.
 
 Every machine uses the same address for a server, because that address is signed. So a proxy tells its clients apart
 by finding the process that owns the other end of the connection.
 """
 
+import itertools
 import socket
 import struct
 import threading
@@ -39,7 +40,7 @@ class Connection:
     address: Address
     destination: str
     source: str | None = None
-    """The client's machine. It is looked up only while there is a cut, because that takes time."""
+    """The client's machine. It is looked up only while a fault depends on it, because that takes time."""
     awaits_reply: bool = False
 
 
@@ -51,6 +52,8 @@ class Network:
         self._connections: list[Connection] = []
         self._cuts: list[Fault] = []
         self._delays: dict[str, float] = {}
+        self._reply_fault: Fault | None = None
+        self._reply_numbers = itertools.count(1)
         self._healed = threading.Event()
 
     def address(self, machine: str) -> Address:
@@ -80,16 +83,26 @@ class Network:
         """Holds back each reply of the machine's server."""
         self._delays[machine] = seconds
 
+    def spoil_reply(self, fault: Fault) -> None:
+        """Counts the replies to the fault's target from now on, and strikes at the one that the fault names."""
+        self._reply_fault = fault
+
     def heal(self) -> None:
+        self._reply_fault = None
         self._delays = {}
         self._cuts = []
         self._healed.set()
 
+    def _source_of(self, connection: Connection) -> str | None:
+        if connection.source is None:
+            connection.source = self._owner_of(_socket_name(connection.client_port, connection.address.public))
+        return connection.source
+
     def _cuts_of(self, connection: Connection) -> list[Fault]:
         cuts = list(self._cuts)
-        if cuts and connection.source is None:
-            connection.source = self._owner_of(_socket_name(connection.client_port, connection.address.public))
-        if connection.source is None:
+        if not cuts:
+            return []
+        if self._source_of(connection) is None:
             # The client has exited, and what it has sent must not slip through.
             return cuts
         ends = {connection.source, connection.destination}
@@ -103,6 +116,22 @@ class Network:
         if cuts:
             self._healed.wait()
         return True
+
+    def _may_reply(self, connection: Connection) -> bool:
+        """Waits for as long as the reply is delayed. Returns false if it is lost."""
+        time.sleep(self._delays.get(connection.destination, 0))
+        fault = self._reply_fault
+        if fault is None or self._source_of(connection) != fault.target:
+            return True
+        if next(self._reply_numbers) != fault.reply:
+            return True
+
+        if fault.kind == "hold-reply":
+            time.sleep(fault.amount / 1000)
+            return True
+        if fault.is_cut:
+            self.cut(fault)
+        return False
 
     def _accept(self, listener: socket.socket, address: Address, machine: str) -> None:
         while True:
@@ -130,7 +159,8 @@ class Network:
                     connection.awaits_reply = True
                 elif connection.awaits_reply:
                     connection.awaits_reply = False
-                    time.sleep(self._delays.get(connection.destination, 0))
+                    if not self._may_reply(connection):
+                        break
                 sink.sendall(data)
         # A silent cut also hides that the other end has gone.
         self._may_pass(connection)

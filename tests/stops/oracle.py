@@ -7,7 +7,8 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from history import Answer, Command, Evidence, Healing, History, Injected, Life, Nudged, Signed, events
+from history import Answer, Command, Evidence, Healing, History, Injected, Life, Nudged, Signed, SignedLate, events
+from layout import HOST
 from reach import Reach
 
 from plan import FRESHNESS_LIMIT, STALLS, Entrance, Plan
@@ -34,6 +35,8 @@ HANG = 45
 """Seconds after which a command counts as hung."""
 
 LOST = "lost in an outage"
+RUNS_ON = "runs on after exit code 0"
+UNRECORDED = "not in the ledger after exit code 0"
 
 
 @dataclass(frozen=True)
@@ -67,6 +70,7 @@ def judge(plan: Plan, history: History) -> list[Violation]:
         _duties_are_met,
         _no_is_final,
         _kept_vote_arrives,
+        _exit_code_0_is_enough,
         _settles,
         _evidence_is_true,
         _ended_models_count,
@@ -79,6 +83,10 @@ def judge(plan: Plan, history: History) -> list[Violation]:
 
 def acknowledgement(history: History) -> Signed | None:
     return next((signed for signed in events(history, Signed) if signed.is_acknowledged), None)
+
+
+def _first_exit_with_0(history: History) -> Signed | None:
+    return next((signed for signed in events(history, Signed) if signed.exited_with_0), None)
 
 
 def _healed_at(history: History) -> float:
@@ -99,6 +107,10 @@ def _gets_through(plan: Plan, history: History) -> Iterator[Violation]:
     for signed in events(history, Signed):
         if not signed.is_acknowledged and not signed.names_obstacle:
             yield Violation(1, "fails without a reason", signed.machine)
+
+    for late in events(history, SignedLate):
+        if not late.is_acknowledged:
+            yield Violation(1, "not acknowledged to a late member", late.machine)
 
 
 def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
@@ -171,6 +183,35 @@ def _kept_vote_arrives(plan: Plan, history: History) -> Iterator[Violation]:
         yield Violation(4, LOST, plan.signers[-1])
 
 
+def delivery_deadline(plan: Plan, history: History) -> float | None:
+    """By when a stop that has exited with 0 has to take effect without another command, if there is such a stop."""
+    success = _first_exit_with_0(history)
+    # A restored host may have lost the stop, and waits to hear from members who have no server.
+    if success is None or Reach(plan).suffers(HOST, "restore"):
+        return None
+    return max(success.at, _healed_at(history)) + SETTLE
+
+
+def undelivered(plan: Plan, history: History) -> Iterator[Violation]:
+    """What the history has yet to show of such a stop: its entry, and a denial on each machine with a server."""
+    if not any(shown.is_recorded for shown in events(history, Evidence)):
+        yield Violation(4, UNRECORDED)
+
+    since_healing = [event for event in history if event.at >= _healed_at(history)]
+    for entrance in plan.entrances:
+        if plan.machine(entrance.machine).has_server and not any(map(denies, _answers(since_healing, entrance))):
+            yield Violation(4, RUNS_ON, entrance.machine, entrance)
+
+
+def _exit_code_0_is_enough(plan: Plan, history: History) -> Iterator[Violation]:
+    """A member who gets 0 walks away, so whatever follows a nudge comes too late."""
+    deadline = delivery_deadline(plan, history)
+    if deadline is None:
+        return
+    end = min([deadline, *(nudged.at for nudged in events(history, Nudged))])
+    yield from undelivered(plan, [event for event in history if event.at < end])
+
+
 def _settles(plan: Plan, history: History) -> Iterator[Violation]:
     if acknowledgement(history) is None:
         return
@@ -185,7 +226,7 @@ def _settles(plan: Plan, history: History) -> Iterator[Violation]:
     evidence = [shown for shown in events(since_healing, Evidence) if shown.source != "edited receipt"]
     for nudged in events(since_healing, Nudged):
         was_recorded = any(shown.is_recorded for shown in evidence if shown.at <= nudged.at)
-        is_delivery = not was_recorded and nudged.machine in plan.signers
+        is_delivery = not was_recorded and nudged.machine in plan.signers and not _first_exit_with_0(history)
         yield Violation(4, "delivered only by a command" if is_delivery else "needs a command", nudged.machine)
 
     recorded = [shown for shown in evidence if shown.is_recorded]

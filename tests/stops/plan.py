@@ -28,8 +28,11 @@ Wording = Literal[
 ]
 Prelude = Literal["lift", "last-day"]
 """An earlier incident: a freeze that was lifted while a revocation stayed open, or one that is in its last day."""
-Moment = Literal["start", "before", "midway", "after"]
-"""When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""
+Moment = Literal["start", "before", "midway", "signing", "after"]
+"""When a fault comes: before the wrappers start, before the stop, before its last command, or after it.
+
+`signing` is when the last signer has fetched the other votes, and has yet to sign.
+"""
 
 
 @dataclass(frozen=True)
@@ -51,12 +54,15 @@ class Fault:
     other: str | None = None
     """For a cut, the other end of the one link that is cut. Without it, all of the target's links are cut."""
     amount: int = 0
-    """The size of a fault that has one. For a clock, it is in seconds, and for a slow server in milliseconds."""
+    """The size of a fault that has one. For a clock, it is in seconds, and for a delay in milliseconds."""
+    reply: int = 0
+    """If given, the fault waits for that reply to the target, counting from 1."""
 
     def __str__(self) -> str:
         link = f" from {self.other}" if self.other else ""
         amount = f" by {self.amount}" if self.amount else ""
-        return f"{self.kind} {self.target}{link}{amount} ({self.moment})"
+        reply = f" at reply {self.reply}" if self.reply else ""
+        return f"{self.kind} {self.target}{link}{amount}{reply} ({self.moment})"
 
     @property
     def is_cut(self) -> bool:
@@ -92,6 +98,9 @@ class Plan:
     words: tuple[Wording, ...] = ()
     """If given, each signer types its own command once, in a terminal, instead of repeating a common one."""
     prelude: Prelude | None = None
+    latecomer: str | None = None
+    """A machine that runs `althing stop` once the stop has passed, while the faults last."""
+    uses_tls: bool = False
 
     def embeds(self, machine: str) -> bool:
         return Entrance("embedded", machine) in self.entrances
@@ -150,6 +159,8 @@ class Plan:
             yield replace(self, drains=False)
         if self.has_voted:
             yield replace(self, has_voted=False)
+        if self.uses_tls:
+            yield replace(self, uses_tls=False)
 
     def __str__(self) -> str:
         laptops = [f"{machine.member} has a laptop" for machine in self.machines if machine.name == "laptop"]
@@ -159,12 +170,14 @@ class Plan:
             *laptops,
             *([f"prelude: {self.prelude}"] if self.prelude else []),
             f"{stop} the {self.subject_kind} at {', '.join(self.signers)}",
+            *([f"then at {self.latecomer}"] if self.latecomer else []),
             f"watch {' '.join(map(str, self.entrances))}",
             *([f"{self.limit}'s limit"] if self.limit else []),
             *(["resumes"] if self.resumes else []),
             *(["drains"] if self.drains else []),
             *(["nodes have voted"] if self.has_voted else []),
             *(["impatient nodes"] if self.is_impatient else []),
+            *(["TLS"] if self.uses_tls else []),
             f"faults: {', '.join(map(str, self.faults)) or 'none'}",
         ]
         return "; ".join(details)
@@ -216,7 +229,7 @@ def _draw_entrances(random: Random, members: list[str], watched: Machine, subjec
     # The wrapper at b shows how the stop reaches a machine that is mostly healthy.
     remote = watched.upstream if watched.store == "none" else None
     entrances = [Entrance("run", watched.name, remote)]
-    if "b" in members:
+    if "b" in members and watched.name != "b":
         entrances.append(Entrance("run", "b"))
 
     # `check` refreshes a replica too, so most machines are left with only their wrappers.

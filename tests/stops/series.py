@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 
-from layout import DATABASE, HOST, Machine
+from layout import DATABASE, HOST, LAYOUTS, Machine
 
 from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Wording, draw_in
 
@@ -176,6 +176,98 @@ def _own_words_with_slow_host(random: Random, plan: Plan) -> Plan:
     return replace(_own_words(random, plan), faults=_slow_host(random, plan).faults)
 
 
+def _from_laptops(random: Random, plan: Plan) -> Plan:
+    """Only machines with a server run models, so nothing on c's laptop outlives its command. Mostly, c decides."""
+    entrances = tuple(entrance for entrance in plan.entrances if plan.machine(entrance.machine).has_server)
+    signers = (plan.voter(random.choice(["b", "b", HOST])), "c")
+    return replace(plan, entrances=entrances, signers=signers, faults=(), limit=None, uses_tls=random.random() < 0.8)
+
+
+def _distant_servers(random: Random, plan: Plan) -> Plan:
+    servers = [machine.name for machine in plan.machines if machine.has_server]
+    faults = tuple(Fault("slow-server", server, amount=300) for server in servers)
+    return replace(_from_laptops(random, plan), faults=faults)
+
+
+def _crawling_host(random: Random, plan: Plan) -> Plan:
+    """Each reply takes longer than a stop waits for a host while it could still choose a peer."""
+    moment: Moment = "midway" if random.random() < 0.5 else "before"
+    fault = Fault("slow-server", HOST, moment, amount=random.choice([2000, 3000]))
+    # The proxy would take each step of a handshake for a reply.
+    return replace(_from_laptops(random, plan), faults=(fault,), uses_tls=False)
+
+
+def _at_one_reply(random: Random, plan: Plan, kind: str, amount: int = 0) -> Plan:
+    """The fault strikes one step of c's command. The servers are distant, or even the shortest retry would succeed."""
+    plan = _distant_servers(random, plan)
+    moments: list[Moment] = ["before", "midway", "midway", "signing"]
+    moment = random.choice(moments)
+    reply = random.randint(1, 3 if moment == "signing" else 8)
+    if moment == "before":
+        # A ballot that decides nothing has to arrive too.
+        plan = replace(plan, signers=plan.signers[::-1])
+    return replace(plan, faults=(*plan.faults, Fault(kind, "c", moment, amount=amount, reply=reply)))
+
+
+def _held_reply(random: Random, plan: Plan) -> Plan:
+    return _at_one_reply(random, plan, "hold-reply", amount=random.choice([2200, 5000]))
+
+
+def _lost_reply(random: Random, plan: Plan) -> Plan:
+    return _at_one_reply(random, plan, "lose-reply")
+
+
+def _cut_at_a_reply(random: Random, plan: Plan) -> Plan:
+    return _at_one_reply(random, plan, "cut-with-reset")
+
+
+def _cut_before_signing(random: Random, plan: Plan) -> Plan:
+    plan = _from_laptops(random, plan)
+    if random.random() < 0.3:
+        # A wrapper can't be relied on to send the ballot, because the stop ends it.
+        plan = replace(plan, entrances=(*plan.entrances, Entrance("run", "c")))
+    kind = random.choice(["cut-with-reset", "cut-with-reset", "cut-silently"])
+    return replace(plan, faults=(Fault(kind, "c", "signing"),))
+
+
+def _at_the_only_peer(random: Random, plan: Plan) -> Plan:
+    """The host is dead. The peer's member signs first, on the peer, and repeats the command once c has decided."""
+    plan = _from_laptops(random, plan)
+    faults = (Fault("kill-server", HOST),)
+    return replace(plan, machines=LAYOUTS[plan.deployment].machines, signers=("b", "c"), latecomer="b", faults=faults)
+
+
+def _after_the_record(random: Random, plan: Plan) -> Plan:
+    """The host records the stop and dies, and then the third member says stop too."""
+    plan = _from_laptops(random, plan)
+    # `Reach` takes the host for dead throughout, so it would expect too much of those who ask the host's server.
+    entrances = tuple(entrance for entrance in plan.entrances if entrance.server != HOST)
+    signers = (plan.voter(HOST), plan.voter("b"))
+    faults = (Fault("kill-server", HOST, "after"),)
+    return replace(plan, entrances=entrances, signers=signers, latecomer="c", faults=faults)
+
+
+def _in_terminals(theme: Theme) -> Theme:
+    """Each signer types the command once, instead of repeating it in a script."""
+
+    def typed(random: Random, plan: Plan) -> Plan:
+        plan = theme(random, plan)
+        wording: Wording = "revoke" if plan.revokes else "freeze"
+        return replace(plan, words=(wording,) * len(plan.signers))
+
+    return typed
+
+
+_DELIVERIES: list[tuple[str, Theme]] = [
+    *(
+        (deployment, theme)
+        for deployment in ("one-host", "one-peer")
+        for theme in (_cut_before_signing, _crawling_host, _held_reply, _lost_reply, _cut_at_a_reply, _distant_servers)
+    ),
+    ("one-peer", _at_the_only_peer),
+    ("one-peer", _after_the_record),
+]
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -212,6 +304,8 @@ SERIES: list[list[tuple[str, Theme]]] = [
         for theme in (_unseen_grant, _slow_host)
     ],
     [(deployment, _own_words_with_slow_host) for deployment in ("servers", "serverless", "host-database")],
+    _DELIVERIES,
+    [(deployment, _in_terminals(theme)) for deployment, theme in _DELIVERIES],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
 

@@ -15,8 +15,11 @@ REVIEW = re.compile(rb"Press\s+Enter\s+to\s+review")
 
 
 class Terminal:
-    def __init__(self, start: Callable[[int], subprocess.Popen[bytes]], log: Path) -> None:
-        """`start` gets the descriptor for the command's three streams."""
+    def __init__(
+        self, start: Callable[[int], subprocess.Popen[bytes]], log: Path, before_signing: Callable[[], None] | None
+    ) -> None:
+        """`start` gets the descriptor for the command's three streams. `before_signing` runs at the first question."""
+        self._before_signing = before_signing
         self._keyboard, device = os.openpty()
         self.began = time.monotonic()
         self.process = start(device)
@@ -37,5 +40,11 @@ class Terminal:
                     if prompt.search(unanswered):
                         unanswered = b""
                         self.is_waiting = False
-                        os.write(self._keyboard, answer)
+                        self._answer(answer)
         os.close(self._keyboard)
+
+    def _answer(self, answer: bytes) -> None:
+        if self._before_signing:
+            self._before_signing()
+            self._before_signing = None
+        os.write(self._keyboard, answer)

@@ -17,11 +17,14 @@ class Exceptions(unittest.TestCase):
     def test_each_exception_covers_its_case_and_not_the_nearest_other(self):
         restored = plan_of("servers", Fault("restore", "c", "after"))
         late = Violation(1, "not acknowledged although the signers could meet")
+        latecomer = Violation(1, "not acknowledged to a late member", "c")
         stalled = plan_of("servers", Fault("stall-disk", "c"))
         cases = [
             (plan_of("servers", Fault("shift-clock", "a", amount=-DAY)), late, True),
             (plan_of("servers", Fault("shift-clock", "a", amount=-HOUR)), late, False),
             (plan_of("servers", Fault("shift-clock", "c", amount=-DAY)), late, False),
+            (plan_of("one-peer", Fault("kill-server", "a", "after")), latecomer, True),
+            (plan_of("one-peer", Fault("kill-server", "a")), latecomer, False),
             (plan_of(), Violation(3, "unaware without a warning", "c"), True),
             (plan_of(), Violation(3, "cut off without a warning", "c"), False),
             (plan_of("host-database"), Violation(4, "never confirmed", member="a"), True),
@@ -40,6 +43,8 @@ class Exceptions(unittest.TestCase):
             (plan_of("serverless"), Violation(4, "never confirmed", member="c"), False),
             (plan_of("serverless"), Violation(4, "delivered only by a command", "b"), True),
             (plan_of("servers"), Violation(4, "delivered only by a command", "b"), False),
+            (plan_of("serverless"), Violation(4, "not in the ledger after exit code 0"), False),
+            (plan_of("serverless"), Violation(4, "runs on after exit code 0", "a"), False),
             (stalled, Violation(7, "hangs", "c", Entrance("mcp", "c")), True),
             (stalled, Violation(7, "hangs", "c", Entrance("embedded", "c")), False),
             (stalled, Violation(7, "hangs", "b"), False),

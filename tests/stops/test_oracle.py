@@ -3,9 +3,9 @@
 import unittest
 from dataclasses import replace
 
-from history import Answer, Command, Evidence, Healing, Injected, Life, Nudged, Signed
+from history import Answer, Command, Evidence, Healing, Injected, Life, Nudged, Signed, SignedLate
 from layout import LAYOUTS
-from oracle import HANG, SLACK, judge
+from oracle import HANG, SETTLE, SLACK, judge
 
 from plan import FRESHNESS_LIMIT, Entrance, Fault, Plan
 
@@ -13,6 +13,7 @@ CHECK = Entrance("check", "c")
 PYTHON = Entrance("python", "c", "c")
 EVERYONE = frozenset("abc")
 CUT = Fault("cut-with-reset", "c")
+SUCCESS = Signed(3.5, "b", is_acknowledged=True, exited_with_0=True)
 
 
 def plan_of(deployment="servers", *faults, entrance=CHECK, **changes):
@@ -89,6 +90,12 @@ class Oracle(unittest.TestCase):
         alone = plan_of("alone", entrance=Entrance("check", "a"), watched="a", signers=("a",))
         self.assertEqual(broken(alone, late, Life(0, 210, "a", True, survived=True), without=[0, 3]), expected)
 
+    def test_1_a_member_who_repeats_the_command_hears_that_the_stop_has_passed(self):
+        plan = plan_of("one-peer", Fault("kill-server", "a"))
+        self.assertEqual(broken(plan, SignedLate(9, "b", is_acknowledged=True)), [])
+        found = broken(plan, SignedLate(9, "b", is_acknowledged=False))
+        self.assertEqual(found, [(1, "not acknowledged to a late member")])
+
     def test_2_a_warning_does_not_excuse_an_entrance_that_can_reach_the_stop(self):
         cut_from_host = replace(CUT, other="a")
         self.assertEqual(broken(plan_of("servers", cut_from_host), yes(40, warns=True)), [(2, "yes after the stop")])
@@ -149,6 +156,31 @@ class Oracle(unittest.TestCase):
         again = Signed(200.5, "b", is_acknowledged=True)
         self.assertEqual(broken(plan, again, without=[3]), [(4, "lost in an outage")])
         self.assertEqual(broken(plan, Evidence(200.2, "status", True, frozenset()), again, without=[3]), [])
+
+    def test_4_after_exit_code_0_a_machine_with_a_server_denies_in_time(self):
+        late = Answer(201 + SETTLE, 201 + SETTLE, CHECK, "no")
+        self.assertEqual(broken(plan_of(), SUCCESS), [])
+        self.assertEqual(broken(plan_of(), SUCCESS, late, without=[201]), [(4, "runs on after exit code 0")])
+        self.assertEqual(broken(plan_of(), late, without=[201]), [])
+        self.assertEqual(broken(plan_of("one-host"), SUCCESS, late, without=[201]), [])
+
+    def test_4_the_time_after_exit_code_0_begins_no_earlier_than_that_exit(self):
+        late = Answer(201 + SETTLE, 201 + SETTLE, CHECK, "no")
+        self.assertEqual(broken(plan_of(), replace(SUCCESS, at=202.5), late, without=[201]), [])
+
+    def test_4_after_exit_code_0_no_further_command_is_needed(self):
+        plan = plan_of("one-host", entrance=Entrance("check", "a"))
+        nudged = (4, "needs a command")
+        unrecorded = (4, "not in the ledger after exit code 0")
+        runs_on = (4, "runs on after exit code 0")
+        self.assertEqual(broken(plan, Nudged(200.5, "b")), [(4, "delivered only by a command")])
+        self.assertEqual(broken(plan, SUCCESS, Nudged(200.5, "b")), [unrecorded, runs_on, nudged])
+        self.assertEqual(broken(plan, SUCCESS, Nudged(201.5, "b")), [unrecorded, nudged])
+        self.assertEqual(broken(plan, SUCCESS, Nudged(202.5, "b")), [nudged])
+
+    def test_4_a_restored_host_may_need_a_command_even_after_exit_code_0(self):
+        plan = plan_of("one-host", Fault("restore", "a", "after"), entrance=Entrance("check", "a"))
+        self.assertEqual(broken(plan, SUCCESS, Nudged(200.5, "b")), [(4, "needs a command")])
 
     def test_5_a_member_that_is_shown_as_stopped_has_no_living_model(self):
         self.assertEqual(broken(plan_of(), Evidence(3.5, "status", True, frozenset("c"))), [(5, "false status")])

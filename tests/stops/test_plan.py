@@ -2,6 +2,7 @@
 
 import hashlib
 import inspect
+import itertools
 import unittest
 
 from faults import Nemesis
@@ -36,6 +37,11 @@ class Plans(unittest.TestCase):
     def test_a_revocation_and_a_freeze_meet_after_each_prelude(self):
         drawn = {plan.prelude for plan in PLANS if plan.words == ("revoke", "freeze")}
         self.assertEqual(drawn, {None, "lift", "last-day"})
+
+    def test_scripts_and_terminals_meet_each_fault_of_delivery_with_and_without_a_peer(self):
+        drawn = {(plan.deployment, bool(plan.words), fault.kind) for plan in PLANS for fault in plan.faults}
+        kinds = ("slow-server", "hold-reply", "lose-reply", "cut-with-reset", "cut-silently")
+        self.assertLessEqual(set(itertools.product(("one-host", "one-peer"), (False, True), kinds)), drawn)
 
     def test_the_faults_that_are_drawn_are_those_that_can_be_injected(self):
         methods = inspect.getmembers(Nemesis, inspect.isfunction)

@@ -13,8 +13,8 @@ from entrances import Probe, Workload
 from evidence import Auditor
 from exceptions import exception_for
 from faults import Nemesis
-from history import Evidence, Note, Nudged, Signed
-from installation import Installation
+from history import Evidence, Note, Nudged, Signed, SignedLate
+from installation import Installation, Result
 from layout import DATABASE
 from reach import Reach
 from typists import Typists
@@ -79,7 +79,7 @@ class Trial:
         self._nemesis.strike("midway")
         if self._plan.embeds(last_signer) and self._reach.lacks_database(last_signer):
             time.sleep(OUTAGE)
-        self._sign(last_signer)
+        self._sign_last(last_signer)
         self._nemesis.restart_crashed_servers()
         if self._reach.signers_can_meet():
             self._sign_until_acknowledged(ROUNDS - 1)
@@ -87,6 +87,8 @@ class Trial:
         _in_parallel([self._audit_living_models, *(partial(self._watch, probe) for probe in self._workload.probes)])
 
         self._nemesis.strike("after")
+        if self._plan.latecomer and oracle.acknowledgement(self._history):
+            self._sign_late(self._plan.latecomer)
         self._nemesis.heal()
         # The hang breaks rule 7. That the checker then killed the process should not break rule 4 too.
         for probe in self._workload.probes:
@@ -97,6 +99,7 @@ class Trial:
         self._typists.finish()
         self._sign_until_acknowledged(ROUNDS * 3)
         if oracle.acknowledgement(self._history):
+            self._wait_after_exit_code_0()
             self._settle()
         self._history += self._workload.lives()
 
@@ -115,16 +118,37 @@ class Trial:
                 node.call("sync")
             reply = node.call(f"{'revoke' if self._plan.revokes else 'freeze'} {SUBJECT} {key}")
             hangs, is_acknowledged = not reply, reply.get("stopped") is True
+            exited_with_0 = False
         else:
-            revoke = ["--revoke"] if self._plan.revokes else []
-            result = self._deployment[signer].run("stop", SUBJECT, *revoke, "--reason", "Unsafe", "--as", key)
+            result = self._run_stop(signer)
             reply, hangs, is_acknowledged = result.json, result.code is None, result.code == 0
+            exited_with_0 = is_acknowledged
         if hangs:
             return False
 
-        names_obstacle = "error" in reply or any(stop["awaited"] for stop in reply.get("stops", []))
-        self._history.append(Signed(time.monotonic(), signer, is_acknowledged, names_obstacle))
+        awaits_members = any(stop["awaited"] for stop in reply.get("stops", []))
+        names_obstacle = awaits_members or "error" in reply or reply.get("delivered") is False
+        self._history.append(Signed(time.monotonic(), signer, is_acknowledged, names_obstacle, exited_with_0))
         return True
+
+    def _run_stop(self, signer: str) -> Result:
+        revoke = ["--revoke"] if self._plan.revokes else []
+        return self._deployment[signer].run("stop", SUBJECT, *revoke, "--reason", "Unsafe", "--as", self._key(signer))
+
+    def _sign_last(self, signer: str) -> None:
+        strike = partial(self._nemesis.strike, "signing")
+        if self._plan.words:
+            self._typists.type(signer, self._key(signer), before_signing=strike)
+            return
+        if any(fault.moment == "signing" for fault in self._plan.faults):
+            # A script does not pause at its plan, so an earlier command fetches the other votes.
+            self._deployment[signer].must("status")
+            strike()
+        self._sign(signer)
+
+    def _sign_late(self, machine: str) -> None:
+        result = self._run_stop(machine)
+        self._history.append(SignedLate(time.monotonic(), machine, result.code == 0))
 
     def _wait_for_delivery(self) -> None:
         """Signing again would hide a lost vote. `status` can't deliver it, because a node has a cache of its own."""
@@ -134,6 +158,21 @@ class Trial:
             if (status and status.is_recorded) or time.monotonic() > deadline:
                 return
             time.sleep(pause)
+
+    def _wait_after_exit_code_0(self) -> None:
+        """Asks only machines with a server, because any command on a signer's laptop could deliver its ballot."""
+        deadline = oracle.delivery_deadline(self._plan, self._history)
+        if deadline is None:
+            return
+        for pause in _pauses():
+            lacking = list(oracle.undelivered(self._plan, self._history))
+            if not lacking or time.monotonic() > deadline:
+                return
+            time.sleep(pause)
+            self._auditor.read_status(self._deployment[self._reach.host])
+            for probe in self._workload.probes:
+                if any(violation.entrance == probe.entrance for violation in lacking):
+                    probe.ask()
 
     def _sign_until_acknowledged(self, rounds: int) -> None:
         if self._plan.words:
@@ -213,8 +252,9 @@ class Trial:
 
     def _has_settled(self) -> bool:
         violations = [violation for violation in oracle.judge(self._plan, self._history) if violation.rule == 4]
-        # No further wait makes up for a vote that had to be signed again.
-        return all(each.kind == oracle.LOST or exception_for(self._plan, each) for each in violations)
+        # No further wait makes up for a vote that had to be signed again, or for a missed deadline.
+        final = (oracle.LOST, oracle.RUNS_ON, oracle.UNRECORDED)
+        return all(each.kind in final or exception_for(self._plan, each) for each in violations)
 
     def _nudge(self, members: set[str]) -> None:
         for machine in self._plan.machines:

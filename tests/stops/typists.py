@@ -1,6 +1,7 @@
 """Members who each say stop once, in their own words. Nobody repeats a command."""
 
 import time
+from collections.abc import Callable
 from datetime import datetime, timedelta, timezone
 
 from deployment import SUBJECT, Deployment
@@ -31,9 +32,10 @@ class Typists:
             "approve-the-leftover": ["vote", self._deployment.leftover, "approve"],
         }[wording]
 
-    def type(self, signer: str, key: str) -> None:
+    def type(self, signer: str, key: str, before_signing: Callable[[], None] | None = None) -> None:
         """Returns when the command has ended, or has begun to wait for the ledger."""
-        terminal = self._deployment[signer].type(*self._command(self._words[signer]), "--as", key)
+        words = self._command(self._words[signer])
+        terminal = self._deployment[signer].type(*words, "--as", key, before_signing=before_signing)
         self._open[signer] = terminal
         while terminal.process.poll() is None and not terminal.is_waiting:
             if time.monotonic() > terminal.began + HANG:
@@ -62,7 +64,7 @@ class Typists:
             if terminal.process.poll() is not None:
                 self._close(signer)
             elif not acknowledgement(self._history) and self._denies(signer):
-                # It has accepted a freeze, and waits for its own revocation.
+                # It waits to deliver the deciding ballot, or has accepted a freeze and waits for its own revocation.
                 self._history.append(Signed(time.monotonic(), signer, True))
 
     def _denies(self, signer: str) -> bool:
@@ -79,5 +81,7 @@ class Typists:
         code = terminal.process.poll()
         words = self._command(self._words[signer])
         self._history.append(Command(terminal.began, time.monotonic(), signer, " ".join(words), code))
-        is_acknowledged = (words[0] == "stop" and code == 0) or self._denies(signer)
-        self._history.append(Signed(time.monotonic(), signer, is_acknowledged, names_obstacle=True))
+        exited_with_0 = words[0] == "stop" and code == 0
+        is_acknowledged = exited_with_0 or self._denies(signer)
+        signed = Signed(time.monotonic(), signer, is_acknowledged, names_obstacle=True, exited_with_0=exited_with_0)
+        self._history.append(signed)
