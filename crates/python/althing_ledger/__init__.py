@@ -2,30 +2,35 @@
 
 from __future__ import annotations
 
-import asyncio
 import functools
 import inspect
 import math
+import sys
 import time
 from collections.abc import Callable, Coroutine
 from contextlib import aclosing, closing, suppress
-from contextvars import ContextVar, copy_context
+from contextvars import ContextVar
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
 
 from ._arrays import hash_arrays
 from ._context import resolve_functions
+from ._follow_ups import record_follow_up
 from ._inputs import Input
+from ._interruptions import reraise_if_callers
 from ._leases import TOLERANCE
 from ._lifecycle import init_ledger, use_ledger
+from ._pool import in_thread
 from ._question import Question
 from ._retry import deliver_later, send_or_keep, send_or_keep_and_raise
 from ._server import NotAllowed, Rejected, Unreachable
 from ._spool import deliver, log
-from ._streams import Transcript, Watch, guarded, is_stream
+from ._streams import Watch, guarded, is_stream
 from ._summaries import summarize_array
+from ._transcripts import Transcript
 from ._values import as_name, member, members
 from ._warnings import warn_if_slow, warn_of_readable_persons
+from ._worker import CLOSE_TIMEOUT, Job, hand_over, is_early_end
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
@@ -108,7 +113,9 @@ class Call:
         return self
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
-        if error is not None:
+        if isinstance(error, GeneratorExit):
+            self._end_early(error).wait(CLOSE_TIMEOUT)
+        elif error is not None:
             self._record(members(error=type(error).__name__), error)
         elif not self._is_pending:
             call_seconds = time.monotonic() - self._started
@@ -117,6 +124,9 @@ class Call:
             self._conversion_seconds += time.thread_time() - converting_since
             warn_if_slow(self._question.subject, self._conversion_seconds, call_seconds)
             self._record(outcome, None)
+
+    def _end_early(self, error: BaseException) -> Job:
+        return hand_over(lambda: self._record(members(error=type(error).__name__), error), str(self.request))
 
     def _convert(self, value: object) -> object:
         try:
@@ -135,7 +145,7 @@ class Call:
             return result
         self._is_pending = True
         watch = Watch(self._question, math.inf if self._on_failure == "run" else TOLERANCE)
-        return guarded(result, watch, Transcript(self._convert, self._record, watch.hold))
+        return guarded(result, watch, Transcript(str(self.request), self._convert, self._record, watch.hold))
 
     async def _awaiting(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         """Checks again, because the model runs only now, which can be long after the call."""
@@ -161,22 +171,20 @@ class Call:
             else:
                 self._hashes[0] = send_or_keep(target, line, self._problem)
         except Exception as problem:  # Whatever it is, the result must not be lost.
+            reraise_if_callers(problem)
             if error is None:
                 raise NotRecorded(problem, self.result) from problem
             log.error("A call that failed was not recorded: %s", problem)
 
     async def __aenter__(self) -> Call:
-        return await asyncio.to_thread(self.__enter__)
+        return await in_thread(self.__enter__)
 
-    async def __aexit__(self, *error: Any) -> None:
-        record = functools.partial(self.__exit__, *error)
-        try:
-            recording = asyncio.get_running_loop().run_in_executor(None, copy_context().run, record)
-        except RuntimeError:  # The loop or the interpreter is shutting down, and starts no more threads.
-            record()
-            return
-        # The call has run, so cancelling its task must not drop a record that still waits for a thread.
-        await asyncio.shield(recording)
+    async def __aexit__(self, *details: Any) -> None:
+        error = details[1]
+        if is_early_end(error):
+            await self._end_early(error).wait_async(error)
+        elif error is not None or not self._is_pending:
+            await in_thread(self.__exit__, *details)
 
 
 def allowed(
@@ -227,7 +235,7 @@ def audited(
     deliver_later()  # A service that was restarted during an outage may now sit idle.
 
     def decorate(function: Callable[P, R]) -> Callable[P, R]:
-        signature = inspect.signature(function)
+        signature = _signature(function)
 
         def call(*args: P.args, **kwargs: P.kwargs) -> Call:
             arguments = signature.bind(*args, **kwargs).arguments
@@ -278,6 +286,15 @@ def audited(
     return decorate
 
 
+def _signature(function: Callable[..., object]) -> inspect.Signature:
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        # An annotation may name a type that is imported only for type checkers, or defined further down.
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+    return inspect.signature(function)
+
+
 def last_request() -> Any:
     """Returns the request of the last call in this thread or task, for `follow_up`."""
     return _last_request.get()
@@ -290,10 +307,5 @@ def last_record_hash() -> str | None:
 
 def follow_up(request: object, /, **what: object) -> None:
     """Records what became known about a request later: `outcome="recovered"`."""
-    line = f"{{{members(timestamp=time.time(), about=as_name(request), **what)}}}"
-    # A follow-up that overtook its call could not be erased with the call's person.
-    problem = None
-    with suppress(OSError):
-        if deliver():
-            problem = Unreachable("earlier records are still waiting")
-    send_or_keep("/v1/records/follow-up", line, problem)
+    about = as_name(request)
+    record_follow_up(str(about), f"{{{members(timestamp=time.time(), about=about, **what)}}}")

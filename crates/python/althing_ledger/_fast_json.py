@@ -89,7 +89,8 @@ def _write_by_table(array: Any) -> str:
     depth: int = array.ndim
     separators = numpy.full(array.shape, b", ", dtype=f"S{2 * depth}")
     for ended in range(1, depth):
-        separators[(..., *[-1] * ended)] = b"]" * ended + b", " + b"[" * ended
+        ends = (..., *[-1] * ended)
+        separators[ends] = b"]" * ended + b", " + b"[" * ended
     separators[(-1,) * depth] = b"]" * depth
 
     cells = numpy.empty(array.shape, dtype=[("number", table.dtype), ("separator", separators.dtype)])

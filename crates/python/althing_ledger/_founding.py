@@ -10,6 +10,7 @@ import os
 import subprocess
 from pathlib import Path
 
+from ._file_locks import lock_file
 from ._keeper import error_message, key_directory
 from ._private import NotStarted, find_program
 from ._spool import log, set_aside_spool
@@ -22,7 +23,7 @@ def found_if_new(ledger: Path, model: str, member: str) -> None:
     ledger.mkdir(0o750, parents=True, exist_ok=True)
     directory = os.open(ledger, os.O_RDONLY)
     try:
-        fcntl.flock(directory, fcntl.LOCK_EX)
+        lock_file(directory, fcntl.LOCK_EX)
         marker = ledger / MARKER
         if not _contents(ledger):
             marker.touch(0o600)

@@ -1,4 +1,7 @@
-"""HTTPS connections that are kept for the next request, because a handshake costs more than the rest of a call."""
+"""Connections that are kept for the next request.
+
+A TLS handshake costs more than the rest of a call, and each closed connection blocks a local port for a minute.
+"""
 
 import atexit
 import os
@@ -6,19 +9,21 @@ import time
 from contextlib import suppress
 from http.client import HTTPConnection
 
+from ._per_process import PerProcess
+
 MAX_IDLE_SECONDS = 10
 """Less than the 15 seconds after which the server closes an idle connection by default."""
 
-MAX_CONNECTIONS = 8
+MAX_CONNECTIONS = 32
 
-# `append` and `pop` are atomic, so this needs no lock, which a fork could leave taken.
-_idle: list[tuple[object, float, HTTPConnection]] = []
+# `append` and `pop` are atomic, so this needs no lock.
+_idle: PerProcess[list[tuple[object, float, HTTPConnection]]] = PerProcess(list)
 
 
 def take(destination: object) -> HTTPConnection | None:
     with suppress(IndexError):
         while True:
-            kept_for, since, connection = _idle.pop()
+            kept_for, since, connection = _idle.get().pop()
             if kept_for == destination and time.monotonic() - since < MAX_IDLE_SECONDS:
                 return connection
             connection.close()
@@ -26,17 +31,19 @@ def take(destination: object) -> HTTPConnection | None:
 
 
 def keep(destination: object, connection: HTTPConnection) -> None:
-    if connection.sock and len(_idle) < MAX_CONNECTIONS:
-        _idle.append((destination, time.monotonic(), connection))
+    idle = _idle.get()
+    if connection.sock and len(idle) < MAX_CONNECTIONS:
+        idle.append((destination, time.monotonic(), connection))
     else:
         connection.close()
 
 
 def close_all() -> None:
-    with suppress(IndexError):
-        while True:
-            _, _, connection = _idle.pop()
-            connection.close()
+    for idle in _idle.all():
+        with suppress(IndexError):
+            while True:
+                _, _, connection = idle.pop()
+                connection.close()
 
 
 atexit.register(close_all)

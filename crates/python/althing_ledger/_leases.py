@@ -7,20 +7,24 @@ Work that runs through any outage has no term. The end of its lease waits on dis
 so the next process reports it if this one dies.
 """
 
+import gc
 import json
 import math
 import os
 import socket
-from contextlib import suppress
-from threading import RLock, Thread
+import sys
+import time
+from collections.abc import Callable
 from typing import Any
 from uuid import uuid4
 
+from ._interruptions import ignoring, reraise_if_callers
+from ._per_process import PerProcess
 from ._question import Question
-from ._retry import send_or_keep
-from ._server import LEASES, Unreachable, ask, timestamp
+from ._retry import send_or_keep, sending
+from ._server import LEASES, Unreachable, ask, has_timed_out, timestamp
 from ._spool import Reservation, log
-from ._wakeup import Wakeup
+from ._worker import hand_over, run_routine
 
 RENEWAL = 5.0
 """Seconds between two renewals."""
@@ -28,25 +32,23 @@ RENEWAL = 5.0
 TOLERANCE = 30.0
 """Seconds that a running stream survives an outage, so that a restart of the server does not cut it."""
 
-_open: dict[tuple[int, str, str, float], "_Lease"] = {}
+MAX_BATCH = 100
+"""The most leases that the server takes in one request."""
 
-# Reentrant, because a finalizer can release a hold at any point. No thread may be started under it: `start` waits for
-# the new thread, which can run such a finalizer.
-_lock = RLock()
-
-
-def _reset_lock() -> None:
-    global _lock
-    _lock = RLock()
-
-
-os.register_at_fork(after_in_child=_reset_lock)
+Key = tuple[str, str, float]
+"""The point, the question and the term, which work has to have in common to share a lease."""
 
 
 class _Lease:
     def __init__(self, question: Question, point: str, term: float) -> None:
-        self.holds, self.cause = 0, ""
-        self._question, self._ended = question, Wakeup()
+        self.holds: set[object] = set()
+        self.is_closed = False
+        """Whether new work has to take another lease."""
+        self.cause = ""
+        self.is_new = True
+        self.denials = 0
+        """How many renewals in a row have said that the work is no longer allowed."""
+        self._question = question
         self._fields: dict[str, Any] = {
             "id": str(uuid4()),
             "point": point,
@@ -61,57 +63,134 @@ class _Lease:
         if math.isfinite(term):
             self._fields["term_ms"] = math.ceil(term * 1000)
         self._reservation: Reservation | None = None
-        self._thread = Thread(target=self._renew, daemon=True)
 
-    def start(self) -> None:
+    def reserve_end(self) -> None:
         if "term_ms" not in self._fields:
             # Without a time, the server dates the end on arrival, which is never too early.
-            line = self._line({"cause": "process ended", "denied": False})
-            with suppress(OSError, RuntimeError):
+            line = _line([self.report({"cause": "process ended", "denied": False})])
+            with ignoring(OSError, RuntimeError):
                 self._reservation = Reservation(LEASES, line, "leases")
-        with suppress(RuntimeError):  # The interpreter is shutting down.
-            self._thread.start()
 
-    def _line(self, end: dict[str, object] | None = None) -> str:
-        return json.dumps({"leases": [self._fields | {"grant": self._question.grant, "end": end}]})
-
-    def _renew(self) -> None:
-        pause = 0.0
-        while not self._ended.wait(pause):
-            with suppress(Unreachable):  # The checks report an outage.
-                if "allowed" not in ask("POST", LEASES, self._line()):
-                    return
-            pause = RENEWAL
+    def report(self, end: dict[str, object] | None = None) -> dict[str, object]:
+        return self._fields | {"grant": self._question.grant, "end": end}
 
     def end(self) -> None:
-        self._ended.set()
-        line = self._line({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})
+        line = _line([self.report({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})])
         try:
             try:
-                is_stored = "allowed" in ask("POST", LEASES, line)
+                with sending(LEASES, line, "leases"):
+                    is_stored = "allowed" in ask("POST", LEASES, line)
             except Unreachable as problem:
                 is_stored = True
                 send_or_keep(LEASES, line, problem, "leases")
             if self.cause and not is_stored:  # A server of 0.1.0 takes events, but no leases.
                 self._question.record_stop()
         except OSError as error:
+            reraise_if_callers(error)
             log.error("The end of %s was not recorded: %s", self._question.subject, error)
         if self._reservation:
             self._reservation.cancel()
 
 
+def _line(reports: list[dict[str, object]]) -> str:
+    return json.dumps({"leases": reports})
+
+
+class _OpenLeases:
+    """The leases of one process.
+
+    They have no lock, because a finalizer could wait for the worker while its thread held it. Instead, `join` adds its
+    hold before it reads `is_closed`, and `leave` sets `is_closed` before it last reads the holds. So if the two run at
+    once, at least one sees the other.
+    """
+
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self._unended: dict[_Lease, Key] = {}
+        self._latest: dict[Key, _Lease] = {}
+        self._next_renewal = 0.0
+
+    def join(self, hold: object, question: Question, point: str, term: float) -> _Lease:
+        key = point, question.query, term
+        if shared := self._latest.get(key):
+            shared.holds.add(hold)
+            if not shared.is_closed:
+                return shared
+            hand_over(lambda: self.leave(hold, shared))
+
+        lease = _Lease(question, point, term)
+        lease.holds.add(hold)
+        self._unended[lease] = key
+        self._latest[key] = lease
+        try:
+            lease.reserve_end()
+            run_routine(self._send_due)
+        except BaseException:  # The caller was interrupted, and will never release its hold.
+            hand_over(lambda: self.leave(hold, lease))
+            raise
+        return lease
+
+    def leave(self, hold: object, lease: _Lease) -> None:
+        lease.holds.discard(hold)
+        if lease.holds:
+            return
+        lease.is_closed = True
+        if not lease.holds and (key := self._unended.pop(lease, None)):
+            if self._latest.get(key) is lease:
+                self._latest.pop(key, None)
+            lease.end()
+
+    def _send_due(self) -> float | None:
+        """The worker's routine: announces new leases at once, and renews all of them together."""
+        leases = list(self._unended.copy())
+        if not leases:
+            return None
+        if time.monotonic() >= self._next_renewal:
+            _renew(leases)
+            self._next_renewal = time.monotonic() + RENEWAL
+        elif not has_timed_out(RENEWAL):  # A timeout for each new lease would leave the worker no time for its jobs.
+            _renew([lease for lease in leases if lease.is_new])
+        return max(0, self._next_renewal - time.monotonic())
+
+
+_open = PerProcess(_OpenLeases)
+
+
+def _renew(leases: list[_Lease]) -> None:
+    for lease in leases:
+        lease.is_new = False
+    try:
+        for start in range(0, len(leases), MAX_BATCH):
+            _send(leases[start : start + MAX_BATCH])
+    except Unreachable:  # The checks report an outage.
+        return
+
+    # A stop may be waiting for an abandoned stream, and a quiet service allocates too little to cause a collection.
+    # One follows the first, second, fourth and eighth denial and so on, because it is wasted on an idle stream.
+    if any(lease.denials.bit_count() == 1 for lease in leases):
+        gc.collect()
+
+
+def _send(leases: list[_Lease]) -> None:
+    is_allowed = ask("POST", LEASES, _line([lease.report() for lease in leases])).get("allowed")
+    if not is_allowed and len(leases) > 1:
+        # The answer does not say which lease is denied. And if the server refuses one, it renews none of the others.
+        for lease in leases:
+            _send([lease])
+        return
+    for lease in leases:
+        lease.denials = lease.denials + 1 if is_allowed is False else 0
+
+
 class Hold:
     """One call's or stream's share of a lease. Taking it does not wait for the server."""
 
+    _lease: _Lease | None = None
+
     def __init__(self, question: Question, point: str, term: float = TOLERANCE) -> None:
-        self._key = (os.getpid(), point, question.query, term)
-        with _lock:
-            lease = _open.get(self._key) or _open.setdefault(self._key, _Lease(question, point, term))
-            lease.holds += 1
-            self._lease: _Lease | None = lease
-            is_first = lease.holds == 1
-        if is_first:
-            lease.start()
+        self._open = _open.get()
+        self._token = object()  # The lease must not refer to the hold itself, or that would never be finalized.
+        self._lease = self._open.join(self._token, question, point, term)
 
     def cut(self) -> None:
         """Notes that the work is being stopped."""
@@ -120,15 +199,12 @@ class Hold:
 
     def release(self) -> None:
         """Call this once the work has ended. The last hold reports that to the server."""
-        with _lock:
-            lease, self._lease = self._lease, None
-            if lease is None or self._key[0] != os.getpid():
-                return
-            lease.holds -= 1
-            if lease.holds:
-                return
-            del _open[self._key]
-        lease.end()
+        lease = self._lease
+        if lease and self._open.pid == os.getpid():  # A forked child leaves it to its parent.
+            self._open.leave(self._token, lease)
+        self._lease = None
 
-    def __del__(self) -> None:
-        self.release()
+    # The default outlasts the module's globals, which the interpreter clears as it exits.
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if self._lease and not is_finalizing():
+            hand_over(self.release)

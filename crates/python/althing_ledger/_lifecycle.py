@@ -2,12 +2,16 @@
 
 import atexit
 import os
+import time
 from pathlib import Path
 
 from ._founding import found_if_new
+from ._pool import wait_for_threads
 from ._private import NotStarted
-from ._retry import deliver_before_leaving, deliver_meanwhile
-from ._server import Rejected, inherit_ledger, leave_private_server, select_ledger
+from ._retry import EXIT_TIMEOUT, deliver_before_leaving, deliver_meanwhile
+from ._server import Rejected, address, inherit_ledger, leave_private_server, select_ledger
+from ._transcripts import Transcript
+from ._worker import wait_for_jobs
 
 inherit_ledger()
 
@@ -37,18 +41,32 @@ def use_ledger(directory: str | os.PathLike[str] | None) -> None:
     That process waits while the server anchors the new records, and logs a warning if some remain unanchored.
     Processes that start after this call, such as joblib's workers, use the same directory.
     Call this at start-up; any number of workers may. Raises `Unreachable` if the ledger cannot be opened.
+
+    Leaving a ledger cuts and records the streams that are still open. With `None`, that also applies to `ALTHING_URL`,
+    so a server that ends by a signal should call `use_ledger(None)` in its shutdown hook.
     """
     _switch_to(None if directory is None else Path(directory).expanduser().resolve(), [])
 
 
 def _switch_to(ledger: Path | None, server_options: list[str]) -> None:
+    if ledger is None or str(ledger) != address():
+        _finish_calls()
     deliver_before_leaving()
     select_ledger(ledger, server_options)
     if ledger is not None:
         deliver_meanwhile()
 
 
+def _finish_calls() -> None:
+    """Sends or spools every record that is still only in memory."""
+    deadline = time.monotonic() + EXIT_TIMEOUT
+    Transcript.cut_all()
+    wait_for_jobs(EXIT_TIMEOUT)
+    wait_for_threads(deadline - time.monotonic())
+
+
 @atexit.register
 def _at_exit() -> None:
+    _finish_calls()
     deliver_before_leaving()
     leave_private_server()

@@ -14,7 +14,6 @@ import socket
 import subprocess
 import sys
 import sysconfig
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -22,6 +21,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from ._anchors import warn_if_unanchored
+from ._file_locks import lock_file
 
 SHUTDOWN_TIMEOUT = 15.0
 """The most seconds that the last process waits for the server to stop."""
@@ -29,7 +29,8 @@ SHUTDOWN_TIMEOUT = 15.0
 CONNECT_TIMEOUT = 2.0
 """The most seconds spent on finding out whether a server is on this process's network."""
 
-_this_thread = threading.local()
+START_TIMEOUT = 120.0
+"""The most seconds spent waiting while another thread or process starts or stops the server."""
 
 
 class NotStarted(Exception):
@@ -88,23 +89,20 @@ class PrivateServer:
         """Keeps the server from stopping until this process leaves or ends."""
         self._directory.mkdir(0o700, parents=True, exist_ok=True)
         users = os.open(self._directory / "users", os.O_RDWR | os.O_CREAT, 0o600)
-        fcntl.flock(users, fcntl.LOCK_SH)  # Forked workers inherit the lock.
+        lock_file(users, fcntl.LOCK_SH)  # Forked workers inherit the lock.
         self._users.append(users)
 
     @contextmanager
     def _start_lock(self) -> Iterator[None]:
-        # A finalizer can record a stream at any point, and would wait for its own thread.
-        if getattr(_this_thread, "has_start_lock", False):
-            raise NotStarted("its server is starting or stopping")
-
         with open(self._directory / "start", "w") as lock:
             try:
-                _this_thread.has_start_lock = True
-                fcntl.flock(lock, fcntl.LOCK_EX)
+                lock_file(lock, fcntl.LOCK_EX, START_TIMEOUT)
+            except BlockingIOError:
+                raise NotStarted("its server is still starting or stopping") from None
+            try:
                 yield
             finally:
                 fcntl.flock(lock, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
-                _this_thread.has_start_lock = False
 
     def _is_stopping(self) -> bool:
         if self._can_lock_users(fcntl.LOCK_EX):  # Nobody uses the server, but its keeper may not have noticed yet.

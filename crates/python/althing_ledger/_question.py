@@ -11,8 +11,9 @@ from typing import Any
 from urllib.parse import urlencode
 
 from . import _freshness
+from ._interruptions import ignoring, reraise_if_callers
 from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
-from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory, timestamp
+from ._server import NotAllowed, Rejected, Shortage, Unreachable, ask, state_directory, timestamp
 from ._spool import EVENTS, log
 
 MAX_CONTEXTS = 1_000
@@ -50,6 +51,8 @@ class Question:
         _freshness.max_staleness()  # A mistyped limit is no denial to remember.
         try:
             answer = self._ask()
+        except Shortage:  # This is no denial to remember.
+            raise
         except Rejected:
             self._remember(for_all_contexts=True)
             raise
@@ -138,6 +141,7 @@ class Question:
                 saved.touch(0o600)
                 os.utime(saved, ns=(now, now))
             except OSError as error:
+                reraise_if_callers(error)
                 if not _unsaved:
                     log.warning("Only this process remembers denials; set ALTHING_STATE to a writable path: %s", error)
                 _unsaved[marker if len(_unsaved) < MAX_CONTEXTS else marker.with_name("all")] = now
@@ -147,7 +151,7 @@ class Question:
             # A slow yes must not erase a denial that another process received in the meantime.
             if (denied_at := _denied_at(marker)) is not None and denied_at < asked_at:
                 _unsaved.pop(marker, None)
-                with suppress(OSError):
+                with ignoring(OSError):
                     marker.unlink()
 
 
@@ -157,5 +161,6 @@ def _denied_at(marker: Path) -> int | None:
     except PermissionError:
         # Another user has saved a denial of this subject, and nothing shows that it has ended.
         return time.time_ns() if os.path.isdir(marker.parent) else None
-    except OSError:
+    except OSError as error:
+        reraise_if_callers(error)
         return None

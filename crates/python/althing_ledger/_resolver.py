@@ -1,19 +1,35 @@
 """Connecting to the server by its name.
 
-While one of several name servers is silent, each lookup takes five seconds, and every model call makes one. So the last
-good addresses stand in for a slow or failed lookup, which goes on in the background. TLS still verifies the server.
+While one of several name servers is silent, each lookup takes five seconds, and every new connection makes one. So the
+last good addresses stand in for a slow or failed lookup, which goes on in the background. TLS still verifies the
+server.
 """
 
+import errno
 import ipaddress
 import socket
+import sys
 import threading
 import time
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack
 from typing import Any
+
+from ._interruptions import ignoring, reraise_if_callers, socket_timeout
 
 SLOW = 0.15
 """The age, in seconds, at which a lookup is no longer waited for if there are addresses from an earlier one."""
+
+SHORTAGES: dict[int | None, str] = {
+    errno.EADDRNOTAVAIL: "local ports",
+    errno.EADDRINUSE: "local ports",
+    errno.EAGAIN: "local ports",
+    errno.EMFILE: "file descriptors",
+    errno.ENFILE: "file descriptors",
+    errno.ENOBUFS: "memory",
+    errno.ENOMEM: "memory",
+}
+"""The errors of `connect` that are no failure of the server or the network, and what has run out."""
 
 Name = tuple[str, int]
 Addresses = Sequence[tuple[socket.AddressFamily, socket.SocketKind, int, str, Any]]
@@ -24,23 +40,33 @@ _lookups: dict[Name, tuple[threading.Thread, float]] = {}
 
 
 def connect(name: Name, timeout: float, source: None = None) -> socket.socket:
-    """As `socket.create_connection`."""
-    if _is_literal(name[0]):
-        return socket.create_connection(name, timeout, source)
-
+    """As `socket.create_connection`, but a shortage is not hidden by the failure of a later address."""
     failure = OSError(f"{name[0]} has no address")
     for family, kind, protocol, _, address in _addresses(name):
-        connection = None
         try:
-            connection = socket.socket(family, kind, protocol)
-            connection.settimeout(timeout)
-            connection.connect(address)
-            return connection
+            with ExitStack() as on_failure, socket_timeout(timeout):
+                connection = on_failure.enter_context(socket.socket(family, kind, protocol))
+                connection.settimeout(timeout)
+                connection.connect(address)
+                on_failure.pop_all()
+                return connection
         except OSError as error:
+            reraise_if_callers(error)
+            if failure.errno in SHORTAGES:
+                continue
             failure = error
-            if connection:
-                connection.close()
+            if error.errno == errno.EADDRNOTAVAIL and not _has_route(family, address):
+                failure = OSError(errno.ENETUNREACH, f"no route to {address[0]}")
     raise failure
+
+
+def _has_route(family: socket.AddressFamily, address: Any) -> bool:
+    """Without IPv6, connecting to `::1` fails just as it does without a free port.
+
+    Connecting a UDP socket needs no TCP port, and sends nothing.
+    """
+    with socket.socket(family, socket.SOCK_DGRAM) as probe:
+        return probe.connect_ex(address) == 0
 
 
 def _is_literal(host: str) -> bool:
@@ -52,9 +78,11 @@ def _is_literal(host: str) -> bool:
 
 
 def _addresses(name: Name) -> Addresses:
-    if name in _last_good:
-        # No thread can be started while the interpreter exits.
-        with suppress(RuntimeError):
+    if _is_literal(name[0]):
+        return socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
+    # While the interpreter exits, starting a thread fails, or before Python 3.12 never returns.
+    if name in _last_good and not sys.is_finalizing():
+        with ignoring(RuntimeError):
             thread, started = _running_lookup(name)
             thread.join(max(0, started + SLOW - time.monotonic()))
     return _last_good.get(name) or _look_up(name)
@@ -79,5 +107,9 @@ def _refresh(name: Name) -> None:
 
 
 def _look_up(name: Name) -> Addresses:
-    addresses = _last_good[name] = socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
+    try:
+        addresses = _last_good[name] = socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
+    except socket.gaierror:
+        socket.socket().close()  # Without a free descriptor, a lookup fails as if the name were unknown. This says so.
+        raise
     return addresses

@@ -1,46 +1,64 @@
 """Keeps the records that the server does not take, and delivers them in the background and at exit."""
 
-import os
-import time
-from pathlib import Path
-from threading import RLock, Thread
+from __future__ import annotations
 
-from ._server import Unreachable
+import queue as queue_module
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from threading import Thread
+from typing import TypeAlias
+
+from ._interruptions import reraise_if_callers
+from ._per_process import PerProcess
+from ._server import Unreachable, address, has_timed_out
 from ._spool import Refused, deliver_unless_busy, has_files, has_work, keep, log, send, spool_directory
-from ._wakeup import Wakeup
+from ._worker import is_worker
 
 INTERVAL = 5.0
 """Seconds between two attempts."""
 
+MIN_INTERVAL = 0.05
+"""The least seconds between two attempts. Every call asks for one while another process works through a backlog."""
+
 EXIT_TIMEOUT = 10.0
 """The most seconds that delivery adds to a process's exit. What is left waits for the next process."""
 
-_timers: dict[Path, Wakeup] = {}
-"""The spools for which a thread of this process is running, and the event that wakes it."""
+Wakeups: TypeAlias = "queue_module.SimpleQueue[None]"
+
+_timers: PerProcess[dict[Path, Wakeups]] = PerProcess(dict)
+"""The spools for which a thread of this process is running, and the queue that wakes it."""
 
 _swept: set[Path] = set()
 """The spools whose leases this process has looked at since it last added to them."""
 
-# Reentrant, because a finalizer can record a stream at any point. No thread may be started under it: `start` waits for
-# the new thread, which can run such a finalizer.
-_lock = RLock()
 
+@contextmanager
+def sending(target: str, line: str, queue: str) -> Iterator[None]:
+    """Surrounds the first attempt to send a line. If the caller's own exception interrupts it, the line is kept.
 
-def _reset_after_fork() -> None:
-    """A child has none of its parent's threads."""
-    global _lock
-    _lock = RLock()
-    _timers.clear()
-
-
-os.register_at_fork(after_in_child=_reset_after_fork)
+    The worker makes no attempt just after a timeout, because each would hold up all the jobs behind it.
+    """
+    if is_worker() and has_timed_out(INTERVAL):
+        raise Unreachable(f"{address()} does not answer: an earlier request timed out")
+    try:
+        yield
+    except (Unreachable, Refused):
+        raise
+    except BaseException:
+        with suppress(OSError):
+            _keep_for_later(target, line, queue)
+        raise
 
 
 def send_or_keep(target: str, line: str, problem: Exception | None = None, queue: str = "waiting") -> str | None:
     """As `send`, but keeps the line on disk if that fails: at once, if the server is known to have a problem."""
     if problem is None:
         try:
-            record_hash = send(target, line)
+            with sending(target, line, queue):
+                record_hash = send(target, line)
             deliver_meanwhile()
             return record_hash
         except (Unreachable, Refused) as error:
@@ -49,6 +67,7 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None, queue
     try:
         _keep_for_later(target, line, queue)
     except OSError as error:
+        reraise_if_callers(error)
         raise OSError(error.errno, _lost(problem, error)) from error
     log.warning("A record was spooled to disk: %s", problem)
     return None
@@ -57,11 +76,13 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None, queue
 def send_or_keep_and_raise(target: str, line: str) -> str | None:
     """As `send`, but keeps the line on disk before it raises."""
     try:
-        return send(target, line)
+        with sending(target, line, "waiting"):
+            return send(target, line)
     except (Unreachable, Refused) as problem:
         try:
             _keep_for_later(target, line, "waiting")
         except OSError as error:
+            reraise_if_callers(error)
             raise type(problem)(_lost(problem, error)) from error
         raise type(problem)(f"{problem}; the record waits in {spool_directory()}") from problem
 
@@ -85,23 +106,23 @@ def deliver_leases_once() -> None:
 
 def deliver_meanwhile(queue: str = "waiting") -> None:
     """Starts sending what waits, without waiting for the result."""
-    if wake := deliver_later(queue):
-        wake.set()
+    wake = deliver_later(queue)
+    if wake is not None and wake.empty():
+        wake.put(None)
 
 
-def deliver_later(queue: str = "waiting") -> Wakeup | None:
-    """If anything waits, makes sure that a timer runs until it is delivered. Returns the event that wakes the timer."""
-    if not has_files(queue):
+def deliver_later(queue: str = "waiting") -> Wakeups | None:
+    """If anything waits, makes sure that a timer runs until it is delivered. Returns the queue that wakes the timer."""
+    if not has_files(queue) or sys.is_finalizing():  # Before Python 3.12, starting a thread would then never return.
         return None
-    spool, new = spool_directory(), Wakeup()
-    with _lock:
-        wake = _timers.setdefault(spool, new)
-
+    spool = spool_directory()
+    new: Wakeups = queue_module.SimpleQueue()  # Through the module, which gevent may have patched by now.
+    wake = _timers.get().setdefault(spool, new)
     if wake is new:
         try:
-            Thread(target=_run_timer, args=(spool, wake), name="althing-spool", daemon=True).start()
+            Thread(target=_run_timer, args=(_timers.get(), spool, wake), name="althing-spool", daemon=True).start()
         except RuntimeError:  # The interpreter is shutting down.
-            del _timers[spool]
+            del _timers.get()[spool]
             return None
     return wake
 
@@ -109,7 +130,7 @@ def deliver_later(queue: str = "waiting") -> Wakeup | None:
 def deliver_before_leaving() -> None:
     """Makes a last attempt, if this process knows of waiting records."""
     spool = spool_directory()
-    if spool not in _timers:
+    if spool not in _timers.get():
         return
     deadline = time.monotonic() + EXIT_TIMEOUT
     try:
@@ -121,10 +142,11 @@ def deliver_before_leaving() -> None:
         log.warning("Records remain in %s for the next process: %s", spool, problem)
 
 
-def _run_timer(spool: Path, wake: Wakeup) -> None:
+def _run_timer(timers: dict[Path, Wakeups], spool: Path, wake: Wakeups) -> None:
     has_warned = False
     while True:
-        wake.wait(INTERVAL)
+        with suppress(queue_module.Empty):
+            wake.get(timeout=INTERVAL)
         try:
             if spool_directory() == spool:  # Otherwise, the process has chosen another ledger.
                 deliver_unless_busy()
@@ -133,8 +155,13 @@ def _run_timer(spool: Path, wake: Wakeup) -> None:
                 log.warning("Records remain in the spool, and are retried every %g seconds: %s", INTERVAL, problem)
             has_warned = True
 
-        # Under the lock, a record that is added now either is seen here or starts a new timer.
-        with _lock:
-            if spool_directory() != spool or not has_work():
-                del _timers[spool]
+        if not _is_needed(spool):
+            del timers[spool]
+            # A record that is added now either is seen here or starts a new timer.
+            if not _is_needed(spool) or timers.setdefault(spool, wake) is not wake:
                 return
+        time.sleep(MIN_INTERVAL)
+
+
+def _is_needed(spool: Path) -> bool:
+    return spool_directory() == spool and has_work()

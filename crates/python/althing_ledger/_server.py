@@ -1,25 +1,22 @@
 """The server of the ledger, `althing serve`."""
 
-import json
 import os
 import socket
 import ssl
 import time
-from contextlib import ExitStack, suppress
 from datetime import datetime, timezone
 from hashlib import sha256
-from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
+from http.client import HTTPException, InvalidURL
 from pathlib import Path
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
-from . import _idle, _inheritance
+from . import _inheritance
+from ._interruptions import ignoring, reraise_if_callers
 from ._private import NotStarted, PrivateServer
-from ._resolver import connect
+from ._resolver import SHORTAGES
 from ._tls import tls_context
-
-TIMEOUT = 2.0
-"""The longest wait for the server, in seconds."""
+from ._transport import Request, exchange
 
 RESTART_ATTEMPTS = 10
 
@@ -27,6 +24,9 @@ LEASES = "/v1/leases"
 
 _answered: set[str] = set()
 """The addresses at which this process has reached an Althing server."""
+
+_timed_out_at: dict[str, float] = {}
+"""When a request last timed out, for the addresses that have not answered since."""
 
 _private: PrivateServer | None = None
 
@@ -41,6 +41,10 @@ class Unreachable(NotAllowed):
 
 class Rejected(Unreachable):
     """No decision, but no plain outage either, so the model must not run."""
+
+
+class Shortage(Rejected):
+    """This machine lacks what a request needs. That says nothing about the server or the model."""
 
 
 def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
@@ -105,6 +109,7 @@ def _endpoint() -> tuple[str, str]:
     try:
         return _private.endpoint()
     except (NotStarted, OSError) as error:
+        reraise_if_callers(error)
         raise Rejected(f"the ledger in {address()} cannot be used: {error}") from error
 
 
@@ -117,18 +122,12 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
             status, answer = _exchange_again(method, target, line)
     except Rejected:
         raise
-    except InvalidURL as error:  # A typo would otherwise be an outage that never ends.
-        raise Rejected(f"ALTHING_URL: expected a URL such as http://127.0.0.1:8460: {error}") from error
-    except (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, socket.gaierror) as error:
-        raise _ambiguous(f"{address()} does not answer: {error}") from error
-    except ssl.SSLCertVerificationError as error:
-        advice = "check the host name in ALTHING_URL, or set ALTHING_CA_FILE to the certificate's issuer"
-        raise Rejected(f"the certificate of {address()} is not trusted: {error.verify_message}; {advice}") from error
-    except (ssl.SSLError, HTTPException, ValueError) as error:
-        advice = "check the port in ALTHING_URL, and whether it needs http or https"
-        raise Rejected(f"{address()} uses another protocol: {error!r}; {advice}") from error
-    except OSError as error:
-        raise Unreachable(f"{address()} does not answer: {error}") from error
+    except (OSError, HTTPException, ValueError) as error:
+        reraise_if_callers(error)
+        if isinstance(error, TimeoutError):
+            _timed_out_at[address()] = time.monotonic()
+        raise _failure(error) from error
+    _timed_out_at.pop(address(), None)
     if status == 200 and ("allowed" in answer or "recorded" in answer):
         _answered.add(address())
         return answer
@@ -150,6 +149,29 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     raise Unreachable(message) if is_outage else Rejected(message)
 
 
+def has_timed_out(within_seconds: float) -> bool:
+    """Whether a request has timed out this recently, and none has been answered since."""
+    timed_out_at = _timed_out_at.get(address())
+    return timed_out_at is not None and time.monotonic() - timed_out_at < within_seconds
+
+
+def _failure(error: Exception) -> Unreachable:
+    """Decides whether a request that got no answer shows an outage."""
+    if isinstance(error, InvalidURL):  # A typo would otherwise be an outage that never ends.
+        return Rejected(f"ALTHING_URL: expected a URL such as http://127.0.0.1:8460: {error}")
+    if isinstance(error, (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, socket.gaierror)):
+        return _ambiguous(f"{address()} does not answer: {error}")
+    if isinstance(error, ssl.SSLCertVerificationError):
+        advice = "check the host name in ALTHING_URL, or set ALTHING_CA_FILE to the certificate's issuer"
+        return Rejected(f"the certificate of {address()} is not trusted: {error.verify_message}; {advice}")
+    if isinstance(error, (ssl.SSLError, HTTPException)) or not isinstance(error, OSError):
+        advice = "check the port in ALTHING_URL, and whether it needs http or https"
+        return Rejected(f"{address()} uses another protocol: {error!r}; {advice}")
+    if error.errno in SHORTAGES:
+        return Shortage(f"{address()} can't be asked, because this process is out of {SHORTAGES[error.errno]}: {error}")
+    return Unreachable(f"{address()} does not answer: {error}")
+
+
 def _ambiguous(message: str) -> Unreachable:
     """A crash and a wrong address can look alike, so this is an outage only if the address has worked before."""
     if address() in _answered:
@@ -169,6 +191,7 @@ def _authorities() -> ssl.SSLContext:
     try:
         return tls_context(ca_file)
     except OSError as error:
+        reraise_if_callers(error)
         raise Rejected(f"ALTHING_CA_FILE: expected PEM certificates in {ca_file}: {error}") from error
 
 
@@ -183,43 +206,14 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
             raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     context = _authorities() if url.scheme == "https" else None
-    destination = url.netloc, context  # A connection does not outlive the authorities that it was verified against.
-
-    def send(connection: HTTPConnection) -> tuple[int, dict[str, Any]]:
-        with ExitStack() as cleanup:
-            cleanup.callback(connection.close)
-            # The standard library has no public way to give a connection its addresses and still verify the name.
-            connection._create_connection = connect  # type: ignore[attr-defined]
-            connection.request(method, url.path + target, line, headers)
-            response = connection.getresponse()
-            answer = None
-            with suppress(OSError, HTTPException, ValueError):  # A 401 counts even if its body is broken.
-                answer = json.loads(response.read())
-            if context and response.status == 200 and answer is not None:
-                cleanup.pop_all()
-                _idle.keep(destination, connection)
-            return response.status, answer if isinstance(answer, dict) else {"detail": response.reason}
-
-    if not context:  # A plain connection costs only 0.1 ms.
-        return send(HTTPConnection(url.netloc, timeout=TIMEOUT))
-
-    # A kept connection may have died while the server is up, so only a new one can show that a check has no answer.
-    if kept := _idle.take(destination):
-        try:
-            status, answer = send(kept)
-            if status != 408:  # Some proxies send this as they close an idle connection.
-                return status, answer
-        except (OSError, HTTPException) as error:
-            _idle.close_all()
-            if method != "GET" and isinstance(error, TimeoutError):  # The server may still be storing it.
-                raise
-    return send(HTTPSConnection(url.netloc, timeout=TIMEOUT, context=context))
+    response = exchange(url.netloc, context, Request(method, url.path + target, line, headers))
+    return response.status, {"detail": response.reason} if response.document is None else response.document
 
 
 def _exchange_again(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     """Repeats a question that a private server died on. The next attempt restarts it, so that is no outage."""
     for _ in range(RESTART_ATTEMPTS if _private and method == "GET" else 0):
-        with suppress(ConnectionError):
+        with ignoring(ConnectionError):
             return _exchange(method, target, line)
         time.sleep(0.1)
     return _exchange(method, target, line)

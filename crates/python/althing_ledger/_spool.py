@@ -21,7 +21,10 @@ from pathlib import Path
 from typing import TextIO
 from uuid import uuid4
 
+from ._file_locks import lock_file
+from ._interruptions import ignoring
 from ._server import LEASES, Unreachable, ask, ledger_state, state_directory
+from ._worker import CLOSE_TIMEOUT, wait_for_jobs
 
 log = logging.getLogger("althing_ledger")
 
@@ -65,11 +68,10 @@ def deliver() -> int:
 
     Raises PermissionError if they are another user's.
     """
-    with suppress(FileNotFoundError, NotADirectoryError):
-        os.listdir(_directory("waiting"))  # A search would take an unreadable directory for an empty one.
+    wait_for_jobs(CLOSE_TIMEOUT)
     try:
         for queue in QUEUES:
-            _deliver(fcntl.LOCK_EX, queue)
+            _deliver(queue, turn_timeout=math.inf, deadline=math.inf)
     except Unreachable as problem:
         log.warning("Records remain in the spool: %s", problem)
     return len(_waiting("waiting"))
@@ -79,21 +81,25 @@ def deliver_unless_busy(deadline: float = math.inf) -> None:
     """Sends what waits, except from a queue that another thread or process is sending. Raises `Unreachable`."""
     for queue in QUEUES:
         with suppress(BlockingIOError):
-            _deliver(fcntl.LOCK_EX | fcntl.LOCK_NB, queue, deadline)
+            _deliver(queue, turn_timeout=0, deadline=deadline)
 
 
 def has_files(queue: str) -> bool:
     """A test that is quick enough for every call. It also counts reservations."""
-    with suppress(OSError), os.scandir(_directory(queue)) as files:
+    with ignoring(OSError), os.scandir(_directory(queue)) as files:
         return any(files)
     return False
 
 
-def has_work() -> bool:
-    """Whether this user could deliver anything now."""
-    with suppress(OSError):
-        return any(not _is_reserved(record) for queue in QUEUES for record in _waiting(queue))
+def has_deliverable(queue: str) -> bool:
+    """Whether this user could deliver anything from a queue now. It stops at the first record, however many wait."""
+    with ignoring(OSError), os.scandir(_directory(queue)) as files:
+        return any(_is_record(file.name) and not _is_reserved(Path(file)) for file in files)
     return False
+
+
+def has_work() -> bool:
+    return any(has_deliverable(queue) for queue in QUEUES)
 
 
 def spool_directory() -> Path:
@@ -113,8 +119,17 @@ def _directory(name: str) -> Path:
     return spool_directory() / name
 
 
-def _waiting(queue: str) -> list[Path]:
-    return sorted(_directory(queue).glob("[0-9]*"))
+def _is_record(name: str) -> bool:
+    """A file that is still being written has a name that begins with a dot."""
+    return name[0].isdigit()
+
+
+def _waiting(queue: str) -> list[str]:
+    """The names of a queue's records, the oldest first."""
+    try:
+        return sorted(filter(_is_record, os.listdir(_directory(queue))))
+    except (FileNotFoundError, NotADirectoryError):
+        return []
 
 
 def _check_reserve(directory: Path, size: int) -> None:
@@ -167,16 +182,19 @@ def _is_reserved(record: Path) -> bool:
         return True
 
 
-def _deliver(turn: int, queue: str, deadline: float = math.inf) -> None:
-    if not _waiting(queue):
+def _deliver(queue: str, turn_timeout: float, deadline: float) -> None:
+    """Lists the queue only once it has the turn, so that a backlog costs the other processes nothing."""
+    if not has_files(queue):
         return
+    directory = _directory(queue)
     with open(_directory("turn" if queue == "waiting" else f"{queue}-turn"), "w") as lock:
-        fcntl.flock(lock, turn)
+        lock_file(lock, fcntl.LOCK_EX, turn_timeout)
         try:
-            for record in _waiting(queue):
+            for name in _waiting(queue):
                 # Another thread may have chosen another ledger, which must not get these records.
-                if time.monotonic() >= deadline or record.parent != _directory(queue):
+                if time.monotonic() >= deadline or directory != _directory(queue):
                     return
+                record = directory / name
                 if not _is_reserved(record):
                     _deliver_one(record)
         finally:

@@ -1,23 +1,19 @@
 """Streams whose content is recorded, and which are cut when their model is no longer allowed."""
 
-import asyncio
 import inspect
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import suppress
-from hashlib import sha256
 from typing import Any
 
 from ._leases import TOLERANCE, Hold
+from ._pool import in_thread
 from ._question import Question
 from ._server import NotAllowed, Rejected, Unreachable
-from ._spool import log
-from ._values import LONGEST, members, to_json
+from ._transcripts import Transcript
 
 INTERVAL = 0.25
 """Seconds between two checks of a running stream."""
-
-Record = Callable[[str, BaseException | None], None]
 
 
 class Watch:
@@ -50,39 +46,6 @@ class Watch:
         self._due = now + INTERVAL + (2 * (now - started) if self._outage_since else 0)
 
 
-class Transcript:
-    """The delivered chunks as a JSON array, or only its hash once that is too long to send."""
-
-    def __init__(self, convert: Callable[[Any], object], record: Record, hold: Hold) -> None:
-        self._convert, self._hold = convert, hold
-        self._record: Record | None = record
-        self._parts: list[str] = []
-        self._length, self._hash = 0, sha256(b"[")
-
-    def add(self, chunk: object) -> None:
-        part = (", " if self._length else "") + to_json(self._convert(chunk))
-        self._length += len(part)
-        self._hash.update(part.encode())
-        if self._length <= LONGEST:
-            self._parts.append(part)
-
-    def finish(self, error: BaseException | None = None) -> None:
-        """Records the stream, once."""
-        self._hold.release()
-        record, self._record = self._record, None
-        if record is None:
-            return
-        self._hash.update(b"]")
-        if self._length <= LONGEST:
-            outcome = f'"output": [{"".join(self._parts)}]'
-        else:
-            outcome = members(output_sha256=self._hash.hexdigest())
-        if error is None or isinstance(error, (StopIteration, StopAsyncIteration, GeneratorExit)):
-            record(outcome, None)
-        else:
-            record(f"{outcome}, {members(error=type(error).__name__)}", error)
-
-
 async def close_async(stream: object) -> None:
     """Closes a stream, however its library spells that."""
     close = getattr(stream, "aclose", None) or getattr(stream, "close", None)
@@ -104,10 +67,7 @@ class _Proxy:
         return type(self._source)
 
     def __del__(self) -> None:
-        try:
-            self._transcript.finish()
-        except Exception:  # noqa: BLE001 (a finalizer has no caller to raise to)
-            log.exception("An abandoned stream was not recorded")
+        self._transcript.abandon()
 
 
 class _Stream(_Proxy):
@@ -137,6 +97,7 @@ class _Stream(_Proxy):
 
     def _check(self) -> None:
         try:
+            self._transcript.require_not_cut()
             if self._watch.is_due():
                 self._watch.check()
         except NotAllowed:
@@ -148,7 +109,7 @@ class _Stream(_Proxy):
         try:
             return self._source.close() if hasattr(self._source, "close") else None
         finally:
-            self._transcript.finish()
+            self._transcript.close()
 
     def __enter__(self) -> Any:
         self._source.__enter__()
@@ -158,7 +119,7 @@ class _Stream(_Proxy):
         try:
             return self._source.__exit__(kind, error, trace)
         finally:
-            self._transcript.finish(error)
+            self._transcript.close(error)
 
 
 class _AsyncStream(_Proxy):
@@ -180,15 +141,16 @@ class _AsyncStream(_Proxy):
             chunk = await advance(*arguments)
             await self._acheck()
         except BaseException as error:
-            await asyncio.to_thread(self._transcript.finish, error)
+            await self._transcript.finish_async(error)
             raise
         self._transcript.add(chunk)
         return chunk
 
     async def _acheck(self) -> None:
         try:
+            self._transcript.require_not_cut()
             if self._watch.is_due():
-                await asyncio.to_thread(self._watch.check)
+                await in_thread(self._watch.check)
         except NotAllowed:
             with suppress(Exception):
                 await close_async(self._source)
@@ -198,7 +160,7 @@ class _AsyncStream(_Proxy):
         try:
             await close_async(self._source)
         finally:
-            await asyncio.to_thread(self._transcript.finish)
+            await self._transcript.close_async()
 
     async def __aenter__(self) -> Any:
         await self._source.__aenter__()
@@ -208,7 +170,7 @@ class _AsyncStream(_Proxy):
         try:
             return await self._source.__aexit__(kind, error, trace)
         finally:
-            await asyncio.to_thread(self._transcript.finish, error)
+            await self._transcript.close_async(error)
 
 
 class _DualStream(_Stream, _AsyncStream):

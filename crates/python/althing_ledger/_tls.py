@@ -5,6 +5,8 @@ import ssl
 import time
 from functools import lru_cache
 
+from ._interruptions import ignoring
+
 RELOAD_SECONDS = 60
 """How long a change can go unnoticed if it shows in no file's metadata that is checked, as inside `SSL_CERT_DIR`."""
 
@@ -18,11 +20,10 @@ def tls_context(ca_file: str | None) -> ssl.SSLContext:
 
 
 def _version(path: str) -> tuple[int, ...]:
-    try:
+    with ignoring(OSError):  # Loading reports it, if the file is needed.
         status = os.stat(path)
-    except OSError:  # Loading reports it, if the file is needed.
-        return ()
-    return status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
+        return status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
+    return ()
 
 
 @lru_cache(maxsize=1)

@@ -14,18 +14,19 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from importlib import import_module
-from threading import Thread
 from typing import Any
 from urllib.parse import unquote
 
 from ._leases import Hold
 from ._model_names import deployments_in, erases_model, named_models, parsed
+from ._pool import in_thread
 from ._question import Question, UnknownSubject
 from ._retry import send_or_keep
 from ._server import NotAllowed, Unreachable
 from ._spool import Reservation
 from ._streams import Watch, close_async
 from ._values import members
+from ._worker import hand_over
 
 __all__ = ["callback"]
 
@@ -222,7 +223,7 @@ async def _record(details: dict[str, Any], start_time: datetime, logged: dict[st
     """Records an attempt, once."""
     if record := _unrecorded(details, start_time, logged):
         details[_CHOSEN].is_recorded = True
-        await asyncio.to_thread(details[_CHOSEN].send, *record)
+        await in_thread(details[_CHOSEN].send, *record)
 
 
 async def _record_unless_logged(call: Any, logged: dict[str, Any]) -> None:
@@ -324,7 +325,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             self._require_checkable("model_list")
         if call_type == "acreate_interaction":  # Gemini takes an agent, such as Deep Research, in place of a model.
             agents = [parsed(part).get("agent") for part in (data, parsed(data).get("extra_body"))]
-            await asyncio.to_thread(self._require, [str(agent) for agent in agents if agent])
+            await in_thread(self._require, [str(agent) for agent in agents if agent])
 
     async def async_filter_deployments(
         self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **options: object
@@ -333,11 +334,11 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             return healthy_deployments
         names = [deployment["litellm_params"]["model"] for deployment in healthy_deployments]
         distinct = list(set(names))
-        answers = await asyncio.gather(*(asyncio.to_thread(self._is_allowed, name) for name in distinct))
+        answers = await asyncio.gather(*(in_thread(self._is_allowed, name) for name in distinct))
         allowed = {name for name, is_allowed in zip(distinct, answers, strict=True) if is_allowed}
         # An empty pool would be reported as a rate limit, without the reason.
         if names and not allowed:
-            await asyncio.to_thread(self._require, names[:1])
+            await in_thread(self._require, names[:1])
         return [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if name in allowed]
 
     async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: object) -> None:
@@ -356,7 +357,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         if erases_model(request):
             raise _client_error(NotAllowed("extra_body.model must name a model, or be left out"), str(model))
         models = [*([model] if model else []), *named_models(request), *deployments_in(request.get("api_base"))]
-        allowed = await asyncio.to_thread(self._require, models)
+        allowed = await in_thread(self._require, models)
         if call and not _is_poll(kwargs):
             calls = _calls_of_attempt(call, model)
             _note(calls, allowed, _Use(model) if model else None)
@@ -419,7 +420,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
                 for model, watch in watches:
                     try:
                         if watch.is_due():
-                            await asyncio.to_thread(watch.check)
+                            await in_thread(watch.check)
                     except NotAllowed as denial:
                         await _close(response)
                         raise _client_error(denial, model) from denial
@@ -428,7 +429,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             use = call and call.model_call_details.get(_CHOSEN)
             holds = [watch.hold for _, watch in watches] + (use.holds if use else [])
             # Not awaited, because a client that disconnects cancels this task.
-            Thread(target=_release, args=(holds,)).start()
+            hand_over(partial(_release, holds))
 
     async def async_log_success_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime

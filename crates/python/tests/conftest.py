@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 from pathlib import Path
+from uuid import uuid4
 
 import pytest
 from support.ports import free_port, wait_for_port
@@ -13,6 +14,15 @@ from support.program import ALTHING, Runner, places
 import althing_ledger as althing
 
 MODEL, AGENT = "did:example:sepsis-warning", "did:example:booker"
+PROGRAMS = Path(__file__).parent / "programs"
+
+
+def self_signed(directory: Path) -> tuple[str, str]:
+    certificate, key = str(directory / "certificate.pem"), str(directory / "key.pem")
+    names = ["-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"]
+    create = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, *names]
+    subprocess.run(create, check=True, capture_output=True)
+    return certificate, key
 
 
 class Ledger:
@@ -43,6 +53,14 @@ class Ledger:
     def records(self, *which: str) -> list[dict]:
         return self.cli.lines("records", "find", *which)
 
+    def requests(self, model: str) -> list[str]:
+        """The ids of a model's recorded calls, sorted."""
+        records = self.records("--subject", f"urn:model:{model}")
+        return sorted(record["request"] for record in records if record["kind"] == "prediction")
+
+    def leases(self, model: str) -> list[dict]:
+        return [lease for lease in self.cli.run("leases")["leases"] if model in lease["subject"]]
+
     def start(self, *options: str) -> None:
         directories = [f"--{name}={self.directory / name}" for name in ("ledger", "keys")]
         command = [ALTHING, "serve", *directories, *options]
@@ -72,6 +90,22 @@ def ledger(founded: Ledger, monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     founded.start()
     yield founded
     founded.kill()
+
+
+@pytest.fixture
+def model(ledger: Ledger) -> str:
+    """The name of an approved model that no other test uses."""
+    name = f"team/{uuid4().hex}"
+    ledger.grant("authorize-model", f"urn:model:{name}")
+    return name
+
+
+@pytest.fixture
+def undisturbed(ledger: Ledger, monkeypatch: pytest.MonkeyPatch) -> None:
+    """No stream of an earlier test makes requests, and a busy machine does not look like an outage."""
+    monkeypatch.setattr("althing_ledger._transport.TIMEOUT", 60)
+    monkeypatch.setattr("althing_ledger._transport.KEPT_TIMEOUT", 60)
+    althing.use_ledger(None)
 
 
 class Machine(Runner):

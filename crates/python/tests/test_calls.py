@@ -5,7 +5,7 @@ import json
 import signal
 import math
 import socket
-import threading
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
@@ -133,6 +133,7 @@ def test_a_follow_up_does_not_overtake_its_spooled_call(ledger):
     althing.audited(MODEL, **prod)(lambda: 0.93)()
     ledger.start()
     althing.follow_up(althing.last_request(), outcome="recovered")
+    assert althing.deliver() == 0
     kinds = [record["kind"] for record in ledger.records("--request", althing.last_request())]
     assert kinds == ["prediction", "follow_up"]
 
@@ -164,28 +165,6 @@ def test_a_call_that_outlives_the_server_is_raised_and_its_record_delivered_late
     ledger.start()
     assert althing.deliver() == 0
     assert len(ledger.records("--request", althing.last_request())) == 1
-
-
-@pytest.mark.parametrize("event", ["cancelled", "no more threads"])
-def test_a_coroutine_that_ends_during_a_shutdown_is_recorded(ledger, event):
-    release = threading.Event()
-
-    @althing.audited(MODEL, request=lambda: event, on_failure="raise", **prod)
-    async def predict():
-        loop = asyncio.get_running_loop()
-        if event == "cancelled":
-            loop.run_in_executor(None, release.wait)  # The record has to wait for the only thread.
-            loop.call_soon(asyncio.current_task().cancel)
-        else:
-            await loop.shutdown_default_executor()
-
-    async def serve():
-        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
-        await asyncio.wait([asyncio.create_task(predict())])
-        release.set()
-
-    asyncio.run(serve())
-    assert len(ledger.records("--request", event)) == 1
 
 
 def test_an_action_that_was_not_recorded_is_raised_where_that_is_wanted(ledger):
@@ -284,3 +263,12 @@ def test_a_model_in_the_context_is_not_run(ledger):
             return "4.0"
 
     assert althing.audited(MODEL, version=Model(), environment="prod", on_failure="raise")(lambda: 1)() == 1
+
+
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="earlier versions evaluate annotations at once")
+def test_an_annotation_may_name_a_type_that_only_type_checkers_import(ledger):
+    @althing.audited(MODEL, on_failure="raise", **prod)
+    def predict(image: Tensor) -> float:  # noqa: F821
+        return 0.93
+
+    assert predict([1]) == 0.93

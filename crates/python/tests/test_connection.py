@@ -1,15 +1,13 @@
 """A misconfigured connection is not an outage, so it never runs the model."""
 
-import os
 import shutil
 import socket
-import subprocess
 import threading
 from contextlib import contextmanager
 from socketserver import StreamRequestHandler, TCPServer
 
 import pytest
-from conftest import MODEL
+from conftest import MODEL, self_signed
 
 import althing_ledger as althing
 from althing_ledger import _idle, _server, _tls
@@ -65,14 +63,6 @@ def test_records_stay_in_the_spool_when_a_proxy_expects_https(ledger, monkeypatc
         assert althing.deliver() == 1
 
 
-def self_signed(directory):
-    certificate, key = str(directory / "certificate.pem"), str(directory / "key.pem")
-    names = ["-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"]
-    create = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, *names]
-    subprocess.run(create, check=True, capture_output=True)
-    return certificate, key
-
-
 @pytest.mark.parametrize("variable", ["ALTHING_CA_FILE", "SSL_CERT_FILE"])
 def test_authorities_are_loaded_again_only_when_they_change(founded, runs, monkeypatch, tmp_path_factory, variable):
     certificate, key = self_signed(tmp_path_factory.mktemp("served"))
@@ -88,30 +78,6 @@ def test_authorities_are_loaded_again_only_when_they_change(founded, runs, monke
             loads = _tls._load.cache_info().misses
             assert runs(f"https://{founded.address}") == (authority == certificate)
             assert _tls._load.cache_info().misses == loads > 0
-    finally:
-        founded.kill()
-
-
-def test_a_connection_is_reused_but_never_shared_or_mistaken_for_an_outage(founded, runs, monkeypatch, tmp_path):
-    certificate, key = self_signed(tmp_path)
-    monkeypatch.setenv("ALTHING_CA_FILE", certificate)
-    monkeypatch.setattr(_tls, "RELOAD_SECONDS", float("inf"))
-    url, options = f"https://{founded.address}", ("--tls-cert", certificate, "--tls-key", key)
-    founded.start(*options)
-    try:
-        assert runs(url)
-        kept = _idle._idle[-1][2].sock
-        if (child := os.fork()) == 0:
-            os._exit(len(_idle._idle))
-        assert os.waitpid(child, 0)[1] == 0
-        assert runs(url)
-        assert kept in [connection.sock for _, _, connection in _idle._idle]
-
-        founded.kill()
-        founded.start(*options)
-        with pytest.raises(althing.NotAllowed) as denial:
-            althing.audited("unapproved")(lambda: True)()
-        assert not isinstance(denial.value, althing.Unreachable)
     finally:
         founded.kill()
 
@@ -151,10 +117,11 @@ def test_another_program_at_the_address_is_not_an_outage(runs, reply, is_outage)
 
 
 def test_an_unknown_host_is_an_outage_only_after_an_answer(ledger, runs, monkeypatch):
-    def unknown(*_):
+    def unknown(*_, **__):
         raise socket.gaierror(socket.EAI_NONAME, "unknown")
 
     assert runs(f"http://{ledger.address}")
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    _idle.close_all()
     assert althing.audited(MODEL)(lambda: True)()
     assert not runs(f"http://{ledger.address}")

@@ -7,7 +7,7 @@ import pytest
 from conftest import MODEL
 
 import althing_ledger as althing
-from althing_ledger import _resolver
+from althing_ledger import _idle, _resolver
 
 ALLOWED = althing.audited(MODEL, version="4.0", environment="prod", on_failure="raise")(lambda: True)
 DENIED = althing.audited("did:example:unapproved")(lambda: True)
@@ -43,6 +43,7 @@ def names(ledger, monkeypatch):
     server = NameServer()
     monkeypatch.setattr(socket, "getaddrinfo", server.getaddrinfo)
     monkeypatch.setattr(_resolver, "_last_good", {})
+    monkeypatch.setattr(_idle, "MAX_CONNECTIONS", 0)  # Only a new connection needs a lookup.
     monkeypatch.setenv("ALTHING_URL", f"http://{ledger.address.replace('127.0.0.1', 'localhost')}")
     assert ALLOWED()
     yield server

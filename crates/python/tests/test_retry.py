@@ -1,5 +1,6 @@
 """Records that wait after an outage are delivered although no further call is made."""
 
+import fcntl
 import os
 import signal
 import subprocess
@@ -100,6 +101,18 @@ def test_records_do_not_follow_a_process_to_another_server(ledger, monkeypatch):
     monkeypatch.setattr(_spool, "send", send_and_switch)
     althing.deliver()
     assert sent == ["first"]
+
+
+def test_a_backlog_that_another_process_delivers_is_neither_listed_nor_waited_for(ledger, monkeypatch, tmp_path):
+    _spool.keep("/v1/records/follow-up", '{"about": "earlier"}', "waiting")
+    listed = []
+    with open(_spool.spool_directory() / "turn", "w") as turn, monkeypatch.context() as patch:
+        fcntl.flock(turn, fcntl.LOCK_EX)
+        patch.setattr(_spool, "_waiting", listed.append)
+        althing.follow_up("later", outcome="recovered")
+        assert _spool.has_work()
+    assert listed == []
+    assert len(waiting(tmp_path)) == 2
 
 
 def test_a_torn_file_holds_up_no_other_record(ledger, tmp_path):

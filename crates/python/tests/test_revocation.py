@@ -12,21 +12,13 @@ import sys
 import time
 from hashlib import sha256
 from pathlib import Path
-from uuid import uuid4
 
 import numpy as np
 import pytest
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 import althing_ledger as althing
-from althing_ledger import _streams
-
-
-@pytest.fixture
-def model(ledger):
-    name = f"team/{uuid4().hex}"
-    ledger.grant("authorize-model", f"urn:model:{name}")
-    return name
+from althing_ledger import _streams, _transcripts
 
 
 def revoke(ledger, model):
@@ -109,7 +101,7 @@ def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
 
 
 def test_a_malformed_setting_is_not_an_outage(ledger, model, monkeypatch):
-    monkeypatch.setattr("socket.create_connection", lambda *_: pytest.fail("it connected"))
+    monkeypatch.setattr("socket.socket", lambda *_: pytest.fail("it connected"))
     urls = [("ALTHING_URL", url) for url in ("", ledger.address, f"http://{ledger.address}x")]
     for name, value in [*urls, ("ALTHING_TOKEN", "“secret”"), ("ALTHING_TOKEN", "id\nsecret")]:
         with monkeypatch.context() as changed:
@@ -208,12 +200,14 @@ def test_a_stream_survives_only_a_short_outage(ledger, model, monkeypatch):
     assert next(tolerant) == 0
     with pytest.raises(althing.Unreachable):
         next(strict)
+    monkeypatch.setattr(_transcripts, "CLOSE_TIMEOUT", TIMEOUT_SECONDS)
     with pytest.raises(althing.NotRecorded):
         tolerant.close()
 
 
 def test_abandoned_and_long_streams_are_recorded_and_files_stay_files(ledger, model):
     assert next(althing.audited(model)(returned)("ab", [])) == "a"
+    wait_until(lambda: outputs(ledger, model), "the record of the abandoned stream")
     chunks = list(althing.audited(model)(lambda: iter(["x" * 300_000] * 2))())
     assert outputs(ledger, model) == [["a"], {"output_sha256": sha256(json.dumps(chunks).encode()).hexdigest()}]
     image = io.BytesIO(b"png")
@@ -239,10 +233,7 @@ def await_outcome(ledger, expected):
 
 
 def await_lease(ledger, model):
-    def leases():
-        return [it for it in ledger.cli.run("leases")["leases"] if model in it["subject"]]
-
-    return wait_until(leases, "a lease", timeout=60)[0]
+    return wait_until(lambda: ledger.leases(model), "a lease", timeout=60)[0]
 
 
 def test_a_stream_is_still_running_until_it_is_cut(ledger, model):
@@ -287,16 +278,13 @@ streams = [a.audited({model!r}, on_failure=mode)(lambda: iter('ab'))() for mode 
 input()
 """
 
-    def leases():
-        return [it for it in ledger.cli.run("leases")["leases"] if model in it["subject"]]
-
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:
         deadline = time.monotonic() + 60
-        while len(leases()) < 2:
+        while len(ledger.leases(model)) < 2:
             assert time.monotonic() < deadline
         other.kill()
 
     for file in ledger.directory.rglob("leases-v1/*.open"):
         if model in file.read_text():
             os.utime(file, (time.time() - 30 - 20,) * 2)
-    assert [(lease["lost"], lease["expires_at"]) for lease in leases()] == [(True, None)]
+    assert [(lease["lost"], lease["expires_at"]) for lease in ledger.leases(model)] == [(True, None)]
