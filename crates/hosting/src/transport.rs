@@ -6,6 +6,7 @@
 pub(crate) mod allowance;
 pub(crate) mod breaker;
 pub(crate) mod cluster;
+mod connecting;
 pub(crate) mod connection;
 pub(crate) mod http;
 pub(crate) mod liveness;
@@ -20,9 +21,10 @@ use std::time::Duration;
 use ureq::Agent;
 use ureq::config::Config;
 use ureq::http::Uri;
-use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
+use ureq::unversioned::transport::{ConnectProxyConnector, Connector};
 
 use crate::transport::connection::HostError;
+use connecting::InterruptibleTcp;
 use private::PublicOnly;
 use resolver::{SystemResolver, literal_address};
 use roots::CurrentRoots;
@@ -197,6 +199,6 @@ fn config(uri: &Uri) -> Result<Config, HostError> {
 
 fn connector() -> impl Connector {
     ().chain(ConnectProxyConnector::default())
-        .chain(TcpConnector::default())
+        .chain(InterruptibleTcp)
         .chain(CurrentRoots)
 }
