@@ -137,7 +137,9 @@ fn lifts_since(
         })
 }
 
-pub(super) fn overlap(one: &FreezeTarget, other: &FreezeTarget) -> bool {
+/// Returns whether the two targets have a subject in common.
+#[must_use]
+pub fn overlap(one: &FreezeTarget, other: &FreezeTarget) -> bool {
     one == other || [one, other].contains(&&FreezeTarget::Everything)
 }
 

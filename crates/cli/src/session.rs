@@ -9,6 +9,7 @@ mod ledger;
 mod node;
 mod past;
 mod progress;
+mod status_line;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::io::{self, BufRead, IsTerminal as _, Write};
@@ -41,6 +42,8 @@ use copy::CacheState;
 pub use copy::open_copy;
 pub use ledger::{check_intact, each_line};
 pub use past::PastArgs;
+pub use status_line::BLANK;
+use status_line::StatusLine;
 
 /// The context of one command.
 pub struct CliSession {
@@ -63,6 +66,7 @@ pub struct CliSession {
     memory: StateDirectory,
     /// True once a warning has said that the head can't be pinned, so that it is printed only once.
     is_forgetful: Cell<bool>,
+    status_line: StatusLine,
 }
 
 impl CliSession {
@@ -123,6 +127,7 @@ impl CliSession {
             },
             memory,
             is_forgetful: Cell::new(false),
+            status_line: StatusLine::default(),
         })
     }
 
@@ -394,8 +399,13 @@ impl CliSession {
         self.global.passphrase_file.is_some()
     }
 
+    pub const fn status_line(&self) -> &StatusLine {
+        &self.status_line
+    }
+
     pub fn warn(&self, text: &str) {
         if !self.global.quiet {
+            self.status_line.erase();
             crate::enforcement::warnings::write(&warning(text));
         }
     }

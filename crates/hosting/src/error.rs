@@ -108,6 +108,14 @@ pub enum CopyError {
 }
 
 impl CopyError {
+    /// Returns whether a request got no reply.
+    pub(crate) const fn is_unreachable(&self) -> bool {
+        matches!(
+            self,
+            Self::Host(HostError::Unreachable { .. }) | Self::Kept(HostError::Unreachable { .. })
+        )
+    }
+
     pub(crate) fn former(state: &State) -> Self {
         Self::FormerHost {
             name: state.members.name_of(state.host.node),

@@ -73,7 +73,7 @@ pub mod internal {
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{
-        AbandonedDatabase, AnchorProgress, HostAbsence, NextAnchor, StopSummary,
+        AbandonedDatabase, AnchorProgress, Attendant, HostAbsence, NextAnchor, StopSummary,
     };
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
@@ -90,7 +90,7 @@ pub mod internal {
         LeaseToken, OutageCause, Runs, Seen, Sighting, Usage, Work, unwanted_end,
     };
     pub use crate::protocol::role::Reason;
-    pub use crate::protocol::stops::open_stop;
+    pub use crate::protocol::stops::{Delivery, open_stop};
     pub use crate::store::confirmations::Holdings;
     pub use crate::store::installation::restored::{
         Restoration, discard_history, mark_moved, mark_restored,

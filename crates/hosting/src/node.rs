@@ -19,7 +19,7 @@
 //! 3. `receiver` or `collecting`;
 //! 4. `heads`;
 //! 5. `gate`;
-//! 6. `pins`, `snapshot` and the caches in `peers`, `freshness`, `rotations` and `confirming`.
+//! 6. `pins`, `snapshot` and the caches in `peers`, `acknowledgements`, `freshness`, `rotations` and `confirming`.
 //!
 //! The file locks, which other processes share, are either only tried or have a timeout, so they can't deadlock.
 //!
@@ -47,6 +47,9 @@
 //! | `actions/commit.rs` | signs a plan's drafts, and submits them |
 //! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and work out how far it has come |
 //! | `actions/stop_wording.rs` | puts that into words |
+//! | `actions/stop_delivery.rs`, [`sending`] | get a stop to a server, and then into the ledger |
+//! | [`delivery`] | works out who has a stop's ballots |
+//! | [`attendant`] | lets a person at a terminal follow a stop, and end its waits |
 //! | [`submit`] | sends signed statements to this ledger, the host or the cluster |
 //! | [`anchors`] | anchors the records in the ledger, and verifies them against their anchors |
 //! | [`gate`] | checks whether the host may write: its key, its history, its clock and its wait after starting |
@@ -95,11 +98,13 @@ mod submit;
 mod sync;
 
 mod anchors;
+mod attendant;
 mod builder;
 mod cluster;
 mod confirm;
 pub(crate) mod cosigning;
 mod database;
+mod delivery;
 mod election;
 mod error;
 mod exchange;
@@ -122,6 +127,7 @@ mod report;
 mod requests;
 mod restoring;
 mod second_server;
+mod sending;
 mod servers;
 mod slow_host;
 mod snapshot;
@@ -151,6 +157,7 @@ pub use actions::{
     AlsoSigned, Committed, OtherStop, Plans, StopOutcome, StopRequest, StopSummary, Submission,
 };
 pub use anchors::{AnchorProgress, NextAnchor};
+pub use attendant::Attendant;
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, note_move_to_database, set_original};
 pub use election::{Election, check_address};
@@ -218,6 +225,8 @@ pub struct Node {
     collecting: Mutex<()>,
     host_clock: Mutex<Option<host_clock::ClockReading>>,
     peers: gossip::Peers,
+    acknowledgements: delivery::Acknowledgements,
+    attendant: Mutex<Weak<Attendant>>,
     freshness: freshness::Freshness,
     /// The entries that replaced the keys with which machines have tried to log in, by term and key fingerprint.
     rotations: Mutex<BTreeMap<(u64, Digest), Option<u64>>>,

@@ -54,6 +54,8 @@ pub(crate) struct Settings {
     pub timeout: Duration,
     /// Shortens the timeout while a command's user is waiting.
     pub breaker: Option<Arc<Breaker>>,
+    /// True if a stop depends on the server, so that the breaker must not shorten the timeout.
+    pub is_patient: bool,
     /// Limits the total wait for the followed server before a stop is signed.
     pub allowance: Option<Arc<Allowance>>,
     /// Connects by other means than HTTP, as in simulations.
@@ -73,6 +75,7 @@ impl Settings {
             wait: LockTimeout::default(),
             timeout: REQUEST_TIMEOUT,
             breaker: None,
+            is_patient: false,
             allowance: None,
             connector: None,
             executor: Executor::Threads,
@@ -99,6 +102,7 @@ impl Settings {
             None => {
                 let mut peer = HttpHost::peer(url, allows_private, self.timeout)?;
                 peer.breaker.clone_from(&self.breaker);
+                peer.is_patient = self.is_patient;
                 Ok(Arc::new(peer))
             }
         }
@@ -143,6 +147,7 @@ impl Settings {
         let mut host = HttpHost::new(url, Vec::new())?;
         (host.key_store, host.read_token, host.timeout) = (self.keys.clone(), token, self.timeout);
         host.breaker.clone_from(&self.breaker);
+        host.is_patient = self.is_patient;
         host.allowance = self.allowance.clone().filter(|it| it.url == url);
         Ok(Arc::new(host))
     }
@@ -315,7 +320,10 @@ impl Replica {
         }
         if synced.is_err() {
             self.is_host_waiting = host.is_waiting_after_restore();
-            self.disconnect();
+            // Nothing is wrong with a connection that has only used up its allowance.
+            if self.settings.allowance.is_none() || !host.has_given_up() {
+                self.disconnect();
+            }
         }
 
         let Some(before) = before else {

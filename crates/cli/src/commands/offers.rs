@@ -1,6 +1,7 @@
 //! Offers other members' votes to a member whose own stop is incomplete.
 
 use super::planning::present_state;
+use super::stop::waiting::Wait;
 use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::session::CliSession;
@@ -78,6 +79,12 @@ impl<'a> Offers<'a> {
                 self.session.warn(&escaped(&error.message));
             }
         }
+
+        // The ballots have gone to the servers first, so that no question had to wait for the host.
+        if self.session.confirms() {
+            let plans = Plans::of(self.session.unsynced_node()?);
+            Wait::Ledger.run(self.session, || plans.record_stops(key))?;
+        }
         Ok(())
     }
 
@@ -109,7 +116,9 @@ impl<'a> Offers<'a> {
         }
 
         // The group may have decided while the member was reading.
-        Plans::of(node).look_again(SyncOptions::STOP);
+        Wait::News.run(self.session, || {
+            Plans::of(node).look_again(SyncOptions::STOP);
+        })?;
         if self
             .open()?
             .iter()
@@ -120,7 +129,9 @@ impl<'a> Offers<'a> {
             return Ok(());
         }
 
-        let committed = self.session.commit(key, &plan)?;
+        let committed = Wait::Delivery(&plan)
+            .run(self.session, || self.session.commit(key, &plan))?
+            .result?;
         for extra in &committed.also_signed {
             self.session.warn(&escaped(&extra.to_string()));
         }

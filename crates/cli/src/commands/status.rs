@@ -6,6 +6,8 @@ mod lists;
 mod seen_head;
 mod subject;
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 
 use crate::error::CliError;
@@ -122,15 +124,11 @@ pub fn run(
         .unwrap_or_default();
     let cluster = (ClusterRole::of(node).cluster_status().transpose())
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
-    let pending = status.node.pending_stops.iter();
-    let not_reached = pending
-        .map(|stop| {
-            (
-                stop.proposal,
-                Replication::of(node).not_reached(&status.node, stop),
-            )
-        })
-        .collect();
+    let mut not_reached = BTreeMap::new();
+    for stop in &status.node.pending_stops {
+        let members = Replication::of(node).not_reached(&status.node, stop)?;
+        not_reached.insert(stop.proposal, members);
+    }
     let checkpoint = status.node.checkpoint.as_ref();
     output.show(&StatusReport {
         status: &status,

@@ -2,6 +2,7 @@
 
 mod follow_up;
 mod report;
+pub(super) mod waiting;
 
 use std::str::FromStr;
 
@@ -23,6 +24,7 @@ use althing_hosting::StopRequest;
 use althing_hosting::internal::{Plans, SyncOptions, codes};
 use althing_views::layout::escaped;
 use althing_views::wording::plan::WordedPlan;
+use waiting::Wait;
 
 const MAY_BE_BEHIND: &str = "this replica could not sync, so it may lack a new model. If the name is right, run \
     `althing block NAME` where it is served, and repeat this command";
@@ -35,7 +37,7 @@ const MAY_BE_BEHIND: &str = "this replica could not sync, so it may lack a new m
 
 This approves the open freeze, or proposes one and approves it. It works while the host is down.
 If that is not enough, it offers other members' open votes to stop the same model.
-Exit code 0 means stopped, and 3 that more members have to run the same command.
+Exit code 0 means stopped. 3 means that more members have to run it, or that you have to repeat it.
 It covers every version and environment. For only one, use `propose revoke-model` with --grant."
 ))]
 pub struct StopArgs {
@@ -105,11 +107,18 @@ pub fn run(
     if let Some(outage) = session.fetch_database_if_reachable()? {
         session.warn(&format!("{}; using the local cache", escaped(&outage)));
     }
-    session.sync_once(SyncOptions::STOP)?;
+    Wait::News
+        .run(session, || session.sync_once(SyncOptions::STOP))?
+        .result?;
 
     let Some(mut key) = key else {
         return planning::dry_run(&key_name, &intent, session, output);
     };
+
+    let plans = Plans::of(session.unsynced_node()?);
+    let has_caught_up = Wait::SlowHost
+        .run(session, || plans.catch_up_for(&key, &intent))?
+        .result;
 
     if session.may_ask() {
         // This asks about the clock after a long silence. A stop that can't be recorded is still signed and kept.
@@ -118,21 +127,15 @@ pub fn run(
 
     let plan = planning::agree(&key, &intent, session).map_err(|mut error| {
         error.message = format!("nothing was stopped: {}", error.message);
-        if error.code == codes::SUBJECT_UNKNOWN && session.trouble().is_some() {
+        if error.code == codes::SUBJECT_UNKNOWN && session.trouble().is_some() && !has_caught_up {
             error.hint = Some(MAY_BE_BEHIND.to_owned());
         }
         error
     })?;
 
-    let running = Plans::of(session.unsynced_node()?).may_still_run(&plan.plan.wanted_stops());
-    if session.trouble().is_some()
-        && session.confirms()
-        && plan.plan.steps.iter().any(|step| step.draft.is_some())
-    {
-        output
-            .say("Sending your vote. A slow host delays the result, but not the other servers.\n");
-    }
-    let committed = session.commit(&mut key, &plan.plan);
+    let running = plans.may_still_run(&plan.plan.wanted_stops());
+    let committed =
+        Wait::Delivery(&plan.plan).run(session, || session.commit(&mut key, &plan.plan))?;
     let signed = SignedStop {
         session,
         output,
@@ -141,8 +144,8 @@ pub fn run(
         revokes: stop.revoke,
         was_running: running.unwrap_or(false),
     };
-    let is_stopped = signed.follow_up(committed, &mut key)?;
-    Ok(super::check::exit(is_stopped))
+    let is_done = signed.follow_up(committed, &mut key)?;
+    Ok(super::check::exit(is_done))
 }
 
 /// A stop that the member has signed, and has yet to be told about.

@@ -11,7 +11,7 @@ use althing::plan::Plan;
 use althing::replay::UncheckedSignatures;
 use althing::side_files::HOST_TOKEN;
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions, ledger_dir};
+use althing_hosting::internal::{EnforcementPoints, Plans, Replication, SyncOptions, ledger_dir};
 use althing_hosting::{Committed, CopyError, Node, NodeBuilder, NodeError, SyncReport};
 use althing_views::layout::{self, escaped};
 
@@ -288,12 +288,8 @@ impl CliSession {
     pub fn not_recorded(&self, error: NodeError, commands: &[Command]) -> CliError {
         let node = self.node.get().filter(|_| error.is_kept());
         let mut failure = CliError::from(error);
-        failure.causes.extend(
-            node.and_then(|node| node.stop_progress_of(commands))
-                // A recorded stop may have been lifted since.
-                .filter(|stop| stop.state != althing_hosting::StopState::Recorded)
-                .map(|stop| stop.to_string()),
-        );
+        let progress = node.and_then(|node| Plans::of(node).describe_kept_stop(commands));
+        failure.causes.extend(progress);
         failure
     }
 }

@@ -10,7 +10,7 @@ use althing::ledger::{OnProgress, Progress};
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Returns to the start of the line and clears it.
-const ERASE: &str = "\r\x1b[K";
+pub(super) const ERASE: &str = "\r\x1b[K";
 
 /// A callback that draws the progress line; `None` unless standard error is a terminal.
 pub(super) fn on_terminal() -> Option<OnProgress> {

@@ -3,6 +3,7 @@
 mod confirming;
 mod cursors;
 mod cut_off;
+mod delivery;
 mod following;
 mod hearing;
 mod machine_list;

@@ -11,6 +11,7 @@ mod table;
 
 use std::sync::{Arc, mpsc};
 use std::thread;
+use std::time::Duration;
 
 use althing::ledger::signing::claim;
 use althing::{Context, Decision::Approve, Founding, KeyStore, Proposal};
@@ -56,10 +57,10 @@ fn main() -> Result<()> {
     println!("cy's node goes down. ada and bo revoke triage, and admit dee.\n");
     drop(cy);
     let request = StopRequest::revoke("triage".parse()?, "Unsafe".parse()?);
-    for (node, key) in [(&ada, &mut ada_key), (&bo, &mut bo_key)] {
-        // A service would ask a person about the clock.
-        service::stop(node, key, &request, || false)?;
-    }
+    // A service would ask a person about the clock. ada signs only once here, because bo signs on the same thread.
+    service::stop(&ada, &mut ada_key, &request, || false)?;
+    let stop = || service::stop(&bo, &mut bo_key, &request, || false);
+    assert!(service::see_through(Duration::from_secs(60), stop)?);
 
     // dee proves that it holds its key. The claim has no secret, so dee can send it to ada as JSON.
     let dee_key = keys("dee").create_signer("dee")?.key;

@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use althing::authorization::PinnedHeads;
 use althing::ledger::signing::JournaledKey;
@@ -50,4 +51,22 @@ pub fn stop(
         node.confirm_time()?;
     }
     node.stop(key, request)
+}
+
+/// Repeats a stop until it has passed and left this machine. Returns false if that takes longer than `limit`.
+pub fn see_through(
+    limit: Duration,
+    mut stop: impl FnMut() -> Result<StopOutcome, NodeError>,
+) -> Result<bool, NodeError> {
+    let started = Instant::now();
+    while started.elapsed() < limit {
+        match stop() {
+            Ok(outcome) if outcome.is_stopped() && outcome.is_delivered() => return Ok(true),
+            Ok(outcome) => eprintln!("{outcome}"),
+            Err(error) if error.code() == "stop.undelivered" => eprintln!("{error}"),
+            Err(error) => return Err(error),
+        }
+        thread::sleep(PAUSE);
+    }
+    Ok(false)
 }

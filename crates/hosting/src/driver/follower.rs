@@ -25,7 +25,7 @@ const RETRY: Duration = Duration::from_millis(500);
 
 /// Keeps a [`Node`] up to date and in touch with its peers, until this value is dropped. [`Node::follow`] starts one,
 /// and so does the builder here. Dropping it interrupts its requests and waits for its threads, which can take a few
-/// seconds if a connection is just being made.
+/// seconds if a name is just being looked up.
 ///
 /// ```no_run
 /// use althing::{Context, GrantKind};
@@ -43,6 +43,8 @@ pub struct Follower {
     // Dropped first, so that the threads have ended before the node does.
     pub(super) threads: Threads,
     node: Arc<Node>,
+    /// Tells the node that its stops go on being sent.
+    _registration: Option<Arc<()>>,
 }
 
 /// The options of a [`Follower`].
@@ -224,6 +226,7 @@ impl Node {
         Ok(Follower {
             threads,
             node: Arc::clone(self),
+            _registration: (!self.is_offline()).then(|| self.register_follower()),
         })
     }
 }

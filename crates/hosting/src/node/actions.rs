@@ -13,6 +13,7 @@ mod dating;
 mod follow_up;
 mod prepare;
 mod stop_assessment;
+mod stop_delivery;
 mod stop_doubt;
 mod stop_outcome;
 mod stop_wording;
@@ -38,7 +39,7 @@ pub use stop_outcome::{StopOutcome, StopSummary};
 /// What Althing's own programs do with plans, besides [`Node::prepare`] and [`Node::commit`].
 #[derive(Debug, Clone, Copy)]
 pub struct Plans<'a> {
-    node: &'a Node,
+    pub(super) node: &'a Node,
     reader: Reader,
 }
 

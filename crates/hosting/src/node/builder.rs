@@ -342,6 +342,8 @@ impl NodeBuilder {
             changing: Mutex::default(),
             host_clock: Mutex::default(),
             peers: super::gossip::Peers::default(),
+            acknowledgements: Default::default(),
+            attendant: Mutex::default(),
             freshness: super::freshness::Freshness::default(),
             rotations: Mutex::default(),
             confirming: super::confirm::Confirming::default(),

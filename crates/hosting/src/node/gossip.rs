@@ -22,9 +22,9 @@ use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
 use crate::protocol::situation::Situation;
 use crate::protocol::statements::proposal_of;
+use crate::replica::Settings;
 use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
-use crate::transport::allowance::Allowance;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
 use althing::ledger::LedgerView;
@@ -62,8 +62,6 @@ pub(super) struct Peers {
     unpacking: Mutex<()>,
     /// True if an exchange of [enrolments](ExchangeMode::Enrolments) has left other confirmations for later.
     pub(super) has_postponed: AtomicBool,
-    /// How long the last sync has waited for the followed server, if that sync was for a stop.
-    pub(super) last_allowance: Mutex<Option<Arc<Allowance>>>,
     /// True if the last sync found the followed server waiting after a restore.
     pub(super) is_host_waiting: AtomicBool,
     /// The head, the tag of the pending stops and the period at the follower's last step.
@@ -306,6 +304,14 @@ impl Node {
         peer: &Peer,
         timeout: Duration,
     ) -> Result<Connection, HostError> {
+        self.connect_to_peer_with(peer, &self.settings.within(timeout))
+    }
+
+    pub(super) fn connect_to_peer_with(
+        &self,
+        peer: &Peer,
+        settings: &Settings,
+    ) -> Result<Connection, HostError> {
         let named = self
             .ledger
             .last_view()
@@ -330,9 +336,7 @@ impl Node {
         let is_hosts = self.situation().is_database_client() && is_named;
         let allows_private =
             self.options.allows_private_peers || peer.is_followed || is_hosts || is_host_local;
-        self.settings
-            .within(timeout)
-            .connect_to_peer(&peer.url, allows_private)
+        settings.connect_to_peer(&peer.url, allows_private)
     }
 
     /// Exchanges messages with one peer until neither side has more to send. `theirs` is the peer's last message from
@@ -435,6 +439,7 @@ impl Node {
             self.peers
                 .most_entries
                 .fetch_max(reply.summary.entries, SeqCst);
+            self.note_reply(&peer.url, &reply);
 
             let next = self.pack(&*self.view_for_peers()?, Some(&reply), peer.member, mode);
             let has_left_out = mode != ExchangeMode::Full

@@ -15,7 +15,8 @@ const MAX_AGE: Duration = Duration::from_secs(60);
 /// One measurement of a server's clock.
 pub(super) struct ClockReading {
     url: String,
-    offset_seconds: i64,
+    /// `None` if the server has not said, which asking again at once would not change.
+    offset_seconds: Option<i64>,
     taken_at: Instant,
     own_clock: ClockSetting,
 }
@@ -33,9 +34,9 @@ impl Node {
         if self.breaker().is_none() {
             return;
         }
-        *lock(&self.host_clock) = host.clock_offset().map(|offset_seconds| ClockReading {
+        *lock(&self.host_clock) = Some(ClockReading {
             url: url.to_owned(),
-            offset_seconds,
+            offset_seconds: host.clock_offset(),
             taken_at: Instant::now(),
             own_clock: ClockSetting::current(),
         });
@@ -46,7 +47,7 @@ impl Node {
         if let Some(reading) = &*lock(&self.host_clock)
             && reading.is_valid(url, Instant::now())
         {
-            return Ok(Some(reading.offset_seconds));
+            return Ok(reading.offset_seconds);
         }
 
         let host = self.settings.within(BRIEF).connect(url)?;
@@ -82,7 +83,7 @@ mod tests {
         ] {
             let reading = ClockReading {
                 url: "host".to_owned(),
-                offset_seconds: 0,
+                offset_seconds: Some(0),
                 taken_at: Instant::now(),
                 own_clock: before_step(step),
             };

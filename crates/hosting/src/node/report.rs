@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::slice;
 use std::sync::atomic::Ordering::SeqCst;
 
 use serde::Serialize;
 
 use super::gate::is_overdue;
-use super::parts::{ClusterRole, EnforcementPoints, Replication};
+use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::protocol::facts::Facts;
+use crate::protocol::links::Peer;
 use crate::protocol::statements::{describe, is_recorded};
 use crate::protocol::stops::{StopProgress, StopState, progress_of, progress_of_all};
 use crate::published::compare_published;
@@ -105,12 +105,6 @@ impl Replication<'_> {
         )?)
     }
 
-    /// The names of the members whom a stop that is not in the ledger may not have reached.
-    #[must_use]
-    pub fn not_reached(&self, report: &NodeReport, stop: &StopProgress) -> Vec<String> {
-        self.node.not_reached(report, slice::from_ref(stop), true)
-    }
-
     /// The host that signed two histories and the file that proves it, unless the ledger has that evidence. Submitting
     /// it is left to a person, because an honest restore can fork the ledger too.
     #[must_use]
@@ -185,7 +179,7 @@ impl Node {
                 Err(error) => vec![error.to_string()],
             },
             pending_stops: self.pending_stops(Facts::new(state, now)),
-            reach: self.reach(state),
+            reach: self.reach_through(state, |peer| peer.member != state.host.node),
             outdated_replicas: Roster::load(dir).outdated(state, is_tracked, now),
             awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
         })
@@ -249,70 +243,12 @@ impl Node {
         stops
     }
 
-    /// The names of the members whom `stops` may not have reached. A member that has reported on all of them has been
-    /// reached, by whatever way.
-    pub(super) fn not_reached(
+    /// Whom a stop reaches through the servers that `carries` selects, as of the last exchanges.
+    pub(super) fn reach_through(
         &self,
-        report: &NodeReport,
-        stops: &[StopProgress],
-        is_unrecorded: bool,
-    ) -> Vec<String> {
-        let mut members = self.out_of_reach(report, is_unrecorded);
-        if members.is_empty() || stops.is_empty() {
-            return members;
-        }
-        let Ok(authorizer) = self.authorizer() else {
-            return members;
-        };
-
-        let ids = BTreeSet::from_iter(stops.iter().map(|stop| stop.proposal));
-        let confirmed = EnforcementPoints::of(self).known_stops(&authorizer, &ids);
-        if confirmed.len() == ids.len() {
-            members.retain(|member| !confirmed.iter().all(|stop| stop.has_report_from(member)));
-        }
-        members
-    }
-
-    /// The names of the members whom a stop would not reach, as of the last exchanges.
-    fn out_of_reach(&self, report: &NodeReport, is_unrecorded: bool) -> Vec<String> {
-        let everyone = || vec!["the other members".to_owned()];
-        if !is_unrecorded {
-            // What a command records on the host stays there if neither the host's server nor a peer is up.
-            return match &report.reach {
-                Some(reach) if self.is_host() && !reach.problems.is_empty() => {
-                    reach.not_reached.clone()
-                }
-                _ => Vec::new(),
-            };
-        }
-
-        match (ClusterRole::of(self).cluster_status(), &report.reach) {
-            (Some(Ok(cluster)), _) => cluster.quorum.missing,
-            (Some(Err(_)), _) => everyone(),
-            // `Reach` assumes that the host is down, and leaves it out. Its models still have to stop.
-            (None, Some(reach)) => {
-                let host = self.silent_host().into_iter();
-                host.chain(reach.not_reached.iter().cloned()).collect()
-            }
-            (None, None) if self.is_host() => Vec::new(),
-            // Without a member's machine key, this installation has no peers to tell.
-            (None, None) => everyone(),
-        }
-    }
-
-    /// The name of the host, if this is a replica and the host's server did not answer the last exchange.
-    fn silent_host(&self) -> Option<String> {
-        let state = &self.ledger.last_view()?.state;
-        let has_answered = lock(&self.peers.answers)
-            .iter()
-            .any(|(peer, answer)| peer.member == state.host.node && answer.is_ok());
-        if self.is_host() || has_answered {
-            return None;
-        }
-        Some(state.members.name_of(state.host.node))
-    }
-
-    fn reach(&self, state: &State) -> Option<Reach> {
+        state: &State,
+        carries: impl Fn(&Peer) -> bool,
+    ) -> Option<Reach> {
         let host = state.host.node;
         let is_shared = match self.role() {
             Role::Replica => true,
@@ -327,13 +263,15 @@ impl Node {
             reached.extend(lock(&self.gate).roster.peers(state));
         }
         let (peers, answers) = (self.peer_list(false), lock(&self.peers.answers));
-        for peer in peers.iter().filter(|peer| peer.member != host) {
+        for peer in &peers {
             match answers.get(peer) {
-                Some(Ok(visitors)) => reached.extend(visitors.iter().chain([&peer.member])),
-                Some(Err(problem)) => {
+                Some(Ok(visitors)) if carries(peer) => {
+                    reached.extend(visitors.iter().chain([&peer.member]))
+                }
+                Some(Err(problem)) if peer.member != host => {
                     problems.push(format!("{}: {problem}", state.members.name_of(peer.member)))
                 }
-                None => {}
+                _ => {}
             }
         }
 

@@ -15,7 +15,7 @@ use althing::{NodeId, State};
 impl Replication<'_> {
     /// Shows other processes that a server runs in this directory, until the result is dropped.
     pub fn mark_served(&self) -> io::Result<File> {
-        let lock = files::open_lock(&SERVER_LOCK.path(self.node.dir()), 0o600)?;
+        let lock = self.node.server_lock()?;
         lock.lock_shared()?;
         Ok(lock)
     }
@@ -75,8 +75,26 @@ impl Node {
         has_replicas.then(|| url.as_str().to_owned())
     }
 
-    /// Returns whether a server runs in this directory.
+    /// As [`has_server`](Self::has_server), for warnings, which an error must not raise.
     pub(super) fn is_served(&self) -> bool {
-        self.server.is_some() || !matches!(Lock::attempt(self.dir(), SERVER_LOCK), Ok(Some(_)))
+        self.has_server().unwrap_or(true)
+    }
+
+    /// Returns whether a server runs in this directory.
+    pub(super) fn has_server(&self) -> io::Result<bool> {
+        if self.server.is_some() {
+            return Ok(true);
+        }
+        let is_held = || Lock::attempt(self.dir(), SERVER_LOCK).map(|lock| lock.is_none());
+        if !is_held()? {
+            return Ok(false);
+        }
+        // Another caller of this function holds the lock for a moment too, but unlike a server, it does not share it.
+        let is_shared = self.server_lock()?.try_lock_shared().is_ok();
+        Ok(is_shared && is_held()?)
+    }
+
+    fn server_lock(&self) -> io::Result<File> {
+        files::open_lock(&SERVER_LOCK.path(self.dir()), 0o600)
     }
 }

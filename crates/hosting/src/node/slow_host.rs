@@ -1,7 +1,7 @@
 //! Decides when a stop gives up on a slow host.
 //!
-//! The sync then fails as it does with a hung host, with the same warning and the same fault, because the host has
-//! signed nothing to show that the replica is current.
+//! It does so only once the replica has all entries, so the sync has then done what a stop needs. The host may be
+//! healthy, and merely far away, so nothing is reported.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -10,29 +10,16 @@ use super::submit::BRIEF;
 use super::{Node, SyncPurpose};
 use crate::lock;
 use crate::protocol::links::Peer;
-use crate::protocol::stops::StopState;
 use crate::transport::allowance::Allowance;
-use crate::transport::connection::HostError;
-use althing::Command;
 
 impl Node {
     /// Starts to count the wait for the followed server, if a stop is waiting. A check does not give up on a host that
     /// answers, which may be the only server that knows of a revocation.
     pub(super) fn allowance_for(&self, purpose: SyncPurpose) -> Option<Arc<Allowance>> {
-        let allowance = match purpose {
+        match purpose {
             SyncPurpose::Stop => self.followed_url().map(Allowance::unlimited).map(Arc::new),
             SyncPurpose::General | SyncPurpose::Check => None,
-        };
-        lock(&self.peers.last_allowance).clone_from(&allowance);
-        allowance
-    }
-
-    /// The reason to leave `commands` to the exchange with the peers, the host among them. A stop that still lacks
-    /// approvals must not wait for a slow host, because its signer may be about to decide another member's stop.
-    pub(super) fn reason_not_to_forward(&self, commands: &[Command]) -> Option<HostError> {
-        let too_slow = lock(&self.peers.last_allowance).as_ref()?.check().err()?;
-        let stop = self.stop_progress_of(commands)?;
-        (stop.state == StopState::Collecting).then_some(too_slow)
+        }
     }
 
     /// Gives a slow host no more time than a hung one, as far as the exchange with the peers has shown that the stop

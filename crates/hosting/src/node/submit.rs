@@ -290,17 +290,43 @@ impl Node {
 
     /// Keeps `commands` for later delivery if they are all pending stops. Returns the error to report for `failure`.
     fn keep_stops(&self, commands: &[Command], failure: NodeError) -> Result<NodeError, NodeError> {
+        if self.keep_if_pending(commands)? {
+            return Ok(failure.kept());
+        }
+        Ok(failure)
+    }
+
+    /// Puts `commands` into the outbox if they are all pending stops. Returns whether they are.
+    fn keep_if_pending(&self, commands: &[Command]) -> Result<bool, NodeError> {
         let view = self.latest_view()?;
         let facts = Facts::new(&view.state, self.now());
         let pending = queue::load(self.dir()).recordable_stops(facts);
         let is_pending = |command| pending.contains(command);
         if commands.is_empty() || !commands.iter().all(is_pending) {
-            return Ok(failure);
+            return Ok(false);
         }
         queue::change(self.dir(), |queue| {
             queue.accept(commands, view.state.term, facts.now)
         })?;
-        Ok(failure.kept())
+        Ok(true)
+    }
+
+    /// Returns whether this process gives a stop to every server before it asks the host to record it.
+    pub(super) fn sends_stops_first(&self) -> bool {
+        self.server.is_none() && !self.is_cache && self.forwarding_url().is_some()
+    }
+
+    /// Stores a stop's statements, so that they count here and can be [sent](Self::send_stops). Returns false if they
+    /// have to be [submitted](Self::submit) instead.
+    pub(super) fn keep_for_sending(&self, commands: &[Command]) -> Result<bool, NodeError> {
+        if !self.sends_stops_first() || self.admission(commands)? != Admission::Forward {
+            return Ok(false);
+        }
+        self.check_given_time()?;
+        self.guard(commands)?;
+        self.pool(commands, &[]);
+        // Submitting meets a failure to store them again, and reports it.
+        Ok(self.keep_if_pending(commands).unwrap_or(false))
     }
 
     /// Clocks are never quite the same, so a statement from the near future waits for its date.
@@ -336,13 +362,6 @@ impl Node {
                 problem: "the statement is already being forwarded; if no server is hosting, run `althing host stand`".to_owned(),
             })
             .into());
-        }
-
-        if let Some(reason) = self.reason_not_to_forward(commands) {
-            let error = self.keep_stops(commands, CopyError::Host(reason).into())?;
-            if error.is_kept() {
-                return Err(error);
-            }
         }
 
         let is_down = self.local().has(Fault::Unreachable);

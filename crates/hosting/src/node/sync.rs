@@ -231,7 +231,7 @@ impl Node {
             && self.ledger.view().is_ok_and(|view| has_all(&view))
     }
 
-    fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
+    pub(super) fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
         // After a move, this key cosigns on another machine, with another journal.
         self.check_not_moved()?;
         Ok(self.with(replica, |replica| {
@@ -239,8 +239,15 @@ impl Node {
             self.peers
                 .is_host_waiting
                 .store(replica.is_host_waiting, SeqCst);
-            let warning = synced?.warning;
-            self.note_success();
+            let mut warning = match synced {
+                Ok(synced) => {
+                    self.note_success();
+                    synced.warning
+                }
+                Err(error) if is_cut_short(replica, &error) => None,
+                Err(error) => return Err(error),
+            };
+            warning.take_if(|warning| is_cut_short(replica, warning));
             if let Some((url, host)) = &replica.connection {
                 self.note_host_clock(url, host);
             }
@@ -490,4 +497,12 @@ impl Node {
     pub(crate) fn disconnect(&self) {
         lock(&self.follower).disconnect();
     }
+}
+
+/// Returns whether `error` only says that a stop has waited long enough for a [slow host](super::slow_host).
+fn is_cut_short(replica: &Replica, error: &CopyError) -> bool {
+    let connection = replica.connection.as_ref();
+    replica.settings.allowance.is_some()
+        && error.is_unreachable()
+        && connection.is_some_and(|(_, host)| host.has_given_up())
 }

@@ -10,9 +10,10 @@
 //! - the operator dismisses it.
 //!
 //! [`pool`] holds the statements and verdicts, [`count`] counts the approvals, and [`judged`] works out whether each
-//! stop denies now and can still be recorded.
+//! stop denies now and can still be recorded. [`delivery`] says what a server has to have of it.
 
 mod count;
+mod delivery;
 mod joining;
 mod judged;
 mod planning;
@@ -20,6 +21,8 @@ mod pool;
 mod progress;
 mod stored;
 
+pub use delivery::Delivery;
+pub(crate) use delivery::{Listing, Selection, UnrecordedStop};
 pub use joining::open_stop;
 #[cfg(test)]
 pub(crate) use joining::stop_to_join;

@@ -135,6 +135,13 @@ impl LedgerCopy {
         now: Timestamp,
     ) -> Result<Synced, CopyError> {
         let outcome = self.exchange(host, now);
+        if host.has_given_up() && outcome.as_ref().is_err_and(CopyError::is_unreachable) {
+            // The host may be healthy, so its health stays as it was.
+            self.view
+                .iter()
+                .try_for_each(|view| self.check_membership(view))?;
+            return outcome;
+        }
         self.report_health(outcome, host.clock_offset())
     }
 

@@ -115,6 +115,12 @@ pub trait HostConnection {
     #[doc(hidden)]
     fn shut_down(&self) {}
 
+    /// Whether this side has ended a wait of its own accord, so that a failure says nothing about the server.
+    #[doc(hidden)]
+    fn has_given_up(&self) -> bool {
+        false
+    }
+
     /// Trades pending stops, entries, elections and addresses with a member's server.
     #[doc(hidden)]
     fn exchange(&self, _request: &PeerRequest) -> Result<SyncMessage, HostError> {

@@ -57,7 +57,10 @@ pub struct HttpHost {
     /// The longest silence. A transfer that makes progress may take any time.
     pub(crate) timeout: Duration,
     pub(crate) breaker: Option<Arc<Breaker>>,
+    /// True if the breaker is told of replies and timeouts, but shortens none.
+    pub(crate) is_patient: bool,
     pub(crate) allowance: Option<Arc<Allowance>>,
+    has_given_up: AtomicBool,
     /// True for a peer, whose replies are limited in size and in total time.
     is_peer: bool,
     session: Mutex<Option<Zeroizing<String>>>,
@@ -152,7 +155,9 @@ impl HttpHost {
             isolation: Mutex::default(),
             is_waiting_after_restore: AtomicBool::new(false),
             breaker: None,
+            is_patient: false,
             allowance: None,
+            has_given_up: AtomicBool::new(false),
         }
     }
 
@@ -230,7 +235,9 @@ impl HttpHost {
             return self.send_with_timeouts(path, body, wait);
         };
         // The breaker is not told, so that a slow host still gets enough time to take the stop afterwards.
-        allowance.check()?;
+        allowance
+            .check()
+            .inspect_err(|_| self.has_given_up.store(true, SeqCst))?;
         let started = Instant::now();
         let response = self.send_with_timeouts(path, body, wait);
         allowance.spend(started.elapsed());
@@ -245,7 +252,12 @@ impl HttpHost {
     ) -> Result<HttpResponse, HostError> {
         let now = Instant::now();
         let mut silence = self.timeout;
-        if let Some(breaker) = &self.breaker {
+        let breaker = if self.is_patient {
+            None
+        } else {
+            self.breaker.as_ref()
+        };
+        if let Some(breaker) = breaker {
             // A host whose disk hangs still answers for its entries from memory, but signs nothing.
             let may_be_slow = !is_checkpoint(path);
             silence = breaker.timeout(&self.url, silence, may_be_slow, now);
@@ -261,7 +273,7 @@ impl HttpHost {
         };
 
         let agent = lock(&self.agent).clone();
-        let is_watched = match &self.breaker {
+        let is_watched = match breaker {
             Some(breaker) => breaker.must_watch(silence) && wait.is_zero() && !self.is_peer,
             None => false,
         };
@@ -272,7 +284,7 @@ impl HttpHost {
         // A stuck writer counts as a hang only for a statement, which is safe to give up on: it stays in the outbox
         // until the ledger shows it.
         let liveness = Liveness::new(&self.url, path == STATEMENTS);
-        // An attempt to connect can't be cut off.
+        // Even a busy server accepts a connection at once.
         timeouts.connect = FIRST_REPLY;
         let request = || self.transfer(&agent, path, body, timeouts, || liveness.note());
         liveness.watch(&agent, request).unwrap_or_else(|Hung| {
@@ -572,7 +584,12 @@ impl HostConnection for HttpHost {
     }
 
     fn shut_down(&self) {
+        self.has_given_up.store(true, SeqCst);
         lock(&self.agent).clone().shutdown();
+    }
+
+    fn has_given_up(&self) -> bool {
+        self.has_given_up.load(SeqCst)
     }
 
     fn clock_offset(&self) -> Option<i64> {

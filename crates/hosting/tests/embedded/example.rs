@@ -86,8 +86,8 @@ fn a_projection_equals_a_replay_after_a_deadline_an_outage_and_91_quiet_days() {
     let bo = start(&site, &store, "bo", 8 + 91);
     store.fail(None);
     bo.node().sync().unwrap();
-    let outcome = service::stop(bo.node(), &mut site.signers[1], &request, || false);
-    assert!(outcome.unwrap().is_stopped());
+    let stop = || service::stop(bo.node(), &mut site.signers[1], &request, || false);
+    assert!(service::see_through(TIMEOUT, stop).unwrap());
     receive(&entries, &mut seen, "authorization_revoked");
     ada.node().close();
     stream.join().unwrap();

@@ -17,6 +17,7 @@
 )]
 
 mod budget;
+mod delivery;
 mod elections;
 mod events;
 mod incidents;

@@ -42,6 +42,11 @@ pub struct Tampering {
     pub checks_access: AtomicBool,
     /// The replicas whose tokens their servers no longer know.
     pub invalid_tokens: Mutex<BTreeSet<usize>>,
+    /// True if servers are of a release without the exchange between peers.
+    pub lacks_exchange: AtomicBool,
+    /// True if an exchange gets the previous one's reply, and the server never sees the request.
+    pub repeats_reply: AtomicBool,
+    last_reply: Mutex<Option<SyncMessage>>,
     omissions: Mutex<BTreeMap<usize, Option<Omission>>>,
     served_heads: Mutex<Vec<TreeHead>>,
     longest_by_term: Mutex<BTreeMap<u64, Vec<LeafHash>>>,
@@ -162,7 +167,7 @@ impl Faults for Tampering {
 
     /// A host that omits stops takes no part in the exchange either.
     fn relays(wire: &Wire<Self>) -> bool {
-        wire.network.omission(wire.to).is_none()
+        wire.network.omission(wire.to).is_none() && !wire.network.lacks_exchange.load(SeqCst)
     }
 
     fn shown_checkpoint(wire: &Wire<Self>, checkpoint: Checkpoint) -> Checkpoint {
@@ -182,7 +187,11 @@ impl Faults for Tampering {
         if let Some(requests) = &mut *self.wiretap.lock().unwrap() {
             requests.push(serde_json::to_string(request).unwrap());
         }
+        if self.repeats_reply.load(SeqCst) {
+            return Ok(self.last_reply.lock().unwrap().clone().unwrap());
+        }
         let reply = send()?;
+        *self.last_reply.lock().unwrap() = Some(reply.clone());
         let planted = self.planted.lock().unwrap();
         if planted.is_empty() {
             return Ok(reply);

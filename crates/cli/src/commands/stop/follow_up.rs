@@ -1,13 +1,13 @@
-//! Sees an incomplete stop through in a terminal: offers the other votes, and waits for the ledger.
+//! Sees a stop through in a terminal: offers the other votes, and waits for a server and for the ledger.
 //!
 //! Members who sign during an outage each open a vote. The member whose vote is recorded last sees all the others, and
 //! can complete one, but only if its key is still unlocked.
 
-use std::{io, slice};
-
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use std::slice;
+use std::time::Duration;
 
 use super::SignedStop;
+use super::waiting::{Wait, Waited, take_enter};
 use crate::error::CliError;
 use crate::session::discard_typed_input;
 use althing::ledger::signing::JournaledKey;
@@ -15,29 +15,27 @@ use althing_hosting::Committed;
 use althing_hosting::internal::{EnforcementPoints, Plans, Replication, StopSummary, codes};
 use althing_views::layout::{Text, escaped};
 
-/// The pause between two attempts to reach the ledger.
-const PAUSE: Timespec = Timespec {
-    tv_sec: 1,
-    tv_nsec: 0,
-};
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_secs(1);
 
 const WAITING: &str = "Your vote is not in the ledger yet. Leave this open, and it keeps trying.
 Press Enter to stop waiting; you then have to repeat this command.
 ";
 
 impl SignedStop<'_> {
-    /// Reports the stop, after doing what a terminal allows. Returns whether the subject is stopped.
+    /// Reports the stop, after doing what a terminal allows. Returns whether it is complete and delivered.
     pub(super) fn follow_up(
         mut self,
-        committed: Result<Committed, CliError>,
+        committed: Waited<Result<Committed, CliError>>,
         key: &mut JournaledKey,
     ) -> Result<bool, CliError> {
         let node = self.session.unsynced_node()?;
         // No wait makes a host trust its clock.
         let may_wait = || self.session.confirms() && !Replication::of(node).doubts_clock();
-        let mut outcome = match committed {
+        let has_given_up = committed.was_ended;
+        let mut outcome = match committed.result {
             Ok(committed) => committed.stop_summary,
-            Err(error) if error.code == codes::STOP_UNDELIVERED && may_wait() => {
+            Err(error) if error.code == codes::STOP_UNDELIVERED && may_wait() && !has_given_up => {
                 self.session.warn(&escaped(&error.message));
                 self.output
                     .say("To stop a model now, run this where it is served: althing block NAME\n");
@@ -47,16 +45,13 @@ impl SignedStop<'_> {
             Err(error) => return Err(error),
         };
 
-        // With nothing to approve, an unrecorded vote can only be one on another subject.
-        let mut is_willing = !self.plan.plan.wanted_stops().is_empty();
-        while let Some(incomplete) = &outcome
-            && !incomplete.stopped
-        {
-            if self.offers.unasked()?.is_some() {
+        let mut is_willing = !has_given_up && !self.plan.plan.wanted_stops().is_empty();
+        while let Some(current) = &outcome {
+            if !current.stopped && self.offers.unasked()?.is_some() {
                 self.offers.ask(key)?;
                 is_willing = true;
-            } else if is_willing && may_wait() && self.is_unrecorded() && !self.is_overtaken()? {
-                self.report(incomplete, true);
+            } else if is_willing && may_wait() && self.is_worth_waiting(current)? {
+                self.report(current, true);
                 self.wait(key)?;
                 is_willing = false;
             } else {
@@ -70,7 +65,7 @@ impl SignedStop<'_> {
         }
         // Only now, because an offer may have needed another ballot.
         EnforcementPoints::of(node).fetch_postponed_confirmations();
-        Ok(outcome.is_some_and(|outcome| outcome.stopped))
+        Ok(outcome.is_some_and(|outcome| outcome.stopped && outcome.delivered))
     }
 
     /// How far the member's own stop has come or, if an accepted offer has done as much, that one.
@@ -87,11 +82,11 @@ impl SignedStop<'_> {
         Ok(plans.stop_summary(plan, &plan.wanted_stops())?)
     }
 
-    pub(super) fn is_unrecorded(&self) -> bool {
-        self.session.unsynced_node().is_ok_and(|node| {
-            let stops = Plans::of(node).unrecorded_stops(self.plan.plan.member);
-            stops.is_ok_and(|stops| !stops.is_empty())
-        })
+    fn is_worth_waiting(&self, outcome: &StopSummary) -> Result<bool, CliError> {
+        if !outcome.delivered {
+            return Ok(true);
+        }
+        Ok(!outcome.stopped && outcome.awaits_ledger && !self.is_overtaken()?)
     }
 
     /// Returns whether another vote has stopped what the member wanted frozen.
@@ -102,7 +97,7 @@ impl SignedStop<'_> {
             && !plans.may_still_run(&self.plan.plan.wanted_stops())?)
     }
 
-    /// Waits until the stop is complete or in the ledger, can no longer enter it, or the member presses Enter.
+    /// Keeps trying for as long as that is [worth it](Self::is_worth_waiting), or until the member presses Enter.
     fn wait(&mut self, key: &mut JournaledKey) -> Result<(), CliError> {
         let node = self.session.unsynced_node()?;
         // An earlier key press must not end the wait. This fails only if the terminal is gone.
@@ -111,15 +106,13 @@ impl SignedStop<'_> {
 
         let mut announced = None;
         loop {
-            let undelivered = match Plans::of(node).pursue_stops(key) {
-                Ok(true) => break,
-                Ok(false)
-                    if self.outcome()?.is_some_and(|outcome| outcome.stopped)
-                        || self.is_overtaken()? =>
-                {
-                    break;
-                }
-                Ok(false) => None,
+            let attempt = Wait::Retry(&self.plan.plan)
+                .run(self.session, || Plans::of(node).pursue_stops(key))?;
+            let undelivered = match attempt.result {
+                Ok(()) => match self.outcome()? {
+                    Some(outcome) if self.is_worth_waiting(&outcome)? => None,
+                    _ => break,
+                },
                 Err(error) if error.code() == codes::STOP_UNDELIVERED => Some(error),
                 Err(error) => return Err(error.into()),
             };
@@ -134,13 +127,17 @@ impl SignedStop<'_> {
                 self.output
                     .say(&Text::of(format!("{news} Press Enter to review it.")).to_string());
             }
-            if is_enter_pressed() {
+            if attempt.was_ended || take_enter(PAUSE) {
                 return undelivered.map_or(Ok(()), |error| Err(error.into()));
             }
         }
 
         // A twin may have decided the stop, and this machine may have no other process to confirm it.
-        if let Err(error) = EnforcementPoints::of(node).confirm() {
+        let confirm = || EnforcementPoints::of(node).confirm();
+        if let Err(error) = Wait::Retry(&self.plan.plan)
+            .run(self.session, confirm)?
+            .result
+        {
             self.session
                 .warn(&escaped(&format!("the stop was not confirmed: {error}")));
         }
@@ -149,16 +146,4 @@ impl SignedStop<'_> {
         }
         Ok(())
     }
-}
-
-/// Waits a moment for a line of input. A terminal that has been closed counts too.
-fn is_enter_pressed() -> bool {
-    let stdin = io::stdin();
-    let ready = poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&PAUSE));
-    if !ready.is_ok_and(|count| count > 0) {
-        return false;
-    }
-    // The shell must not get the line. This fails only if the terminal is gone.
-    let _ = discard_typed_input();
-    true
 }

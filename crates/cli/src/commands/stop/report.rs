@@ -13,7 +13,7 @@ use althing_app::blocks::has_known_users;
 use althing_app::situation::Situation;
 use althing_app::status::Alert;
 use althing_hosting::StopState;
-use althing_hosting::internal::{Plans, Replication, StopSummary};
+use althing_hosting::internal::{Delivery, Plans, Replication, StopSummary};
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::owners;
 use althing_views::wording::plan::WordedPlan;
@@ -46,7 +46,7 @@ impl SignedStop<'_> {
         let may_run =
             plans.and_then(|plans| plans.may_still_run(&self.plan.plan.wanted_stops()).ok());
 
-        if !will_wait && session.source_database().is_some() && self.is_unrecorded() {
+        if !will_wait && session.source_database().is_some() && outcome.awaits_ledger {
             session.warn(&not_in_database(&outcome.subject));
         }
         for warning in &outcome.warnings {
@@ -54,16 +54,10 @@ impl SignedStop<'_> {
         }
 
         // A replica that can't deliver its vote may also have missed a grant.
-        let may_run = may_run.unwrap_or(true) || self.is_unrecorded();
+        let may_run = may_run.unwrap_or(true) || outcome.awaits_ledger;
         let mut text = self.result(outcome, state.as_ref(), may_run);
-        // An incomplete vote has gone far enough once the ledger has it.
-        let should_repeat = !will_wait && (outcome.stopped || self.is_unrecorded());
-        if should_repeat && let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {
-            text.warning(format!(
-                "It may not have reached {} yet. Repeat this command until it has, or ask them to run `{}`.",
-                escaped(&members),
-                block_command(&outcome.subject, state.as_ref())
-            ));
+        if let Some(advice) = delivery_advice(outcome, state.as_ref(), will_wait) {
+            text.warning(advice);
         }
         self.output.report(&StopReport {
             outcome,
@@ -145,6 +139,29 @@ impl SignedStop<'_> {
         }
         text
     }
+}
+
+/// Says who may lack the stop, and what to do about that.
+fn delivery_advice(
+    outcome: &StopSummary,
+    state: Option<&State>,
+    will_wait: bool,
+) -> Option<String> {
+    // An incomplete vote has gone far enough once the ledger has it, and a waiting command is still sending it.
+    if !outcome.stopped && (will_wait || outcome.delivery == Delivery::Recorded) {
+        return None;
+    }
+    let block = block_command(&outcome.subject, state);
+    let members = joined(outcome.not_reached.iter().cloned(), "or");
+    let members = escaped(&members?);
+    let advice = match outcome.delivery {
+        Delivery::Stranded if will_wait => format!("Meanwhile, ask them to run `{block}`."),
+        Delivery::Sending => {
+            format!("This installation goes on sending it. Meanwhile, ask them to run `{block}`.")
+        }
+        _ => format!("Repeat this command until it has, or ask them to run `{block}`."),
+    };
+    Some(format!("It may not have reached {members} yet. {advice}"))
 }
 
 /// The target as `althing stop` takes it. Without the state, only the full name is certain to be unambiguous.

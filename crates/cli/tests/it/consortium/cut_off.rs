@@ -19,7 +19,7 @@ fn is_stopped(group: &Year, member: &str, stop: &str) -> bool {
 }
 
 #[test]
-fn without_the_host_an_earlier_stop_is_a_success_only_if_it_is_pending_at_another_member() {
+fn without_the_host_an_earlier_stop_is_a_success_only_if_it_is_pending_where_members_meet() {
     for stop in [STOP, "stop * --reason Incident"] {
         for is_recorded in [true, false] {
             let group = four_members();
@@ -34,7 +34,8 @@ fn without_the_host_an_earlier_stop_is_a_success_only_if_it_is_pending_at_anothe
             }
 
             assert_eq!(is_stopped(&group, "d", stop), !is_recorded, "{stop}");
-            assert!(!is_stopped(&group, "b", stop), "{stop} {is_recorded}");
+            // The others have met at b's own server.
+            assert_eq!(is_stopped(&group, "b", stop), !is_recorded, "{stop}");
             group.stop("b");
             for member in ["b", "d"] {
                 assert!(!is_stopped(&group, member, stop), "{stop} {is_recorded}");
@@ -56,13 +57,36 @@ fn a_repeated_stop_that_only_peers_confirm_keeps_a_warning_until_the_host_is_bac
 }
 
 #[test]
-fn the_deciding_ballot_is_a_success_although_no_server_answers() {
+fn a_deciding_ballot_that_no_server_has_is_a_success_only_beside_a_server_that_goes_on_sending() {
+    let group = four_members();
+    assert!(!is_stopped(&group, "c", STOP));
+    for member in ["b", "d"] {
+        group.ok(member, "status");
+    }
+    group.stop("a");
+    group.stop("b");
+    let sign = |member| group.run(member, &format!("{STOP} --json"));
+
+    let at_laptop = sign("d").exits(3).json();
+    assert_eq!(at_laptop["stopped"], true);
+    assert_eq!(at_laptop["delivered"], false);
+
+    group.serve_with("b", "");
+    assert_eq!(sign("b").exits(0).json()["delivered"], true);
+    group.serve("a");
+    eventually(|| group.run("a", "check urn:m:x").code == 3);
+}
+
+#[test]
+fn a_vote_that_decides_a_stop_says_so_if_no_server_has_it() {
     let group = four_members();
     assert!(!is_stopped(&group, "c", STOP));
     group.ok("d", "status");
     group.stop("a");
     group.stop("b");
-    assert!(is_stopped(&group, "d", STOP));
+
+    let vote = group.run("d", "vote urn:m:x approve").exits(1);
+    assert!(vote.stderr.says("on this machine only"), "{vote:#?}");
 }
 
 #[test]

@@ -120,7 +120,8 @@ fn a_freeze_that_the_host_has_missed_has_one_answer() {
     assert!(group.ok("c", "members").stderr.says("would not reach b"));
     group.stop("a");
 
-    let stop = group.json("c", "stop urn:m:x --reason Agreed");
+    let stop = group.run("c", "stop urn:m:x --reason Agreed --json");
+    let stop = stop.exits(3).json();
     assert_eq!(stop["not_reached"], json!(["a", "b"]));
 
     let status = group.json("c", "status");
@@ -232,7 +233,8 @@ fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
     )
     .unwrap();
     group.run("b", "submit c.json").exits(1);
-    group.ok("b", "stop urn:m:x --reason Confirmed");
+    let stop = group.run("b", "stop urn:m:x --reason Confirmed --json");
+    assert_eq!(stop.json()["stopped"], true);
     let stops = &group.json("b", "status")["pending_stops"];
     assert_eq!(
         (&stops[0]["state"], stops.get(1)),

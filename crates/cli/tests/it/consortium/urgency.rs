@@ -27,11 +27,11 @@ const LOGIN: &str = "POST /v1/session";
 const RECORD: &str = "POST /v1/state-records";
 
 /// Stands between one member and the host, and lists the routes of the requests.
-struct Relay(Arc<Mutex<Vec<String>>>);
+pub(super) struct Relay(Arc<Mutex<Vec<String>>>);
 
 impl Relay {
     /// `delay` gets the routes so far, and says how long to hold the last request.
-    fn start(
+    pub(super) fn start(
         group: &Year,
         member: &str,
         mut delay: impl FnMut(&[String]) -> Duration + Send + 'static,
@@ -116,7 +116,7 @@ fn a_signer_that_has_missed_the_proposal_logs_in_and_syncs_once_too() {
 }
 
 #[test]
-fn a_stop_gives_up_on_a_slow_host_with_a_warning_and_a_check_does_not() {
+fn a_stop_gives_up_on_a_slow_host_without_blaming_it_and_a_check_does_not_give_up() {
     let group = four_members();
     group.run("b", STOP).exits(3);
     group.ok("c", "status");
@@ -128,12 +128,14 @@ fn a_stop_gives_up_on_a_slow_host_with_a_warning_and_a_check_does_not() {
     let relay = Relay::slow(&group, "c");
     let stop = group.ok("c", STOP);
     assert_eq!(count(&relay.before_ballot(), CHECKPOINT), 0);
-    assert!(stop.stderr.says("using the local replica"), "{stop:#?}");
+    assert!(!stop.stderr.says("can't be reached"), "{stop:#?}");
     group.run("b", "check urn:m:x").exits(3);
 
     // The host's answer to the exchange shows that the stop still holds.
     Relay::slow(&group, "c");
     group.ok("c", STOP);
+    let status = group.json("c", "status --offline");
+    assert_eq!(status["health"]["state"], "ok", "{status}");
 }
 
 #[test]
@@ -158,22 +160,6 @@ fn a_stop_waits_for_the_entries_of_a_slow_host_that_has_not_said_how_long_its_le
     });
     group.ok("c", STOP);
     assert_eq!(relay.before_ballot(), [ENTRIES, LOGIN, ENTRIES]);
-}
-
-#[test]
-fn an_incomplete_stop_leaves_a_slow_host_to_the_exchange_so_that_an_offer_need_not_wait() {
-    let group = four_members();
-    let relay = Relay::slow(&group, "c");
-    group.run("c", STOP).exits(3);
-    assert_eq!(count(&relay.0.lock().unwrap(), BALLOT), 0);
-
-    eventually(|| {
-        group
-            .ok("a", "log --json")
-            .stdout
-            .contains("emergency-freeze")
-    });
-    group.ok("d", STOP);
 }
 
 #[test]

@@ -14,6 +14,26 @@ use althing::{Command, Decision, Digest, LedgerError, MlDsaVerifier, ProposalId,
 /// Called with each statement before it leaves this process. An error keeps the statement from being submitted.
 pub(super) type Log<'a> = &'a mut dyn FnMut(&Command) -> io::Result<()>;
 
+/// How signed statements leave this process.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Route {
+    /// To the ledger, which the caller waits for.
+    Ordinary,
+    /// To any server first. This succeeds whether or not they are recorded.
+    Urgent,
+}
+
+impl Route {
+    const fn of(plan: &Plan) -> Self {
+        match plan.intent.wish {
+            Wish::Stop { .. } | Wish::FreezeEverything { .. } | Wish::AcceptOffer { .. } => {
+                Self::Urgent
+            }
+            _ => Self::Ordinary,
+        }
+    }
+}
+
 /// The statements of one step.
 struct SignedStep {
     /// The hash of the proposal that they are about.
@@ -46,7 +66,10 @@ impl Plans<'_> {
 
     /// Extends the member's approval of a stop to identical ones, so that the approvals are not split between them.
     pub fn approve_identical_stops(self, key: &mut JournaledKey) -> Vec<AlsoSigned> {
-        self.node.submit_twins(key, &mut |_| Ok(()))
+        let mut twins = Vec::new();
+        self.node
+            .submit_twins(key, Route::Ordinary, &mut |_| Ok(()), &mut twins);
+        twins
     }
 }
 
@@ -71,7 +94,7 @@ impl Node {
             Wish::FreezeEverything { .. } => {
                 let (mut committed, votes) = self.submit_plan(key, plan, log)?;
                 let stop = votes.first().and_then(|hash| self.stop_progress(hash));
-                let summary = self.freeze_of_everything(stop, plan.at, &committed)?;
+                let summary = self.freeze_of_everything(stop, plan, &committed)?;
                 committed.stop_summary = Some(summary);
                 Ok(committed)
             }
@@ -87,38 +110,53 @@ impl Node {
         plan: &Plan,
         log: Log<'_>,
     ) -> Result<(Committed, Vec<Digest>), NodeError> {
+        let route = Route::of(plan);
+        let known = self.latest_view()?.head.seq;
         let mut committed = Committed::default();
         let mut votes = Vec::new();
-        for step in &plan.steps {
+        let submitted = plan.steps.iter().try_for_each(|step| {
             let signed = self.sign_step(key, plan, step)?;
             votes.push(signed.vote);
-            self.submit_step(plan, signed, log, &mut committed)?;
+            self.submit_step(plan, signed, log, &mut committed)
+        });
+        // A step that has failed must not keep an earlier one on this machine.
+        if route == Route::Urgent {
+            self.deliver_stops(&votes, plan.member, &mut committed)?;
         }
+        submitted?;
 
         for extra in &plan.extras {
             // Submitting brings news from the peers, so identical stops are looked for afterwards.
             if extra.purpose != Purpose::IdenticalStop && self.is_still_open(&extra.step) {
-                committed.also_signed.push(self.submit_extra(
-                    key,
-                    plan,
-                    extra.purpose,
-                    &extra.step,
-                    log,
-                ));
+                let signed = self.submit_extra(key, plan, extra.purpose, &extra.step, route, log);
+                committed.also_signed.push(signed);
             }
         }
-        committed.also_signed.extend(self.submit_twins(key, log));
+        self.submit_twins(key, route, log, &mut committed.also_signed);
 
-        if is_emergency(plan) {
-            self.deliver_stop(&votes, &mut committed)?;
-            if committed.statements.is_empty() {
+        // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
+        let other_stops = || {
+            let others = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
+            others.unwrap_or_default()
+        };
+        if route == Route::Urgent {
+            let is_repeat = committed.statements.is_empty();
+            // An offer may stop the subject, so it does not wait for the ledger.
+            if self.attendant().is_none() || other_stops().is_empty() {
+                // Only a command has a breaker, and a user who is waiting.
+                let may_take_long = is_repeat || self.breaker().is_none();
+                self.record_stops(key, log, may_take_long, &mut committed);
+            }
+            if self.sends_stops_first() {
+                self.note_recorded(known, &mut committed);
+            }
+            self.check_delivery(&votes, plan.member, &committed)?;
+            if is_repeat {
                 // Without a write, only a read shows whether the database still has the subject stopped, or is down.
                 self.catch_up_with_database();
             }
         }
-        // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
-        let other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
-        committed.other_stops = other_stops.unwrap_or_default();
+        committed.other_stops = other_stops();
         Ok((committed, votes))
     }
 
@@ -150,10 +188,15 @@ impl Node {
         }
 
         signed.commands.iter().try_for_each(log)?;
+        let is_urgent = Route::of(plan) == Route::Urgent;
+        if is_urgent && self.keep_for_sending(&signed.commands)? {
+            committed.statements.extend(signed.commands);
+            return Ok(());
+        }
         match self.submit(&signed.commands) {
             Ok(entries) => committed.entries.extend(entries),
             Err(error) => {
-                let is_on_its_way = if is_emergency(plan) {
+                let is_on_its_way = if is_urgent {
                     // A stop travels to the peers, whatever the host says.
                     self.stop_progress(&signed.vote).is_some()
                         && (error.is_kept() || self.is_pending(id))
@@ -187,15 +230,22 @@ impl Node {
         plan: &Plan,
         purpose: Purpose,
         step: &PlanStep,
+        route: Route,
         log: Log<'_>,
     ) -> AlsoSigned {
         let submitted = self.sign_step(key, plan, step).and_then(|signed| {
             signed.commands.iter().try_for_each(log)?;
-            let id = id_of(&signed.vote);
-            match self.submit(&signed.commands) {
-                Err(error) if !error.is_kept() => Err(error),
-                _ => Ok(id),
+            let is_kept = route == Route::Urgent && self.keep_for_sending(&signed.commands)?;
+            if !is_kept
+                && let Err(error) = self.submit(&signed.commands)
+                && !error.is_kept()
+            {
+                return Err(error);
             }
+            if route == Route::Urgent {
+                self.send_votes(&[signed.vote], plan.member)?;
+            }
+            Ok(id_of(&signed.vote))
         });
         let planned = step.vote.as_ref().map(|vote| vote.proposal);
         AlsoSigned {
@@ -206,9 +256,14 @@ impl Node {
     }
 
     /// Approves the stops that are identical to one that the member has approved. It does so one at a time, because
-    /// once one of them has passed, the others need no approval.
-    fn submit_twins(&self, key: &mut JournaledKey, log: Log<'_>) -> Vec<AlsoSigned> {
-        let mut done: Vec<AlsoSigned> = Vec::new();
+    /// once one of them has passed, the others need no approval. It adds each to `done`, and skips those that are there.
+    pub(super) fn submit_twins(
+        &self,
+        key: &mut JournaledKey,
+        route: Route,
+        log: Log<'_>,
+        done: &mut Vec<AlsoSigned>,
+    ) {
         // A key that has just been rotated or removed has nothing more to sign. What is left unsigned shows in status.
         while let Ok(member) = Plans::of(self).member_of(key)
             && !Plans::of(self).unsigned_stops(member).is_empty()
@@ -219,9 +274,8 @@ impl Node {
                 done.iter().all(|tried| tried.proposal != id)
             });
             let Some(step) = untried else { break };
-            done.push(self.submit_extra(key, &plan, Purpose::IdenticalStop, step, log));
+            done.push(self.submit_extra(key, &plan, Purpose::IdenticalStop, step, route, log));
         }
-        done
     }
 
     fn sign_step(
@@ -270,14 +324,6 @@ impl Node {
             commands,
         })
     }
-}
-
-/// Returns whether a plan succeeds once its statements have left this machine, recorded or not.
-const fn is_emergency(plan: &Plan) -> bool {
-    matches!(
-        plan.intent.wish,
-        Wish::Stop { .. } | Wish::FreezeEverything { .. } | Wish::AcceptOffer { .. }
-    )
 }
 
 /// Signs a proposal, and opens it in `state` so that a ballot on it can follow.

@@ -1,4 +1,4 @@
-//! What follows a stop that is incomplete: other members' votes to offer, and the wait for the ledger.
+//! What follows a stop that is incomplete: other members' votes to offer, and how far it has come since.
 
 use serde::Serialize;
 
@@ -7,11 +7,12 @@ use crate::node::{NodeError, SyncOptions};
 use crate::protocol::facts::Facts;
 use crate::protocol::stops::KnownStops;
 use crate::store::queue;
+use althing::authorization::{Fault, Role};
 use althing::ledger::signing::JournaledKey;
-use althing::plan::Plan;
 use althing::plan::stale::{is_for_one_grant, is_lifted, stop_target};
+use althing::plan::{Intent, Plan};
 use althing::rules::action::FreezeTarget;
-use althing::{Action, Digest, GrantKind, NodeId, ProposalId, State};
+use althing::{Action, GrantKind, NodeId, ProposalId, State};
 
 /// An open vote on which other members want the same model or agent stopped. Its approvals don't count for the
 /// member's own stop. It may be harsher or narrower than that, so read its action before approving it.
@@ -74,36 +75,27 @@ impl Plans<'_> {
         })
     }
 
-    /// The stops on which the ledger lacks a ballot of `member`, and would still take it.
-    pub fn unrecorded_stops(self, member: NodeId) -> Result<Vec<Digest>, NodeError> {
-        self.with_stops(|stops, _| stops.unrecorded_by(member))
-    }
-
     /// Fetches what has been signed meanwhile. A stop can't wait, so a failure leaves what is known here.
     pub fn look_again(self, options: SyncOptions) {
         self.node.catch_up_with_database();
         let _ = self.node.sync_with(options);
     }
 
-    /// Tries once more to get the member's stops into the ledger, and approves any twins that have turned up. It signs
-    /// nothing else. Returns whether that is finished, so that members who come later will see these votes.
-    ///
-    /// # Errors
-    /// `stop.undelivered` while the stops have not left this machine.
-    pub fn pursue_stops(self, key: &mut JournaledKey) -> Result<bool, NodeError> {
+    /// Syncs again if the host has not answered a brief sync, and what is known here leaves the member nothing to approve.
+    /// This replica may then lack the subject, or the lift of an earlier stop. Returns whether it has caught up.
+    pub fn catch_up_for(self, key: &JournaledKey, intent: &Intent) -> bool {
         let node = self.node;
-        let member = self.member_of(key)?;
-        // The sync delivers the ballots, so it must not give up on a slow host.
-        self.look_again(SyncOptions::BRIEF_WITH_EVERYONE);
-
-        // This comes before the twins, because only a ledger that has the member's votes has all earlier ones too.
-        let unrecorded = self.unrecorded_stops(member)?;
-        let twins = self.approve_identical_stops(key);
-        if unrecorded.is_empty() {
-            return Ok(twins.iter().all(|twin| twin.error.is_some()));
+        if node.role() != Role::Replica || !node.local().has(Fault::Unreachable) {
+            return false;
         }
-        node.deliver_stop(&unrecorded, &mut Committed::default())?;
-        Ok(false)
+        // A peer follows a slow host with longer timeouts, and has supplied its entries.
+        if node.has_answer_from(|peer| !peer.is_followed) {
+            return false;
+        }
+        let has_steps = node
+            .prepare_for(key, intent)
+            .is_ok_and(|plan| !plan.steps.is_empty());
+        !has_steps && node.sync_patiently().is_ok()
     }
 
     /// How far the stops in `wanted` have come by now. They have one target, and the member has approved them in `plan`
@@ -144,7 +136,7 @@ impl Plans<'_> {
             ..Committed::default()
         };
         let FreezeTarget::Subject(subject) = target else {
-            let summary = node.freeze_of_everything(stops.pop(), plan.at, &committed)?;
+            let summary = node.freeze_of_everything(stops.pop(), plan, &committed)?;
             return Ok(Some(summary));
         };
         let revoked = wanted.iter().find_map(Action::revokes);
@@ -155,7 +147,7 @@ impl Plans<'_> {
             None => GrantKind::Agent,
         };
         let outcome =
-            node.stop_outcome(kind, subject, revoked.is_some(), stops, plan.at, &committed)?;
+            node.stop_outcome(kind, subject, revoked.is_some(), stops, plan, &committed)?;
         Ok(Some(outcome.summary))
     }
 }

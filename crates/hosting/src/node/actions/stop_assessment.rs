@@ -2,14 +2,28 @@
 
 use super::stop_doubt::Doubt;
 use super::stop_wording::{Headline, Warning};
-use super::{AlsoSigned, Committed, StopOutcome, StopSummary};
+use super::{Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
-use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
+use crate::protocol::stops::{
+    Delivery, Selection, StopProgress, StopState, freeze_to_sign, stops_to_sign,
+};
 use althing::authorization::{Authorizer, NextChange, Standing};
+use althing::plan::Plan;
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, Seconds, Subject, Timestamp};
+
+/// How a stop of any kind stands on this installation.
+struct LocalState<'a> {
+    target: FreezeTarget,
+    is_denied: bool,
+    headline: Headline<'a>,
+    stops: &'a [StopProgress],
+    frozen_until: Option<Timestamp>,
+    returns: Option<NextChange>,
+    warnings: Vec<Warning<'a>>,
+}
 
 /// What this installation knows about the stop of one subject.
 struct Assessment<'a> {
@@ -94,14 +108,14 @@ impl Assessment<'_> {
 }
 
 impl Node {
-    /// Works out what to tell a member who has approved the votes in `stops`, in a plan dated `asked_at`.
+    /// Works out what to tell a member who has approved the votes in `stops`, in `plan` or since.
     pub(super) fn stop_outcome(
         &self,
         kind: GrantKind,
         subject: Subject,
         revokes: bool,
         mut stops: Vec<StopProgress>,
-        asked_at: Timestamp,
+        plan: &Plan,
         committed: &Committed,
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
@@ -121,7 +135,6 @@ impl Node {
                 || left.iter().any(|action| action.kind() == stop.kind)
         });
 
-        let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
         let assessment = Assessment {
             authorizer: &authorizer,
             kind,
@@ -131,35 +144,20 @@ impl Node {
             left,
             stops,
         };
-        let is_denied = assessment.is_stopped();
-        let doubt = is_denied
-            .then(|| self.doubt_about(&assessment.stops, asked_at, &authorizer))
-            .flatten();
-        let is_unknown = doubt == Some(Doubt::Unknown);
-        let headline = if is_unknown {
-            Headline::Unknown
-        } else {
-            assessment.headline()
-        };
-        let mut warnings = self.stop_warnings(&committed.also_signed, is_unrecorded, doubt);
-        warnings.extend(assessment.warnings());
-
-        let summary = StopSummary {
-            subject: FreezeTarget::Subject(subject.clone()),
-            stopped: is_denied && !is_unknown,
-            sentence: headline.to_string(),
+        let local = LocalState {
+            target: FreezeTarget::Subject(subject.clone()),
+            is_denied: assessment.is_stopped(),
+            headline: assessment.headline(),
+            stops: &assessment.stops,
             frozen_until: if revokes {
                 None
             } else {
                 frozen_until(&assessment.standing)
             },
             returns: assessment.returns(),
-            also_signed: committed.also_signed.clone(),
-            other_stops: committed.other_stops.clone(),
-            not_reached: self.not_reached(&report, &assessment.stops, is_unrecorded),
-            warnings: warnings.iter().map(ToString::to_string).collect(),
-            stops: assessment.stops,
+            warnings: assessment.warnings(),
         };
+        let summary = self.summarize(local, plan, committed, &report, &authorizer)?;
         Ok(StopOutcome { subject, summary })
     }
 
@@ -167,7 +165,7 @@ impl Node {
     pub(super) fn freeze_of_everything(
         &self,
         stop: Option<StopProgress>,
-        asked_at: Timestamp,
+        plan: &Plan,
         committed: &Committed,
     ) -> Result<StopSummary, NodeError> {
         let report = self.report()?;
@@ -181,13 +179,7 @@ impl Node {
         });
         let is_recorded = freeze_to_sign(FreezeTarget::Everything, state, now).is_none();
         let is_complete = (stop.as_ref()).is_some_and(|stop| stop.state != StopState::Collecting);
-        let is_denied = is_recorded || is_complete;
-        let doubt = is_denied
-            .then(|| self.doubt_about(stop.as_slice(), asked_at, &authorizer))
-            .flatten();
-        let is_unknown = doubt == Some(Doubt::Unknown);
         let headline = match &stop {
-            _ if is_unknown => Headline::Unknown,
             _ if is_recorded => Headline::Recorded,
             Some(stop) => Headline::Progress(stop),
             None => Headline::Ended,
@@ -198,38 +190,75 @@ impl Node {
         let recorded_until = recorded.map(|(_, freeze)| freeze.until);
         let pending_until = stop.as_ref().and_then(|stop| stop.denies_until);
 
-        let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
-        let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
-        let warnings = self.stop_warnings(&committed.also_signed, is_unrecorded, doubt);
-        Ok(StopSummary {
-            subject: FreezeTarget::Everything,
-            stopped: is_denied && !is_unknown,
-            sentence: headline.to_string(),
+        let local = LocalState {
+            target: FreezeTarget::Everything,
+            is_denied: is_recorded || is_complete,
+            headline,
+            stops: stop.as_slice(),
             frozen_until: recorded_until.max(pending_until),
-            stops: Vec::from_iter(stop),
             returns: None,
-            also_signed: committed.also_signed.clone(),
-            other_stops: committed.other_stops.clone(),
-            not_reached,
-            warnings: warnings.iter().map(ToString::to_string).collect(),
-        })
+            warnings: Vec::new(),
+        };
+        self.summarize(local, plan, committed, &report, &authorizer)
     }
 
-    /// The warnings that any kind of stop can have.
-    fn stop_warnings<'a>(
+    /// Adds what depends on other machines: who has the ballots, and whether an earlier stop still holds.
+    fn summarize(
         &self,
-        also_signed: &'a [AlsoSigned],
-        is_unrecorded: bool,
-        doubt: Option<Doubt>,
-    ) -> Vec<Warning<'a>> {
-        let mut warnings = Vec::from_iter(also_signed.iter().map(Warning::AlsoSigned));
-        if is_unrecorded && Replication::of(self).doubts_clock() {
+        local: LocalState<'_>,
+        plan: &Plan,
+        committed: &Committed,
+        report: &NodeReport,
+        authorizer: &Authorizer,
+    ) -> Result<StopSummary, NodeError> {
+        let votes = Vec::from_iter(local.stops.iter().map(|stop| stop.proposal));
+        let selection = if local.is_denied {
+            Selection::Votes(&votes)
+        } else {
+            // Any of the member's ballots may still help: one on a twin, or on an accepted offer.
+            Selection::About(&local.target)
+        };
+        let unrecorded = self.unrecorded_stops(selection, Some(plan.member))?;
+        let delivery = self.delivery_of(&unrecorded);
+
+        let doubt = local
+            .is_denied
+            .then(|| self.doubt_about(local.stops, plan.at, authorizer))
+            .flatten();
+        let is_unknown = doubt == Some(Doubt::Unknown);
+        let awaits_ledger = unrecorded.iter().any(|stop| stop.awaits_ledger);
+        let headline = if !is_unknown {
+            local.headline.with(delivery)
+        } else if delivery == Delivery::Stranded && awaits_ledger {
+            Headline::PerhapsStranded
+        } else {
+            Headline::Unknown
+        };
+
+        let mut warnings = Vec::from_iter(committed.also_signed.iter().map(Warning::AlsoSigned));
+        if delivery != Delivery::Recorded && Replication::of(self).doubts_clock() {
             warnings.push(Warning::ClockInDoubt);
         }
         if doubt == Some(Doubt::OnlyPeers) {
             warnings.push(Warning::OnlyPeers);
         }
-        warnings
+        warnings.extend(local.warnings);
+
+        Ok(StopSummary {
+            stopped: local.is_denied && !is_unknown,
+            delivered: delivery != Delivery::Stranded,
+            delivery,
+            awaits_ledger,
+            sentence: headline.to_string(),
+            frozen_until: local.frozen_until,
+            stops: local.stops.to_vec(),
+            returns: local.returns,
+            also_signed: committed.also_signed.clone(),
+            other_stops: committed.other_stops.clone(),
+            not_reached: self.not_reached(report, local.stops, &unrecorded),
+            warnings: warnings.iter().map(ToString::to_string).collect(),
+            subject: local.target,
+        })
     }
 }
 

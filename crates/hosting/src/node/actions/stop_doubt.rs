@@ -1,14 +1,15 @@
 //! Decides whether the group may have lifted an earlier stop, or given a new grant, without this installation knowing.
 
+use crate::lock;
 use crate::node::Node;
 use crate::protocol::stops::{StopProgress, StopState};
-use althing::Timestamp;
 use althing::authorization::Authorizer;
+use althing::{NodeId, Timestamp};
 
 /// Why a stop that denies here may no longer hold for the group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Doubt {
-    /// It is pending at another member too, who may be just as cut off. That is still a success, because members who
+    /// It is pending at a server where members meet, which may be just as cut off. That is still a success, because members who
     /// can meet without the host must be told that their stop has passed.
     OnlyPeers,
     Unknown,
@@ -29,11 +30,20 @@ impl Node {
 
         let is_pending = stops.iter().any(|stop| stop.state != StopState::Recorded);
         let own = self.own_member(&authorizer.view().state);
-        let has_met = self.has_answer_from(|peer| Some(peer.member) != own);
-        if is_pending && has_met && !self.lacks_reported_entries() {
+        if is_pending && self.has_met_other_than(own) && !self.lacks_reported_entries() {
             return Some(Doubt::OnlyPeers);
         }
         Some(Doubt::Unknown)
+    }
+
+    /// Returns whether a server has answered that another member runs or has reached, even if it is the member's own.
+    fn has_met_other_than(&self, own: Option<NodeId>) -> bool {
+        lock(&self.peers.answers).iter().any(|(peer, answer)| {
+            answer.as_ref().is_ok_and(|visitors| {
+                let mut members = visitors.iter().chain([&peer.member]);
+                members.any(|member| Some(*member) != own)
+            })
+        })
     }
 
     /// Returns whether this installation has all entries of its host, database or cluster.

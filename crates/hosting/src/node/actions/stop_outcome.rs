@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::{AlsoSigned, OtherStop};
-use crate::protocol::stops::StopProgress;
+use crate::protocol::stops::{Delivery, StopProgress};
 use althing::authorization::NextChange;
 use althing::rules::action::FreezeTarget;
 use althing::{ProposalId, ProposalKind, Subject, Timestamp};
@@ -25,6 +25,12 @@ pub struct StopOutcome {
 pub struct StopSummary {
     pub subject: FreezeTarget,
     pub stopped: bool,
+    pub delivered: bool,
+    #[serde(skip)]
+    pub delivery: Delivery,
+    /// True if the ledger lacks one of the member's ballots, and would still take it.
+    #[serde(skip)]
+    pub awaits_ledger: bool,
     pub sentence: String,
     pub frozen_until: Option<Timestamp>,
     pub stops: Vec<StopProgress>,
@@ -49,6 +55,15 @@ impl StopOutcome {
     #[must_use]
     pub const fn is_stopped(&self) -> bool {
         self.summary.stopped
+    }
+
+    /// Returns whether the ballots will reach the other members without another call: the ledger or a server has them, or
+    /// a server, a cluster node or this program's [`Follower`](crate::Follower) goes on sending them.
+    ///
+    /// While it is false, the stop may hold on this installation only. Repeat the call.
+    #[must_use]
+    pub const fn is_delivered(&self) -> bool {
+        self.summary.delivered
     }
 
     /// For a freeze, when the last one that covers the subject ends.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::AlsoSigned;
-use crate::protocol::stops::StopProgress;
+use crate::protocol::stops::{Delivery, StopProgress, StopState};
 use althing::Subject;
 use althing::authorization::NextChange;
 
@@ -11,6 +11,12 @@ pub(super) enum Headline<'a> {
     Recorded,
     /// It was stopped earlier, and no server can say whether the group has allowed it again.
     Unknown,
+    /// It is complete, and no server has its ballots.
+    Stranded,
+    /// It was complete before, and no server can say whether an earlier command has delivered the ballots.
+    PerhapsStranded,
+    /// It is complete, and this installation goes on sending its ballots.
+    Sending,
     /// A revocation needs more approvals, and a freeze denies meanwhile.
     OnlyFrozen(&'a StopProgress),
     /// A freeze needs more approvals, while an earlier one is in force.
@@ -21,6 +27,23 @@ pub(super) enum Headline<'a> {
     OnlyRevoked(&'a StopProgress),
     Progress(&'a StopProgress),
     Ended,
+}
+
+impl Headline<'_> {
+    /// The headline of a complete stop has to say if its ballots have not left this installation.
+    pub(super) fn with(self, delivery: Delivery) -> Self {
+        let Self::Progress(stop) = self else {
+            return self;
+        };
+        if !stop.remaining_grants.is_empty() {
+            return self;
+        }
+        match (stop.state, delivery) {
+            (StopState::Pending, Delivery::Stranded) => Self::Stranded,
+            (StopState::Pending, Delivery::Sending) => Self::Sending,
+            _ => self,
+        }
+    }
 }
 
 pub(super) enum Warning<'a> {
@@ -39,6 +62,14 @@ impl fmt::Display for Headline<'_> {
                 "It was stopped earlier, but this machine can't sync to see whether that still holds. If it is running, \
                  block it where it is served, and repeat this command.",
             ),
+            Self::Stranded => f.write_str(
+                "Stopped on this machine only. No server has acknowledged your vote.",
+            ),
+            Self::PerhapsStranded => f.write_str(
+                "Stopped on this machine, but perhaps nowhere else: no server answers, and your vote may never have \
+                 reached one.",
+            ),
+            Self::Sending => f.write_str("Stopped here."),
             Self::OnlyFrozen(stop) => write!(f, "Frozen, but not revoked yet. {}.", stop.needed()),
             Self::NotExtended(stop) => write!(f, "The freeze is not extended yet. {}.", stop.needed()),
             Self::OnlyProposed(stop) => write!(
@@ -70,7 +101,7 @@ impl fmt::Display for Warning<'_> {
                  lifted, run `althing propose emergency-freeze {subject}`"
             ),
             Self::OnlyPeers => f.write_str(
-                "This stop passed earlier, and only other members' servers confirm it. If they are cut off too, the \
+                "This stop passed earlier, and the host can't confirm it. If the servers that have it are cut off too, the \
                  group may have allowed it again. Repeat this command once this machine can sync.",
             ),
             Self::ClockInDoubt => f.write_str(

@@ -9,7 +9,7 @@ use althing::plan::offers::OpenStops;
 use althing::plan::{Prospect, StopCounter};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, Command, Digest, GrantKind, NodeId, ProposalId, State, Subject};
+use althing::{Action, GrantKind, NodeId, ProposalId, State, Subject};
 
 /// The pending stops, and the recorded ledger that they are judged against.
 pub(crate) struct KnownStops<'a> {
@@ -27,16 +27,6 @@ impl KnownStops<'_> {
             }
             self.prospect(state, vote)
         })
-    }
-
-    /// The stops on which the ledger lacks a ballot of `member`, and would still take it.
-    pub(crate) fn unrecorded_by(&self, member: NodeId) -> Vec<Digest> {
-        let is_own = |statement: &Command| matches!(statement, Command::Vote(ballot) if ballot.content().voter == member);
-        let mut stops = self.pool.judge(self.facts);
-        stops.retain(|stop| {
-            stop.takes_ballots(self.facts.now) && stop.statements.iter().any(is_own)
-        });
-        stops.iter().map(|stop| stop.hash).collect()
     }
 }
 

@@ -1,0 +1,216 @@
+//! Gets a stop's statements off this machine, and then into the ledger.
+
+use super::commit::{Log, Route};
+use super::stop_wording::Headline;
+use super::{Committed, Plans};
+use crate::error::CopyError;
+use crate::history;
+use crate::node::{Node, NodeError, Replication};
+use crate::protocol::codes;
+use crate::protocol::facts::Facts;
+use crate::protocol::statements::{is_recorded, proposal_of};
+use crate::protocol::stops::{Selection, StopState, UnrecordedStop};
+use crate::store::queue;
+use crate::transport::connection::HostError;
+use althing::ledger::signing::JournaledKey;
+use althing::rules::action::FreezeTarget;
+use althing::rules::statements::id_of;
+use althing::{Command, Digest, NodeId};
+
+impl Plans<'_> {
+    /// Says how far the stop has come that one of `commands` is about, for a report that they are only kept.
+    #[must_use]
+    pub fn describe_kept_stop(self, commands: &[Command]) -> Option<String> {
+        let node = self.node;
+        let stop = node.stop_progress_of(commands)?;
+        // A recorded stop may have been lifted since.
+        if stop.state == StopState::Recorded {
+            return None;
+        }
+        let unrecorded = node.unrecorded_stops(Selection::Votes(&[stop.proposal]), None);
+        let delivery = node.delivery_of(&unrecorded.ok()?);
+        Some(Headline::Progress(&stop).with(delivery).to_string())
+    }
+
+    /// Has the ledger record the stops that were sent before an [attendant](Self::attend) was asked about the offers.
+    pub fn record_stops(self, key: &mut JournaledKey) {
+        // The stop's summary says how far the ballots have got.
+        let mut committed = Committed::default();
+        self.node
+            .record_stops(key, &mut |_| Ok(()), false, &mut committed);
+    }
+
+    /// Tries once more to get the member's stops to a server and into the ledger, and approves any twins that have turned
+    /// up. It signs nothing else.
+    ///
+    /// # Errors
+    /// `stop.undelivered` while a database or a full disk keeps the stops on this machine.
+    pub fn pursue_stops(self, key: &mut JournaledKey) -> Result<(), NodeError> {
+        let node = self.node;
+        let member = self.member_of(key)?;
+        node.catch_up_with_database();
+        let all = Selection::About(&FreezeTarget::Everything);
+        let stops = node.unrecorded_stops(all, Some(member))?;
+        let votes = Vec::from_iter(stops.iter().map(|stop| stop.hash));
+
+        let mut committed = Committed::default();
+        node.record_directly(&votes, &mut committed)?;
+        // Even if a server has them already, because its reply brings the other members' votes.
+        node.send_stops(&node.unrecorded_stops(all, Some(member))?);
+        node.submit_twins(
+            key,
+            Route::Urgent,
+            &mut |_| Ok(()),
+            &mut committed.also_signed,
+        );
+        node.record_stops(key, &mut |_| Ok(()), true, &mut committed);
+        node.check_delivery(&votes, member, &committed)
+    }
+}
+
+impl Node {
+    /// Gets the statements on `votes` into this installation's ledger or to a server. A repeated command has nothing left
+    /// to sign, but still has to deliver what was signed before.
+    pub(super) fn deliver_stops(
+        &self,
+        votes: &[Digest],
+        member: NodeId,
+        committed: &mut Committed,
+    ) -> Result<(), NodeError> {
+        self.record_directly(votes, committed)?;
+        self.send_votes(votes, member)
+    }
+
+    /// Sends the statements on `votes`, unless submitting them has done that.
+    pub(super) fn send_votes(&self, votes: &[Digest], member: NodeId) -> Result<(), NodeError> {
+        let stops = self.unrecorded_votes(votes, member)?;
+        // A server sends in the background, so that no request waits for a peer.
+        if self.server.is_some() && !self.is_only_in_memory(&stops) {
+            return Ok(());
+        }
+        if self.sends_stops_first() || !self.is_at_a_server(&stops) {
+            self.send_stops(&stops);
+        }
+        Ok(())
+    }
+
+    /// On the host's machine or a database, records what the ledger lacks of `votes`, unless a write has just failed.
+    fn record_directly(
+        &self,
+        votes: &[Digest],
+        committed: &mut Committed,
+    ) -> Result<(), NodeError> {
+        if !self.situation().writes_directly() || committed.kept.is_some() {
+            return Ok(());
+        }
+        let view = self.latest_view()?;
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let mut missing = queue::load(self.dir()).recordable_stops(facts);
+        missing.retain(|command| proposal_of(command).is_some_and(|hash| votes.contains(&hash)));
+
+        if !missing.is_empty() {
+            match self.submit(&missing) {
+                Ok(entries) => committed.entries.extend(entries),
+                Err(error) => committed.kept = Some(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Has the ledger record the stops that have been sent. Only a ledger with the member's ballots shows all earlier
+    /// votes, so this then approves the twins among those, and records that too.
+    pub(super) fn record_stops(
+        &self,
+        key: &mut JournaledKey,
+        log: Log<'_>,
+        may_take_long: bool,
+        committed: &mut Committed,
+    ) {
+        if self.situation().writes_directly() && committed.kept.is_none() {
+            // The status reports any other statement that is still kept.
+            let _ = self.deliver_kept();
+        }
+        if !self.sends_stops_first() {
+            return;
+        }
+        loop {
+            committed.kept = self.record_at_host(may_take_long).err();
+            let tried = committed.also_signed.len();
+            self.submit_twins(key, Route::Urgent, log, &mut committed.also_signed);
+            if committed.also_signed.len() == tried {
+                return;
+            }
+        }
+    }
+
+    /// Fills in what the host has made of the statements that were sent first, since entry `known`.
+    pub(super) fn note_recorded(&self, known: u64, committed: &mut Committed) {
+        let Some(view) = self.ledger.last_view() else {
+            return;
+        };
+        let statements = committed.statements.iter();
+        let entries = statements.flat_map(|it| history::entries_of(&self.files(), it, known));
+        committed.entries = entries.collect();
+
+        let mut outbox = queue::load(self.dir()).waiting_commands();
+        outbox.retain(|it| committed.statements.contains(it) && !is_recorded(it, &view.state));
+        if outbox.is_empty() {
+            committed.kept = None;
+        }
+    }
+
+    /// Fails if no server has the statements on `votes`, and the database or this machine's disk has not taken them.
+    pub(super) fn check_delivery(
+        &self,
+        votes: &[Digest],
+        member: NodeId,
+        committed: &Committed,
+    ) -> Result<(), NodeError> {
+        let stops = self.unrecorded_votes(votes, member)?;
+        if self.is_at_a_server(&stops) {
+            return Ok(());
+        }
+        if self.is_only_in_memory(&stops) {
+            return Err(CopyError::coded(
+                codes::STOP_UNDELIVERED,
+                "your approval could be neither stored nor passed on, so it stops nothing on other machines",
+                "free space on the ledger's disk and repeat the stop, or sign it on another machine",
+            )
+            .into());
+        }
+        match &committed.kept {
+            Some(failure) if self.situation().is_database_client() => {
+                Err(self.not_in_database(failure))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn unrecorded_votes(
+        &self,
+        votes: &[Digest],
+        member: NodeId,
+    ) -> Result<Vec<UnrecordedStop>, NodeError> {
+        let ids = Vec::from_iter(votes.iter().map(id_of));
+        self.unrecorded_stops(Selection::Votes(&ids), Some(member))
+    }
+
+    fn not_in_database(&self, failure: &NodeError) -> NodeError {
+        let cause = match failure {
+            NodeError::Copy(CopyError::Kept(HostError::Refused { detail, .. })) => detail.clone(),
+            NodeError::Copy(CopyError::Kept(cause)) => cause.to_string(),
+            other => other.to_string(),
+        };
+        let hint = if Replication::of(self).doubts_clock() {
+            "if this machine's clock is right, run `althing host confirm-time` or call `Node::confirm_time`; otherwise correct it. Then repeat the stop"
+        } else {
+            "repeat the stop until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it"
+        };
+        CopyError::coded(
+            codes::STOP_UNDELIVERED,
+            format!("your approval is signed and kept, but it has not left this machine: {cause}"),
+            hint,
+        )
+        .into()
+    }
+}

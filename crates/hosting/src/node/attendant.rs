@@ -1,0 +1,57 @@
+//! Lets a person at a terminal follow a stop from another thread, and end its waits.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use super::{Node, Plans};
+use crate::lock;
+
+/// The person who watches a node send a stop. The node knows of it until it is dropped.
+#[derive(Debug, Default)]
+pub struct Attendant {
+    has_given_up: AtomicBool,
+    has_reply: AtomicBool,
+}
+
+impl Attendant {
+    /// Ends the node's waits for servers, now and until this value is dropped.
+    pub fn give_up(&self) {
+        self.has_given_up.store(true, SeqCst);
+    }
+
+    /// Returns whether [`give_up`](Self::give_up) has been called.
+    #[must_use]
+    pub fn has_given_up(&self) -> bool {
+        self.has_given_up.load(SeqCst)
+    }
+
+    /// Returns whether a server has replied since the last call.
+    pub fn take_reply(&self) -> bool {
+        self.has_reply.swap(false, SeqCst)
+    }
+
+    pub(super) fn note_reply(&self) {
+        self.has_reply.store(true, SeqCst);
+    }
+}
+
+impl Plans<'_> {
+    /// Tells the node that a person is waiting. If a stop then has offers for that person, it returns before its ballots
+    /// are in the ledger, so call [`record_stops`](Self::record_stops) after asking.
+    #[must_use]
+    pub fn attend(self) -> Arc<Attendant> {
+        let attendant = Arc::default();
+        *lock(&self.node.attendant) = Arc::downgrade(&attendant);
+        attendant
+    }
+}
+
+impl Node {
+    pub(super) fn attendant(&self) -> Option<Arc<Attendant>> {
+        lock(&self.attendant).upgrade()
+    }
+
+    pub(super) fn has_given_up(&self) -> bool {
+        self.attendant().is_some_and(|it| it.has_given_up())
+    }
+}

@@ -1,0 +1,246 @@
+//! Works out who has a stop's ballots, from what the servers have replied. Every role and every message about a stop's
+//! way to the other members uses this answer.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
+use std::sync::{Arc, Mutex};
+
+use super::parts::{ClusterRole, EnforcementPoints, Replication};
+use super::{Node, NodeError, NodeReport};
+use crate::lock;
+use crate::peers::SyncMessage;
+use crate::protocol::exchange::id_of;
+use crate::protocol::facts::Facts;
+use crate::protocol::links::Peer;
+use crate::protocol::statements::proposal_of;
+use crate::protocol::stops::{
+    Delivery, KnownStops, Listing, Selection, StopProgress, StopState, UnrecordedStop,
+};
+use crate::store::installation::guards::has_replicas;
+use crate::store::place::{is_node_running, is_same_url};
+use crate::store::queue;
+use althing::{NodeId, State};
+
+/// What this process knows of the servers' copies of its pending stops.
+#[derive(Default)]
+pub(super) struct Acknowledgements {
+    /// By the server's address.
+    listings: Mutex<BTreeMap<String, Listing>>,
+    /// The addresses that have replied since the last attempt to send a stop began.
+    answering: Mutex<BTreeSet<String>>,
+    /// Each running follower holds a clone.
+    followers: Arc<()>,
+}
+
+impl Acknowledgements {
+    pub(super) fn begin_attempt(&self) {
+        lock(&self.answering).clear();
+    }
+
+    pub(super) fn is_answering(&self, url: &str) -> bool {
+        lock(&self.answering).contains(key(url))
+    }
+
+    /// Returns whether each of `stops` is at a server whose address `counts`.
+    pub(super) fn cover(&self, stops: &[UnrecordedStop], counts: impl Fn(&str) -> bool) -> bool {
+        let listings = lock(&self.listings);
+        stops.iter().all(|stop| {
+            let mut servers = listings.iter();
+            servers.any(|(url, listing)| listing.has(stop) && counts(url))
+        })
+    }
+}
+
+fn key(url: &str) -> &str {
+    url.trim_end_matches('/')
+}
+
+impl Replication<'_> {
+    /// The names of the members whom a stop that is not in the ledger may not have reached.
+    pub fn not_reached(
+        &self,
+        report: &NodeReport,
+        stop: &StopProgress,
+    ) -> Result<Vec<String>, NodeError> {
+        let node = self.node;
+        let unrecorded = node.unrecorded_stops(Selection::Votes(&[stop.proposal]), None)?;
+        Ok(node.not_reached(report, slice::from_ref(stop), &unrecorded))
+    }
+}
+
+impl Node {
+    /// Counts a follower as a sender of stops, for as long as it holds the result.
+    pub(crate) fn register_follower(&self) -> Arc<()> {
+        Arc::clone(&self.acknowledgements.followers)
+    }
+
+    pub(super) fn note_reply(&self, url: &str, reply: &SyncMessage) {
+        let mut ids = reply.has.clone();
+        ids.extend(reply.stops.iter().map(id_of));
+        let complete = BTreeSet::from_iter(reply.complete.iter().copied());
+        self.note_listing(url, Listing { ids, complete });
+    }
+
+    /// Adds to what the server at `url` is known to have. It stops listing a statement once it has recorded it.
+    pub(super) fn note_listing(&self, url: &str, new: Listing) {
+        let Some(view) = self.ledger.last_view() else {
+            return;
+        };
+        let pending = self.shared_stops(&view);
+        let complete = pending.complete();
+
+        let mut listings = lock(&self.acknowledgements.listings);
+        let known = listings.entry(key(url).to_owned()).or_default();
+        known.ids.extend(new.ids);
+        known.ids.retain(|id| pending.ids.contains(id));
+        known.complete.extend(new.complete);
+        known.complete.retain(|hash| complete.contains(hash));
+        drop(listings);
+
+        lock(&self.acknowledgements.answering).insert(key(url).to_owned());
+        if let Some(attendant) = self.attendant() {
+            attendant.note_reply();
+        }
+    }
+
+    /// What the ledger lacks of the selected stops, as far as it concerns `member`.
+    pub(super) fn unrecorded_stops(
+        &self,
+        selection: Selection<'_>,
+        member: Option<NodeId>,
+    ) -> Result<Vec<UnrecordedStop>, NodeError> {
+        let view = self.latest_view()?;
+        let stops = KnownStops {
+            pool: &queue::stops(self.dir()),
+            facts: Facts::new(&view.state, self.ledger.now()),
+        };
+        Ok(stops.unrecorded(selection, member))
+    }
+
+    pub(super) fn delivery_of(&self, stops: &[UnrecordedStop]) -> Delivery {
+        let Some(view) = self.ledger.last_view() else {
+            return Delivery::Stranded;
+        };
+        if stops.is_empty() {
+            return Delivery::Recorded;
+        }
+
+        let own = self.addresses_here(&view.state);
+        let is_elsewhere = |url: &str| !own.iter().any(|own| is_same_url(own, url));
+        let is_only_installation = self.is_alone() && !self.is_cache && !has_replicas(self.dir());
+        if is_only_installation || self.acknowledgements.cover(stops, is_elsewhere) {
+            return Delivery::Acknowledged;
+        }
+
+        let is_followed = Arc::strong_count(&self.acknowledgements.followers) > 1;
+        if is_followed || self.is_at_a_server(stops) || self.has_sending_process(stops) {
+            return Delivery::Sending;
+        }
+        Delivery::Stranded
+    }
+
+    /// Returns whether any server has listed `stops`, even the one in this directory.
+    pub(super) fn is_at_a_server(&self, stops: &[UnrecordedStop]) -> bool {
+        self.acknowledgements.cover(stops, |_| true)
+    }
+
+    /// Returns whether a server or a cluster node in this directory can see `stops`. A wrapper does not count, because
+    /// the stop may end it.
+    pub(super) fn has_sending_process(&self, stops: &[UnrecordedStop]) -> bool {
+        if self.server.is_some() {
+            return true;
+        }
+        let is_running = is_node_running(self.dir()) || self.has_server().unwrap_or(false);
+        is_running && !self.is_only_in_memory(stops)
+    }
+
+    /// Returns whether a statement of `stops` would be lost if this process ended now, as on a full disk.
+    pub(super) fn is_only_in_memory(&self, stops: &[UnrecordedStop]) -> bool {
+        let Some(view) = self.ledger.last_view() else {
+            return true;
+        };
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let unsaved = queue::unsaved_statements(self.dir(), facts);
+        let mut unsaved = unsaved.iter().filter_map(proposal_of);
+        unsaved.any(|hash| stops.iter().any(|stop| stop.hash == hash))
+    }
+
+    /// The addresses under which a server in this directory answers.
+    fn addresses_here(&self, state: &State) -> Vec<String> {
+        let mut addresses = Vec::from_iter(self.stored_book().announced_here.clone());
+        if self.is_host() && !self.is_cache {
+            addresses.extend(state.host.url.as_ref().map(ToString::to_string));
+        }
+        addresses
+    }
+
+    /// The names of the members whom `stops` may not have reached. A member that has reported on all of them has been
+    /// reached, by whatever way.
+    pub(super) fn not_reached(
+        &self,
+        report: &NodeReport,
+        stops: &[StopProgress],
+        unrecorded: &[UnrecordedStop],
+    ) -> Vec<String> {
+        let is_pending = |stop: &StopProgress| {
+            matches!(stop.state, StopState::Pending | StopState::Unrecordable)
+        };
+        let mut members = if !unrecorded.is_empty() || stops.iter().any(is_pending) {
+            self.members_without(unrecorded)
+        } else {
+            // What a command records on the host stays there if neither the host's server nor a peer is up.
+            match &report.reach {
+                Some(reach) if self.is_host() && !reach.problems.is_empty() => {
+                    reach.not_reached.clone()
+                }
+                _ => Vec::new(),
+            }
+        };
+        if members.is_empty() || stops.is_empty() {
+            return members;
+        }
+        let Ok(authorizer) = self.authorizer() else {
+            return members;
+        };
+
+        let ids = BTreeSet::from_iter(stops.iter().map(|stop| stop.proposal));
+        let confirmed = EnforcementPoints::of(self).known_stops(&authorizer, &ids);
+        if confirmed.len() == ids.len() {
+            members.retain(|member| !confirmed.iter().all(|stop| stop.has_report_from(member)));
+        }
+        members
+    }
+
+    /// The names of the members that neither run nor visit a server which has `stops`.
+    fn members_without(&self, stops: &[UnrecordedStop]) -> Vec<String> {
+        let everyone = vec!["the other members".to_owned()];
+        match ClusterRole::of(self).cluster_status() {
+            Some(Ok(cluster)) => return cluster.quorum.missing,
+            Some(Err(_)) => return everyone,
+            None => {}
+        }
+        let Some(view) = self.ledger.last_view() else {
+            return everyone;
+        };
+        let state = &view.state;
+
+        let has_stops = |peer: &Peer| {
+            let acknowledgements = &self.acknowledgements;
+            acknowledgements.is_answering(&peer.url)
+                && acknowledgements.cover(stops, |url| url == key(&peer.url))
+        };
+        let Some(reach) = self.reach_through(state, has_stops) else {
+            // Without a member's machine key, a replica has no peers to tell.
+            return if self.is_host() { Vec::new() } else { everyone };
+        };
+
+        // `Reach` leaves the host out. Its models still have to stop.
+        let mut members = reach.not_reached;
+        let peers = self.peer_list(false);
+        let mut of_host = peers.iter().filter(|peer| peer.member == state.host.node);
+        if !self.is_host() && !of_host.any(has_stops) {
+            members.insert(0, state.members.name_of(state.host.node));
+        }
+        members
+    }
+}

@@ -1,0 +1,146 @@
+//! Who has a stop's ballots, for members who sign on a machine without a server.
+
+use std::sync::atomic::Ordering::SeqCst;
+
+use althing::ProposalStatus;
+use althing::testing::actions::revoke;
+use althing_hosting::internal::{Replication, SyncOptions};
+use althing_hosting::{Node, NodeError, StopOutcome, StopRequest};
+
+use crate::network::{Omission, Usage};
+use crate::stops::statuses;
+use crate::world::World;
+
+const HOST: usize = 0;
+const FIRST: usize = 1;
+const DECIDING: usize = 2;
+
+/// A host, a member with this `usage`, and a laptop.
+fn group(usage: Usage) -> World {
+    World::with_usage(&[Usage::Announced, usage, Usage::CommandLine], &[])
+}
+
+fn sign(world: &World, member: usize, node: &Node) -> Result<StopOutcome, NodeError> {
+    world.wait(1);
+    let request = StopRequest::revoke("urn:model:x".parse().unwrap(), Default::default());
+    node.stop(&mut world.key(member, &world.view(member).state), &request)
+}
+
+/// `althing stop`, with `at_question` between its sync and its signature.
+fn stop_with(world: &World, member: usize, at_question: impl FnOnce()) -> StopOutcome {
+    let outcome = world.cli(member, |node| {
+        let _ = Replication::of(node).sync_with(SyncOptions::STOP);
+        at_question();
+        sign(world, member, node)
+    });
+    outcome.unwrap()
+}
+
+fn stop(world: &World, member: usize) -> StopOutcome {
+    stop_with(world, member, || {})
+}
+
+#[track_caller]
+fn assert_result(outcome: &StopOutcome, is_stopped: bool, is_delivered: bool) {
+    assert_eq!(
+        (outcome.is_stopped(), outcome.is_delivered()),
+        (is_stopped, is_delivered),
+        "{outcome}"
+    );
+}
+
+#[test]
+fn a_deciding_ballot_that_no_server_has_is_undelivered_until_it_is_repeated() {
+    let world = group(Usage::CommandLine);
+    assert_result(&stop(&world, FIRST), false, true);
+
+    let cut_off = stop_with(&world, DECIDING, || world.cut_off(DECIDING, true));
+    assert_result(&cut_off, true, false);
+    assert_eq!(cut_off.not_reached().len(), 2);
+    assert_eq!(world.answer(DECIDING, "x"), "revoked");
+    assert!(!stop(&world, DECIDING).is_delivered());
+    assert_eq!(world.answer(HOST, "x"), "granted");
+
+    world.cut_off(DECIDING, false);
+    assert_result(&stop(&world, DECIDING), true, true);
+    assert_eq!(world.answer(HOST, "x"), "revoked");
+}
+
+#[test]
+fn a_first_ballot_is_delivered_once_a_peer_has_it() {
+    for (usage, expected) in [(Usage::CommandLine, false), (Usage::Announced, true)] {
+        let world = group(usage);
+        world.stop(HOST);
+        assert_result(&stop(&world, DECIDING), false, expected);
+    }
+}
+
+#[test]
+fn a_peer_that_answers_without_listing_the_ballot_has_not_acknowledged_it() {
+    let world = group(Usage::Announced);
+    world.stop(HOST);
+    stop(&world, FIRST);
+
+    let outcome = stop_with(&world, DECIDING, || world.repeats_reply.store(true, SeqCst));
+    assert_result(&outcome, true, false);
+    assert_eq!(world.answer(FIRST, "x"), "granted");
+}
+
+#[test]
+fn a_host_that_accepts_the_ballot_without_recording_it_has_not_acknowledged_it() {
+    let world = group(Usage::CommandLine);
+    stop(&world, FIRST);
+    world.set_omission(HOST, Some(Omission::BallotsOnStops));
+
+    assert_result(&stop(&world, DECIDING), true, false);
+    assert_eq!(world.answer(HOST, "x"), "granted");
+}
+
+#[test]
+fn a_follower_goes_on_sending_only_while_it_runs() {
+    let world = group(Usage::CommandLine);
+    stop(&world, FIRST);
+    let node = world.open(DECIDING).unwrap();
+    let follower = node.follow().unwrap();
+    world.cut_off(DECIDING, true);
+
+    assert_result(&sign(&world, DECIDING, &node).unwrap(), true, true);
+    drop(follower);
+    assert!(!sign(&world, DECIDING, &node).unwrap().is_delivered());
+}
+
+#[test]
+fn a_server_in_the_directory_goes_on_sending_only_while_it_runs() {
+    let world = group(Usage::CommandLine);
+    stop(&world, FIRST);
+    let server = world.open(DECIDING).unwrap();
+    let lock = Replication::of(&server).mark_served().unwrap();
+
+    let outcome = stop_with(&world, DECIDING, || world.cut_off(DECIDING, true));
+    assert_result(&outcome, true, true);
+    drop(lock);
+    assert!(!stop(&world, DECIDING).is_delivered());
+}
+
+#[test]
+fn members_who_meet_at_the_only_peer_are_both_told_that_the_stop_has_passed() {
+    let world = group(Usage::Announced);
+    world.stop(HOST);
+    assert_result(&stop(&world, FIRST), false, true);
+    assert_result(&stop(&world, DECIDING), true, true);
+
+    assert_result(&stop(&world, FIRST), true, true);
+}
+
+#[test]
+fn a_host_without_the_exchange_gets_the_statements_one_by_one() {
+    let world = group(Usage::CommandLine);
+    stop(&world, FIRST);
+    world.lacks_exchange.store(true, SeqCst);
+
+    assert_result(&stop(&world, DECIDING), true, true);
+    assert_eq!(
+        statuses(&world, HOST, &revoke("x")),
+        [ProposalStatus::Passed]
+    );
+}
