@@ -405,8 +405,8 @@ impl CliSession {
 
     pub fn warn(&self, text: &str) {
         if !self.global.quiet {
-            self.status_line.erase();
-            crate::enforcement::warnings::write(&warning(text));
+            self.status_line
+                .make_way(|| crate::enforcement::warnings::write(&warning(text)));
         }
     }
 }

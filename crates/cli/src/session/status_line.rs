@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -21,16 +21,23 @@ pub struct StatusLine {
 
 impl StatusLine {
     pub fn show(&self, text: &'static str) {
+        drop(self.replace(text));
+    }
+
+    /// Erases the line, and keeps it from being shown again while `write` prints something that stays.
+    pub fn make_way(&self, write: impl FnOnce()) {
+        let _shown = self.replace("");
+        write();
+    }
+
+    fn replace(&self, text: &'static str) -> MutexGuard<'_, &'static str> {
         let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
         if *shown != text && stderr().is_terminal() {
             // The work goes on even if the terminal has gone.
             let _ = write!(stderr(), "{ERASE}{text}");
             *shown = text;
         }
-    }
-
-    pub fn erase(&self) {
-        self.show("");
+        shown
     }
 
     /// Runs `work`, and meanwhile keeps calling `watch` on another thread, with the time that has passed.
@@ -47,7 +54,7 @@ impl StatusLine {
             let _running = running;
             work()
         });
-        self.erase();
+        self.show("");
         outcome
     }
 }

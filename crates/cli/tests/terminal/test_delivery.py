@@ -115,3 +115,14 @@ class Delivery(GroupTest):
         terminal.answer("", "n")
         self.assertEqual(terminal.exit_code(), 3)
         self.assertEqual(self.laptop.run("status --offline")["kept"], [])
+
+    def test_the_first_voter_is_told_when_its_vote_has_arrived(self):
+        self.link.is_down = True
+        terminal = self.enterContext(typed(self.laptop, f"{FREEZE} --as cy"))
+        terminal.answer("Sign this?", "y")
+        terminal.read_until(WAITING)
+
+        self.link.is_down = False
+        terminal.read_until("Your vote is in the ledger now.")
+        self.assertEqual(terminal.exit_code(), 3)
+        self.host.run(f"{FREEZE} --as ada")

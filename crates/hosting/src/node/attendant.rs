@@ -10,7 +10,7 @@ use crate::lock;
 #[derive(Debug, Default)]
 pub struct Attendant {
     has_given_up: AtomicBool,
-    has_reply: AtomicBool,
+    has_news: AtomicBool,
 }
 
 impl Attendant {
@@ -25,13 +25,9 @@ impl Attendant {
         self.has_given_up.load(SeqCst)
     }
 
-    /// Returns whether a server has replied since the last call.
-    pub fn take_reply(&self) -> bool {
-        self.has_reply.swap(false, SeqCst)
-    }
-
-    pub(super) fn note_reply(&self) {
-        self.has_reply.store(true, SeqCst);
+    /// Returns whether a ballot has been sent, or a server has replied, since the last call.
+    pub fn take_news(&self) -> bool {
+        self.has_news.swap(false, SeqCst)
     }
 }
 
@@ -49,6 +45,12 @@ impl Plans<'_> {
 impl Node {
     pub(super) fn attendant(&self) -> Option<Arc<Attendant>> {
         lock(&self.attendant).upgrade()
+    }
+
+    pub(super) fn tell_attendant(&self) {
+        if let Some(attendant) = self.attendant() {
+            attendant.has_news.store(true, SeqCst);
+        }
     }
 
     pub(super) fn has_given_up(&self) -> bool {

@@ -98,9 +98,7 @@ impl Node {
         drop(listings);
 
         lock(&self.acknowledgements.answering).insert(key(url).to_owned());
-        if let Some(attendant) = self.attendant() {
-            attendant.note_reply();
-        }
+        self.tell_attendant();
     }
 
     /// What the ledger lacks of the selected stops, as far as it concerns `member`.

@@ -157,6 +157,7 @@ impl Node {
             has_sender: self.has_sending_process(stops),
         };
         self.acknowledgements.begin_attempt();
+        self.tell_attendant();
 
         let mut asked = BTreeSet::new();
         // The first answers may name more peers.

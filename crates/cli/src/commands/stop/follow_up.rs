@@ -12,7 +12,9 @@ use crate::error::CliError;
 use crate::session::discard_typed_input;
 use althing::ledger::signing::JournaledKey;
 use althing_hosting::Committed;
-use althing_hosting::internal::{EnforcementPoints, Plans, Replication, StopSummary, codes};
+use althing_hosting::internal::{
+    Delivery, EnforcementPoints, Plans, Replication, StopSummary, codes,
+};
 use althing_views::layout::{Text, escaped};
 
 /// The pause between two attempts.
@@ -143,6 +145,13 @@ impl SignedStop<'_> {
         }
         if self.offers.unasked()?.is_none() {
             self.output.say("\n");
+        }
+        // The result of a stop that has passed says this itself.
+        if let Some(outcome) = self.outcome()?
+            && !outcome.stopped
+            && outcome.delivery == Delivery::Recorded
+        {
+            self.output.say("Your vote is in the ledger now.\n");
         }
         Ok(())
     }

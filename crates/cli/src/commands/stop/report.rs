@@ -156,8 +156,11 @@ fn delivery_advice(
     let members = escaped(&members?);
     let advice = match outcome.delivery {
         Delivery::Stranded if will_wait => format!("Meanwhile, ask them to run `{block}`."),
-        Delivery::Sending => {
+        Delivery::Sending if outcome.stopped => {
             format!("This installation goes on sending it. Meanwhile, ask them to run `{block}`.")
+        }
+        Delivery::Acknowledged if outcome.stopped => {
+            format!("The servers pass it on. Meanwhile, ask them to run `{block}`.")
         }
         _ => format!("Repeat this command until it has, or ask them to run `{block}`."),
     };

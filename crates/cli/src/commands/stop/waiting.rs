@@ -28,7 +28,7 @@ pub enum Wait<'a> {
 impl Wait<'_> {
     fn text(self, has_database: bool) -> &'static str {
         match self {
-            Self::News => "Asking the other members' servers for their votes.",
+            Self::News => "Asking for the other members' votes.",
             Self::SlowHost | Self::Ledger => {
                 "Waiting for the host. Press Enter to go on without it."
             }
@@ -45,18 +45,22 @@ impl Wait<'_> {
         };
         // The final report meets any error again.
         let summary = plans.stop_summary(plan, &plan.wanted_stops()).ok()??;
-        match (summary.delivered, summary.stopped) {
-            (true, true) => Some("Stopped. Catching up with the group; Enter skips that."),
-            (true, false) => Some("Vote sent. Catching up with the group; Enter skips that."),
-            (false, _) => None,
+        if !summary.delivered {
+            return None;
         }
+        if summary.stopped {
+            return Some("Stopped. Catching up with the group; Enter skips that.");
+        }
+        // A reply may have shown an identical stop, on which the next ballot would be the deciding one.
+        let is_last = plans.unsigned_stops(plan.member).is_empty();
+        is_last.then_some("Vote sent. Catching up with the group; Enter skips that.")
     }
 
     fn takes_enter(self, waited: Duration) -> bool {
         match self {
+            Self::News => false,
+            Self::SlowHost | Self::Delivery(_) | Self::Ledger => waited >= BLANK,
             Self::Retry(_) => true,
-            // A second key press at the question must not keep the ballot on this machine.
-            _ => waited >= BLANK,
         }
     }
 
@@ -78,8 +82,9 @@ impl Wait<'_> {
         let line = session.status_line();
         let text = self.text(session.source_database().is_some());
         let mut progress = None;
+        let mut is_listening = self.takes_enter(Duration::ZERO);
         let result = line.during(work, |waited| {
-            if attendant.take_reply() {
+            if attendant.take_news() {
                 progress = self.progress(plans);
             }
             match progress {
@@ -87,8 +92,13 @@ impl Wait<'_> {
                 None if waited >= BLANK => line.show(text),
                 None => {}
             }
-            if take_enter(Duration::ZERO) && self.takes_enter(waited) {
+
+            if is_listening && take_enter(Duration::ZERO) {
                 attendant.give_up();
+            }
+            if !is_listening && self.takes_enter(waited) {
+                // A second key press at the question must not keep the ballot on this machine.
+                is_listening = discard_typed_input().is_ok();
             }
         });
         Ok(Waited {

@@ -9,7 +9,9 @@ use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft, Wish};
 use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
-use althing::{Command, Decision, Digest, LedgerError, MlDsaVerifier, ProposalId, Refusal, State};
+use althing::{
+    Action, Command, Decision, Digest, LedgerError, MlDsaVerifier, ProposalId, Refusal, State,
+};
 
 /// Called with each statement before it leaves this process. An error keeps the statement from being submitted.
 pub(super) type Log<'a> = &'a mut dyn FnMut(&Command) -> io::Result<()>;
@@ -125,39 +127,44 @@ impl Node {
         }
         submitted?;
 
+        if route == Route::Urgent {
+            self.submit_extras(key, plan, Action::is_stop, log, &mut committed);
+            self.submit_twins(key, route, log, &mut committed.also_signed);
+            self.finish_stop(key, plan, known, log, &mut committed);
+            // Only now does the ledger show whether the stop has ended the votes that these are about.
+            self.submit_extras(key, plan, |it| !it.is_stop(), log, &mut committed);
+            self.check_delivery(&votes, plan.member, &committed)?;
+        } else {
+            self.submit_extras(key, plan, |_| true, log, &mut committed);
+            self.submit_twins(key, route, log, &mut committed.also_signed);
+        }
+
+        // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
+        let other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
+        committed.other_stops = other_stops.unwrap_or_default();
+        Ok((committed, votes))
+    }
+
+    /// Submits the extras whose actions are `selected`. Submitting brings news from the peers, so identical stops are
+    /// left to be looked for afterwards.
+    fn submit_extras(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        selected: fn(&Action) -> bool,
+        log: Log<'_>,
+        committed: &mut Committed,
+    ) {
         for extra in &plan.extras {
-            // Submitting brings news from the peers, so identical stops are looked for afterwards.
-            if extra.purpose != Purpose::IdenticalStop && self.is_still_open(&extra.step) {
+            if extra.purpose != Purpose::IdenticalStop
+                && selected(&extra.step.action)
+                && self.is_still_open(&extra.step)
+            {
+                let route = Route::of(plan);
                 let signed = self.submit_extra(key, plan, extra.purpose, &extra.step, route, log);
                 committed.also_signed.push(signed);
             }
         }
-        self.submit_twins(key, route, log, &mut committed.also_signed);
-
-        // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
-        let other_stops = || {
-            let others = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
-            others.unwrap_or_default()
-        };
-        if route == Route::Urgent {
-            let is_repeat = committed.statements.is_empty();
-            // An offer may stop the subject, so it does not wait for the ledger.
-            if self.attendant().is_none() || other_stops().is_empty() {
-                // Only a command has a breaker, and a user who is waiting.
-                let may_take_long = is_repeat || self.breaker().is_none();
-                self.record_stops(key, log, may_take_long, &mut committed);
-            }
-            if self.sends_stops_first() {
-                self.note_recorded(known, &mut committed);
-            }
-            self.check_delivery(&votes, plan.member, &committed)?;
-            if is_repeat {
-                // Without a write, only a read shows whether the database still has the subject stopped, or is down.
-                self.catch_up_with_database();
-            }
-        }
-        committed.other_stops = other_stops();
-        Ok((committed, votes))
     }
 
     pub(super) fn submit_proposal(

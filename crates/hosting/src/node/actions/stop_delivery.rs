@@ -13,6 +13,7 @@ use crate::protocol::stops::{Selection, StopState, UnrecordedStop};
 use crate::store::queue;
 use crate::transport::connection::HostError;
 use althing::ledger::signing::JournaledKey;
+use althing::plan::Plan;
 use althing::rules::action::FreezeTarget;
 use althing::rules::statements::id_of;
 use althing::{Command, Digest, NodeId};
@@ -117,9 +118,39 @@ impl Node {
         Ok(())
     }
 
+    /// Does what is left once the ballots of `plan` have been sent. The ledger had `known` entries before them.
+    pub(super) fn finish_stop(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        known: u64,
+        log: Log<'_>,
+        committed: &mut Committed,
+    ) {
+        let is_repeat = committed.statements.is_empty();
+        // An offer may stop the subject, so its question does not wait for the ledger.
+        let will_ask = self.attendant().is_some() && {
+            let offers = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
+            offers.is_ok_and(|offers| !offers.is_empty())
+        };
+        if !will_ask {
+            // Only a command has a breaker, and a user who is waiting.
+            let may_take_long = is_repeat || self.breaker().is_none();
+            self.record_stops(key, log, may_take_long, committed);
+        }
+
+        if self.sends_stops_first() {
+            self.note_recorded(known, committed);
+        }
+        if is_repeat {
+            // Without a write, only a read shows whether the database still has the subject stopped, or is down.
+            self.catch_up_with_database();
+        }
+    }
+
     /// Has the ledger record the stops that have been sent. Only a ledger with the member's ballots shows all earlier
     /// votes, so this then approves the twins among those, and records that too.
-    pub(super) fn record_stops(
+    fn record_stops(
         &self,
         key: &mut JournaledKey,
         log: Log<'_>,
@@ -144,7 +175,7 @@ impl Node {
     }
 
     /// Fills in what the host has made of the statements that were sent first, since entry `known`.
-    pub(super) fn note_recorded(&self, known: u64, committed: &mut Committed) {
+    fn note_recorded(&self, known: u64, committed: &mut Committed) {
         let Some(view) = self.ledger.last_view() else {
             return;
         };
