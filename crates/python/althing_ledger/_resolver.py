@@ -110,6 +110,7 @@ def _look_up(name: Name) -> Addresses:
     try:
         addresses = _last_good[name] = socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
     except socket.gaierror:
-        socket.socket().close()  # Without a free descriptor, a lookup fails as if the name were unknown. This says so.
+        # Without a free descriptor, a lookup can fail as if the name were unknown. Opening a socket names the cause.
+        socket.socket().close()
         raise
     return addresses

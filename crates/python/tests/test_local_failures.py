@@ -27,15 +27,22 @@ def no_free_descriptor():
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
-@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
-def test_a_lack_of_descriptors_runs_no_model_and_is_no_lasting_denial(ledger, model, monkeypatch, host):
-    monkeypatch.setenv("ALTHING_URL", f"http://{host}:{ledger.port}")
+@pytest.mark.parametrize("is_lookup_misleading", [False, True])
+def test_a_lack_of_descriptors_runs_no_model_and_is_no_lasting_denial(ledger, model, monkeypatch, is_lookup_misleading):
+    def unknown(*_, **__):
+        """Some C libraries say this if they can't open `/etc/hosts`."""
+        raise socket.gaierror(socket.EAI_NONAME, "unknown")
+
+    monkeypatch.setenv("ALTHING_URL", f"http://localhost:{ledger.port}")
     predict = althing.audited(model)(lambda: 1)
     assert predict() == 1
     _idle.close_all()
     _resolver._last_good.clear()
-    with pytest.raises(althing.Unreachable, match="out of file descriptors"), no_free_descriptor():
-        predict()
+    with monkeypatch.context() as patch:
+        if is_lookup_misleading:
+            patch.setattr(socket, "getaddrinfo", unknown)
+        with pytest.raises(althing.Unreachable, match="out of file descriptors"), no_free_descriptor():
+            predict()
     ledger.kill()
     assert predict() == 1
 

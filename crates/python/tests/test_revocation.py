@@ -42,7 +42,7 @@ def test_a_denial_outlasts_outages_and_processes_until_the_server_allows(ledger,
     assert_denied(model)
     ledger.kill()
     assert_denied(f"urn:model:{model}", ward="7")
-    program = f"import althing_ledger; althing_ledger.audited({model!r})(print)('ran')"
+    program = f"import althing_ledger; althing_ledger.audited({model!r})(lambda: print('ran'))()"
     other = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert other.stdout == "" and "stays denied" in other.stderr
 
