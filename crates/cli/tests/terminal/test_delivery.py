@@ -6,10 +6,11 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from subprocess import DEVNULL
 
-from group import GroupTest, Machine
 from support.ports import wait_for_port
 from support.program import places
 from support.terminal import typed
+
+from group import GroupTest, Machine
 
 FREEZE = "stop triage --reason Unsafe"
 WAITING = "Press Enter to stop waiting"
