@@ -30,7 +30,7 @@ from ._summaries import summarize_array
 from ._transcripts import Transcript
 from ._values import as_name, member, members
 from ._warnings import warn_if_slow, warn_of_readable_persons
-from ._worker import CLOSE_TIMEOUT, Job, hand_over, is_early_end
+from ._worker import CLOSE_TIMEOUT, Job, hand_over, is_early_end, log_failure
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
@@ -174,7 +174,7 @@ class Call:
             reraise_if_callers(problem)
             if error is None:
                 raise NotRecorded(problem, self.result) from problem
-            log.error("A call that failed was not recorded: %s", problem)
+            log_failure(f"A call that ended with {type(error).__name__} was not recorded", problem)
 
     async def __aenter__(self) -> Call:
         return await in_thread(self.__enter__)

@@ -14,10 +14,11 @@ import os
 import socket
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 from uuid import uuid4
 
+from ._collector import Collector
 from ._interruptions import ignoring, reraise_if_callers
 from ._per_process import PerProcess
 from ._question import Question
@@ -30,7 +31,7 @@ RENEWAL = 5.0
 """Seconds between two renewals."""
 
 TOLERANCE = 30.0
-"""Seconds that a running stream survives an outage, so that a restart of the server does not cut it."""
+"""Seconds that a stream runs on after the server's last yes, so that a restart of the server does not cut it."""
 
 MAX_BATCH = 100
 """The most leases that the server takes in one request."""
@@ -39,15 +40,24 @@ Key = tuple[str, str, float]
 """The point, the question and the term, which work has to have in common to share a lease."""
 
 
+class _Share:
+    """Stands for a hold in its lease. If the lease referred to the hold itself, that would never be finalized."""
+
+    def __init__(self) -> None:
+        self.unread_since: float | None = None
+
+
 class _Lease:
     def __init__(self, question: Question, point: str, term: float) -> None:
-        self.holds: set[object] = set()
+        self.holds: set[_Share] = set()
         self.is_closed = False
         """Whether new work has to take another lease."""
         self.cause = ""
         self.is_new = True
         self.denials = 0
         """How many renewals in a row have said that the work is no longer allowed."""
+        self.renewed_at = -math.inf
+        """When the last renewal was sent that the server answered with a yes."""
         self._question = question
         self._fields: dict[str, Any] = {
             "id": str(uuid4()),
@@ -109,8 +119,9 @@ class _OpenLeases:
         self._unended: dict[_Lease, Key] = {}
         self._latest: dict[Key, _Lease] = {}
         self._next_renewal = 0.0
+        self._collector = Collector()
 
-    def join(self, hold: object, question: Question, point: str, term: float) -> _Lease:
+    def join(self, hold: _Share, question: Question, point: str, term: float) -> _Lease:
         key = point, question.query, term
         if shared := self._latest.get(key):
             shared.holds.add(hold)
@@ -130,7 +141,7 @@ class _OpenLeases:
             raise
         return lease
 
-    def leave(self, hold: object, lease: _Lease) -> None:
+    def leave(self, hold: _Share, lease: _Lease) -> None:
         lease.holds.discard(hold)
         if lease.holds:
             return
@@ -148,12 +159,20 @@ class _OpenLeases:
         if time.monotonic() >= self._next_renewal:
             _renew(leases)
             self._next_renewal = time.monotonic() + RENEWAL
+            self._collector.collect_if_due(_unread_times(leases))
         elif not has_timed_out(RENEWAL):  # A timeout for each new lease would leave the worker no time for its jobs.
             _renew([lease for lease in leases if lease.is_new])
         return max(0, self._next_renewal - time.monotonic())
 
 
 _open = PerProcess(_OpenLeases)
+
+
+def _unread_times(leases: list[_Lease]) -> Iterator[float]:
+    for lease in leases:
+        for share in lease.holds.copy():
+            if (since := share.unread_since) is not None:
+                yield since
 
 
 def _renew(leases: list[_Lease]) -> None:
@@ -172,6 +191,7 @@ def _renew(leases: list[_Lease]) -> None:
 
 
 def _send(leases: list[_Lease]) -> None:
+    sent_at = time.monotonic()
     is_allowed = ask("POST", LEASES, _line([lease.report() for lease in leases])).get("allowed")
     if not is_allowed and len(leases) > 1:
         # The answer does not say which lease is denied. And if the server refuses one, it renews none of the others.
@@ -180,6 +200,8 @@ def _send(leases: list[_Lease]) -> None:
         return
     for lease in leases:
         lease.denials = lease.denials + 1 if is_allowed is False else 0
+        if is_allowed is True:
+            lease.renewed_at = sent_at
 
 
 class Hold:
@@ -189,8 +211,19 @@ class Hold:
 
     def __init__(self, question: Question, point: str, term: float = TOLERANCE) -> None:
         self._open = _open.get()
-        self._token = object()  # The lease must not refer to the hold itself, or that would never be finalized.
-        self._lease = self._open.join(self._token, question, point, term)
+        self._share = _Share()
+        self._lease = self._open.join(self._share, question, point, term)
+
+    def renewed_at(self) -> float:
+        lease = self._lease
+        return lease.renewed_at if lease else -math.inf
+
+    def note_reading(self) -> None:
+        self._share.unread_since = None
+
+    def note_unread(self) -> None:
+        """Notes that the stream now waits for its reader, who may never return."""
+        self._share.unread_since = time.monotonic()
 
     def cut(self) -> None:
         """Notes that the work is being stopped."""
@@ -201,7 +234,7 @@ class Hold:
         """Call this once the work has ended. The last hold reports that to the server."""
         lease = self._lease
         if lease and self._open.pid == os.getpid():  # A forked child leaves it to its parent.
-            self._open.leave(self._token, lease)
+            self._open.leave(self._share, lease)
         self._lease = None
 
     # The default outlasts the module's globals, which the interpreter clears as it exits.

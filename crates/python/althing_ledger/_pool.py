@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from ._per_process import PerProcess
 from ._server import NotAllowed
-from ._spool import log
+from ._worker import log_failure
 
 R = TypeVar("R")
 
@@ -51,14 +51,14 @@ async def in_thread(work: Callable[..., R], *arguments: object) -> R:
     try:
         return await asyncio.wrap_future(outcome)
     except asyncio.CancelledError:
-        outcome.add_done_callback(_log_failure)
+        outcome.add_done_callback(_log_outcome)
         raise
 
 
-def _log_failure(outcome: Future[Any]) -> None:
+def _log_outcome(outcome: Future[Any]) -> None:
     error = outcome.exception()
     if error and not isinstance(error, NotAllowed):
-        log.error("A cancelled call failed: %s", error)
+        log_failure("A cancelled call failed", error)
 
 
 def wait_for_threads(seconds: float) -> None:

@@ -13,7 +13,7 @@ from typing import TypeAlias
 
 from ._interruptions import reraise_if_callers
 from ._per_process import PerProcess
-from ._server import Unreachable, address, has_timed_out
+from ._server import Spooled, Unreachable, address, has_timed_out
 from ._spool import Refused, deliver_unless_busy, has_files, has_work, keep, log, send, spool_directory
 from ._worker import is_worker
 
@@ -84,7 +84,7 @@ def send_or_keep_and_raise(target: str, line: str) -> str | None:
         except OSError as error:
             reraise_if_callers(error)
             raise type(problem)(_lost(problem, error)) from error
-        raise type(problem)(f"{problem}; the record waits in {spool_directory()}") from problem
+        raise Spooled(f"{problem}; the record waits in {spool_directory()}") from problem
 
 
 def _lost(problem: Exception, error: OSError) -> str:

@@ -47,6 +47,10 @@ class Shortage(Rejected):
     """This machine lacks what a request needs. That says nothing about the server or the model."""
 
 
+class Spooled(Unreachable):
+    """The server did not take a record, which now waits on disk."""
+
+
 def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
     """Switches to a private server on the directory, or with `None` to `ALTHING_URL`. Later children do the same."""
     global _private

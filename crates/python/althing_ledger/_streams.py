@@ -24,7 +24,9 @@ class Watch:
         self._question, self._tolerance = question, tolerance
         # The call may have waited long for its stream.
         self._due = question.checked_at + INTERVAL
-        self._outage_since: float | None = None
+        self._allowed_at = question.checked_at
+        self._deadline: float | None = None
+        """When the stream has to end, if the present outage lasts."""
 
     def is_due(self) -> bool:
         return time.monotonic() >= self._due
@@ -34,16 +36,22 @@ class Watch:
         started = time.monotonic()
         try:
             self._question.check()
-            self._outage_since = None
         except NotAllowed as error:
-            self._outage_since = self._outage_since or started
+            if self._deadline is None:
+                # The server counts the lease's term from its last renewal, however late a slow stream notices.
+                self._deadline = max(self._allowed_at, self.hold.renewed_at()) + self._tolerance
+            now = time.monotonic()
             is_outage = isinstance(error, Unreachable) and not isinstance(error, Rejected)
-            if not is_outage or started - self._outage_since >= self._tolerance:
+            if not is_outage or now >= self._deadline:
                 self.hold.cut()
                 raise
-        # A hung server must not take most of the stream's time.
-        now = time.monotonic()
-        self._due = now + INTERVAL + (2 * (now - started) if self._outage_since else 0)
+            # A hung server must not take most of the stream's time.
+            pause = INTERVAL + 2 * (now - started)
+            self._due = min(now + pause, self._deadline)
+        else:
+            self._allowed_at = started
+            self._deadline = None
+            self._due = time.monotonic() + INTERVAL
 
 
 async def close_async(stream: object) -> None:
@@ -58,6 +66,7 @@ class _Proxy:
 
     def __init__(self, source: Any, watch: Watch, transcript: Transcript) -> None:
         self._source, self._watch, self._transcript = source, watch, transcript
+        watch.hold.note_unread()
 
     def __getattr__(self, name: str) -> Any:
         return getattr(object.__getattribute__(self, "_source"), name)
@@ -84,6 +93,7 @@ class _Stream(_Proxy):
         return self._step(self._source.throw, *error)
 
     def _step(self, advance: Callable[..., Any], *arguments: object) -> Any:
+        self._watch.hold.note_reading()
         try:
             # Before, so that a paused model does not resume; after, because a chunk can take long.
             self._check()
@@ -92,6 +102,7 @@ class _Stream(_Proxy):
         except BaseException as error:
             self._transcript.finish(error)
             raise
+        self._watch.hold.note_unread()
         self._transcript.add(chunk)
         return chunk
 
@@ -136,6 +147,7 @@ class _AsyncStream(_Proxy):
         return await self._astep(self._source.athrow, *error)
 
     async def _astep(self, advance: Callable[..., Awaitable[Any]], *arguments: object) -> Any:
+        self._watch.hold.note_reading()
         try:
             await self._acheck()
             chunk = await advance(*arguments)
@@ -143,6 +155,7 @@ class _AsyncStream(_Proxy):
         except BaseException as error:
             await self._transcript.finish_async(error)
             raise
+        self._watch.hold.note_unread()
         self._transcript.add(chunk)
         return chunk
 

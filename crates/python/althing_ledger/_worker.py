@@ -19,6 +19,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from ._per_process import PerProcess
+from ._server import Spooled
 
 log = logging.getLogger("althing_ledger")
 
@@ -30,6 +31,15 @@ BRIEF_TIMEOUT = 0.25
 
 Routine = Callable[[], float | None]
 """Does what is due, and returns the seconds until more is due, or `None` if nothing is planned."""
+
+
+def log_failure(headline: str, error: BaseException) -> None:
+    """Logs an error that may reach no caller. If it only says that a record has to wait, that is a warning."""
+    for candidate in (error, error.__cause__):
+        if isinstance(candidate, Spooled):
+            log.warning("A record was spooled to disk: %s", candidate)
+            return
+    log.error("%s: %s", headline, error)
 
 
 class Job:
@@ -48,7 +58,7 @@ class Job:
             self._work()
         except Exception as error:
             self._error = error
-            log.error("A call that ended early was not recorded: %s", error)
+            log_failure("A call that ended early was not recorded", error)
         finally:
             self._unfinished.release()
 

@@ -100,6 +100,13 @@ def model(ledger: Ledger) -> str:
     return name
 
 
+@pytest.fixture(scope="session")
+def shared_model(founded: Ledger) -> str:
+    """An approved model that no test stops. Prefer it, because a member can sign only 100 statements a day."""
+    founded.grant("authorize-model", "urn:model:team/shared")
+    return "team/shared"
+
+
 @pytest.fixture
 def undisturbed(ledger: Ledger, monkeypatch: pytest.MonkeyPatch) -> None:
     """No stream of an earlier test makes requests, and a busy machine does not look like an outage."""

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 from contextlib import contextmanager
+from uuid import uuid4
 
 import pytest
 from conftest import AGENT
@@ -221,3 +222,69 @@ def test_a_lease_that_the_server_refuses_does_not_cost_another_its_renewal(ledge
     assert [lease["context"] for lease in wait_until(lambda: ledger.leases(model), "a lease")] == [{}]
     refused.close()
     ordinary.close()
+
+
+def close_early(model, request, start_outage):
+    left = stream(model, request, on_failure="raise")
+    start_outage()
+    with pytest.raises(althing.NotRecorded):
+        left.close()
+
+
+def cancel(model, request, start_outage):
+    @althing.audited(model, request=lambda: request, on_failure="raise")
+    async def predict():
+        start_outage()
+        asyncio.current_task().cancel()
+        await asyncio.sleep(0)
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(predict())
+
+
+def cancel_while_recording(model, request, start_outage):
+    is_cancelled = threading.Event()
+
+    async def serve():
+        task = asyncio.current_task()
+
+        def record_as(result):
+            task.get_loop().call_soon_threadsafe(task.cancel)
+            is_cancelled.wait(TIMEOUT_SECONDS)
+            return result
+
+        @althing.audited(model, request=lambda: request, on_failure="raise", record_as=record_as)
+        async def predict():
+            start_outage()
+
+        await predict()
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(serve())
+    is_cancelled.set()
+
+
+@pytest.mark.parametrize("leave", [close_early, cancel, cancel_while_recording])
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_only_a_lost_record_is_logged_as_an_error(
+    ledger, shared_model, undisturbed, monkeypatch, caplog, leave, is_lost
+):
+    request = uuid4().hex
+    monkeypatch.setattr("althing_ledger._transcripts.CLOSE_TIMEOUT", TIMEOUT_SECONDS)
+
+    def fill_disk(*_):
+        raise OSError("the disk is full")
+
+    if is_lost:
+        monkeypatch.setattr("althing_ledger._spool._check_reserve", fill_disk)
+
+    def levels():
+        expected = "the record is lost" if is_lost else "the record waits"
+        return [record.levelname for record in caplog.records if expected in record.getMessage()]
+
+    leave(shared_model, request, ledger.kill)
+    assert wait_until(levels, "the log line") == ["ERROR" if is_lost else "WARNING"]
+    if not is_lost:
+        ledger.start()
+        assert althing.deliver() == 0
+        assert len(ledger.records("--request", request)) == 1
