@@ -223,9 +223,8 @@ impl Node {
         let state = &view.state;
 
         let has_stops = |peer: &Peer| {
-            let acknowledgements = &self.acknowledgements;
-            acknowledgements.is_answering(&peer.url)
-                && acknowledgements.cover(stops, |url| url == key(&peer.url))
+            self.acknowledgements
+                .cover(stops, |url| url == key(&peer.url))
         };
         let Some(reach) = self.reach_through(state, has_stops) else {
             // Without a member's machine key, a replica has no peers to tell.
@@ -234,9 +233,9 @@ impl Node {
 
         // `Reach` leaves the host out. Its models still have to stop.
         let mut members = reach.not_reached;
-        let peers = self.peer_list(false);
-        let mut of_host = peers.iter().filter(|peer| peer.member == state.host.node);
-        if !self.is_host() && !of_host.any(has_stops) {
+        let is_at_host =
+            self.has_answer_from(|peer| peer.member == state.host.node && has_stops(peer));
+        if !self.is_host() && !is_at_host {
             members.insert(0, state.members.name_of(state.host.node));
         }
         members

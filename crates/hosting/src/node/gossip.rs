@@ -351,6 +351,10 @@ impl Node {
         mode: ExchangeMode,
     ) -> Result<SyncMessage, NodeError> {
         let outcome = self.trade(peer, connection, theirs, stops, mode);
+        if outcome.is_err() && self.has_given_up() {
+            // The user has ended the wait, which says nothing about the peer.
+            return outcome;
+        }
         let answer = outcome.as_ref().map(|message| message.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {

@@ -20,8 +20,14 @@ use althing_views::layout::{Text, escaped};
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(1);
 
-const WAITING: &str = "Your vote is not in the ledger yet. Leave this open, and it keeps trying.
+const WAITING_FOR_SERVER: &str = "Leave this open: it keeps trying to send your vote.
 Press Enter to stop waiting; you then have to repeat this command.
+";
+
+const WAITING_FOR_LEDGER: &str =
+    "Your vote is on its way, but not in the ledger yet. Leave this open: it keeps trying,
+and approves an identical stop if another member has opened one meanwhile.
+Press Enter to stop waiting.
 ";
 
 impl SignedStop<'_> {
@@ -41,7 +47,7 @@ impl SignedStop<'_> {
                 self.session.warn(&escaped(&error.message));
                 self.output
                     .say("To stop a model now, run this where it is served: althing block NAME\n");
-                self.wait(key)?;
+                self.wait(false, key)?;
                 self.outcome()?
             }
             Err(error) => return Err(error),
@@ -54,7 +60,7 @@ impl SignedStop<'_> {
                 is_willing = true;
             } else if is_willing && may_wait() && self.is_worth_waiting(current)? {
                 self.report(current, true);
-                self.wait(key)?;
+                self.wait(current.delivered, key)?;
                 is_willing = false;
             } else {
                 break;
@@ -100,11 +106,15 @@ impl SignedStop<'_> {
     }
 
     /// Keeps trying for as long as that is [worth it](Self::is_worth_waiting), or until the member presses Enter.
-    fn wait(&mut self, key: &mut JournaledKey) -> Result<(), CliError> {
+    fn wait(&mut self, is_delivered: bool, key: &mut JournaledKey) -> Result<(), CliError> {
         let node = self.session.unsynced_node()?;
         // An earlier key press must not end the wait. This fails only if the terminal is gone.
         let _ = discard_typed_input();
-        self.output.say(WAITING);
+        self.output.say(if is_delivered {
+            WAITING_FOR_LEDGER
+        } else {
+            WAITING_FOR_SERVER
+        });
 
         let mut announced = None;
         loop {

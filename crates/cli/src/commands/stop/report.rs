@@ -141,7 +141,7 @@ impl SignedStop<'_> {
     }
 }
 
-/// Says who may lack the stop, and what to do about that.
+/// Says who may lack the stop, and what to do about that. Only a result with exit code 3 asks for another command.
 fn delivery_advice(
     outcome: &StopSummary,
     state: Option<&State>,
@@ -151,18 +151,19 @@ fn delivery_advice(
     if !outcome.stopped && (will_wait || outcome.delivery == Delivery::Recorded) {
         return None;
     }
+    let members = escaped(&joined(outcome.not_reached.iter().cloned(), "or")?);
     let block = block_command(&outcome.subject, state);
-    let members = joined(outcome.not_reached.iter().cloned(), "or");
-    let members = escaped(&members?);
     let advice = match outcome.delivery {
-        Delivery::Stranded if will_wait => format!("Meanwhile, ask them to run `{block}`."),
-        Delivery::Sending if outcome.stopped => {
+        Delivery::Stranded if !will_wait => {
+            format!("Repeat this command until it has, or ask them to run `{block}`.")
+        }
+        _ if !outcome.stopped => {
+            "If they open a vote of their own, repeat this command to approve that too.".to_owned()
+        }
+        Delivery::Sending => {
             format!("This installation goes on sending it. Meanwhile, ask them to run `{block}`.")
         }
-        Delivery::Acknowledged if outcome.stopped => {
-            format!("The servers pass it on. Meanwhile, ask them to run `{block}`.")
-        }
-        _ => format!("Repeat this command until it has, or ask them to run `{block}`."),
+        _ => format!("Until it does, ask them to run `{block}`."),
     };
     Some(format!("It may not have reached {members} yet. {advice}"))
 }

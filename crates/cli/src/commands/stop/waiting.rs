@@ -8,7 +8,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use crate::error::CliError;
 use crate::session::{BLANK, CliSession, discard_typed_input};
 use althing::plan::Plan;
-use althing_hosting::internal::Plans;
+use althing_hosting::internal::{Delivery, Plans};
 
 /// What a stop is waiting for.
 #[derive(Clone, Copy)]
@@ -53,7 +53,8 @@ impl Wait<'_> {
         }
         // A reply may have shown an identical stop, on which the next ballot would be the deciding one.
         let is_last = plans.unsigned_stops(plan.member).is_empty();
-        is_last.then_some("Vote sent. Catching up with the group; Enter skips that.")
+        let is_sent = is_last && summary.delivery >= Delivery::Acknowledged;
+        is_sent.then_some("Vote sent. Catching up with the group; Enter skips that.")
     }
 
     fn takes_enter(self, waited: Duration) -> bool {

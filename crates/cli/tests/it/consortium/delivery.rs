@@ -4,7 +4,9 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use super::following::{group, redirect};
+use super::stopping::four_members;
 use super::urgency::Relay;
+use crate::harness::Says as _;
 use crate::support::http::{forward, mock};
 use crate::support::waiting::eventually;
 
@@ -59,4 +61,23 @@ fn a_laptop_that_lacks_the_model_waits_for_a_slow_host() {
 
     let stop = group.run("c", "stop triage --reason Incident --json");
     assert_eq!(stop.exits(3).json()["delivered"], true);
+}
+
+#[test]
+fn without_the_host_only_a_stop_that_exits_with_3_asks_to_be_repeated() {
+    let group = four_members();
+    group.stop("a");
+    let asks_for_repeat = |member, code| {
+        let ran = group.run(member, "stop urn:m:x --reason Incident");
+        let ran = ran.exits(code);
+        format!("{}{}", ran.stdout, ran.stderr).says("Repeat this command")
+    };
+
+    assert!(!asks_for_repeat("c", 3));
+    // The deciding member, the same again, the peer's own member, and the host's.
+    for member in ["d", "d", "b", "a"] {
+        assert!(!asks_for_repeat(member, 0), "{member}");
+    }
+    group.stop("b");
+    assert!(asks_for_repeat("d", 3));
 }

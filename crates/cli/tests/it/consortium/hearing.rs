@@ -284,7 +284,8 @@ fn a_server_warns_of_an_expiring_token_in_use_and_of_a_stop_that_needs_signing_a
     }
     group.ok("d", "status");
     group.stop("b");
-    group.ok("d", "stop urn:m:x --revoke --reason Incident");
+    let stop = group.run("d", "stop urn:m:x --revoke --reason Incident --json");
+    assert_eq!(stop.exits(3).json()["stopped"], true);
     group.wait_days(1);
     let mail = group.mail_options("b");
     group.serve_with("b", &format!("--url {} {mail}", group.url("b")));

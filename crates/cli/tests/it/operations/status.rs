@@ -67,7 +67,8 @@ fn kept_ballots_and_the_reason_for_a_pending_stop_reach_every_status() {
     let replica = replica_of(&host, &server);
     drop(server);
     run_now(&replica, "vote menu reject").exits(1);
-    run_now(&replica, "stop fraud --reason 'Declines every card'").exits(0);
+    let stop = run_now(&replica, "stop fraud --reason 'Declines every card' --json");
+    assert_eq!(stop.exits(3).json()["stopped"], true);
 
     let token = token(&replica, "--scope read");
     let server = Server::start(&replica, "");

@@ -79,7 +79,9 @@ impl fmt::Display for Headline<'_> {
             ),
             Self::OnlyRevoked(stop) => write!(f, "Revoked already, so it can't run. A freeze would only hold back a new grant. {}.", stop.needed()),
             Self::Progress(stop) => write!(f, "{stop}"),
-            Self::Ended => f.write_str("Not stopped: the vote has ended. Run this command again."),
+            Self::Ended => f.write_str(
+                "Not stopped: the vote has ended, or the group has allowed it again since. Run this command again.",
+            ),
         }
     }
 }
@@ -102,7 +104,7 @@ impl fmt::Display for Warning<'_> {
             ),
             Self::OnlyPeers => f.write_str(
                 "This stop passed earlier, and the host can't confirm it. If the servers that have it are cut off too, the \
-                 group may have allowed it again. Repeat this command once this machine can sync.",
+                 group may have allowed it again.",
             ),
             Self::ClockInDoubt => f.write_str(
                 "This stop can't enter the ledger until the time is confirmed, because this machine's clock may have \
