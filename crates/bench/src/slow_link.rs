@@ -1,9 +1,9 @@
-//! A proxy that lists the requests to a server, and can hold each of them back.
+//! A proxy that lists the requests to a server, and can hold each of them back or refuse them all.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
@@ -20,6 +20,7 @@ pub struct SlowLink {
 #[derive(Clone)]
 struct Tap {
     delay_millis: Arc<AtomicU64>,
+    is_dead: Arc<AtomicBool>,
     requests: Sender<String>,
 }
 
@@ -30,6 +31,7 @@ impl SlowLink {
             listener: TcpListener::bind("127.0.0.1:0")?,
             tap: Tap {
                 delay_millis: Arc::default(),
+                is_dead: Arc::default(),
                 requests: sender,
             },
             requests,
@@ -57,6 +59,11 @@ impl SlowLink {
         self.tap.delay_millis.store(millis, Relaxed);
     }
 
+    /// Makes the proxy close each new connection at once.
+    pub fn set_dead(&self, is_dead: bool) {
+        self.tap.is_dead.store(is_dead, Relaxed);
+    }
+
     /// The first line of each request since the last call.
     pub fn take_requests(&self) -> Vec<String> {
         self.requests.try_iter().collect()
@@ -65,6 +72,9 @@ impl SlowLink {
 
 impl Tap {
     fn serve(&self, client: &TcpStream, server: SocketAddr) -> Outcome {
+        if self.is_dead.load(Relaxed) {
+            return Ok(());
+        }
         let server = TcpStream::connect(server)?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;

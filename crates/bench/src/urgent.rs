@@ -85,6 +85,7 @@ impl Scene {
         let elapsed = started.elapsed();
 
         self.link.set_delay(0);
+        self.link.set_dead(false);
         self.group.servers[0].signal("CONT")?;
         wrapper.0.wait()?;
         if !stop.0.wait()?.success() {
@@ -97,6 +98,7 @@ impl Scene {
 fn from_enter() -> Outcome {
     let rows = [
         "ms from Enter to SIGTERM at a peer",
+        "the same with a dead host",
         "the same with a hung host",
         "the same with 1.2 s for each of the host's replies",
         "the same for a laptop that lacks an entry",
@@ -113,6 +115,10 @@ fn from_enter() -> Outcome {
             .iter()
             .filter(|request| request.contains("/v1/session"));
 
+        let dead = scene.time_to_sigterm(|scene| {
+            scene.link.set_dead(true);
+            Ok(())
+        })?;
         let hung = scene.time_to_sigterm(|scene| scene.group.servers[0].signal("STOP"))?;
         let slow = scene.time_to_sigterm(|scene| {
             scene.link.set_delay(SLOW_REPLY_MILLIS);
@@ -126,6 +132,7 @@ fn from_enter() -> Outcome {
         })?;
         Ok([
             healthy,
+            dead,
             hung,
             slow,
             behind,
@@ -136,7 +143,7 @@ fn from_enter() -> Outcome {
     report(
         rows,
         ROUNDS,
-        |build| Scene::start(build, 5, 4 * ROUNDS),
+        |build| Scene::start(build, 5, 5 * ROUNDS),
         round,
     )
 }
