@@ -84,13 +84,14 @@ pub mod internal {
     pub use crate::node::{Original, OtherMachine, note_move_to_database, set_original};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;
+    pub use crate::protocol::delivery::Delivery;
     pub use crate::protocol::exchange::Summary;
     pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED, WaitingWrapper};
     pub use crate::protocol::leases::{
         LeaseToken, OutageCause, Runs, Seen, Sighting, Usage, Work, unwanted_end,
     };
     pub use crate::protocol::role::Reason;
-    pub use crate::protocol::stops::{Delivery, open_stop};
+    pub use crate::protocol::stops::open_stop;
     pub use crate::store::confirmations::Holdings;
     pub use crate::store::installation::restored::{
         Restoration, discard_history, mark_moved, mark_restored,

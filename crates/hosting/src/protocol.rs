@@ -11,6 +11,7 @@
 //! | [`queue`] | what becomes of each unrecorded statement, and in which order the ledger gets them |
 //! | [`stops`] | which freezes and revocations deny before they are recorded, and what ends that |
 //! | [`exchange`] | which statements go into a message of limited size |
+//! | [`delivery`] | what a server has to list, for a stop to count as delivered |
 //! | [`links`], [`timers`] | when to talk to which peer |
 //! | [`reliance`] | when one process of a directory relies on another to fetch the decisions |
 //! | [`election`] | who has won a failover, and what an installation does about it |
@@ -20,6 +21,7 @@
 pub(crate) mod clocks;
 #[doc(hidden)]
 pub mod codes;
+pub(crate) mod delivery;
 pub(crate) mod election;
 pub(crate) mod exchange;
 pub(crate) mod facts;

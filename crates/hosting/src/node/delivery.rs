@@ -9,13 +9,12 @@ use super::parts::{ClusterRole, EnforcementPoints, Replication};
 use super::{Node, NodeError, NodeReport};
 use crate::lock;
 use crate::peers::SyncMessage;
+use crate::protocol::delivery::{self, Delivery, Listing, Selection, UnrecordedStop};
 use crate::protocol::exchange::id_of;
 use crate::protocol::facts::Facts;
 use crate::protocol::links::Peer;
 use crate::protocol::statements::proposal_of;
-use crate::protocol::stops::{
-    Delivery, KnownStops, Listing, Selection, StopProgress, StopState, UnrecordedStop,
-};
+use crate::protocol::stops::{StopProgress, StopState};
 use crate::store::installation::guards::has_replicas;
 use crate::store::place::{is_node_running, is_same_url};
 use crate::store::queue;
@@ -108,11 +107,9 @@ impl Node {
         member: Option<NodeId>,
     ) -> Result<Vec<UnrecordedStop>, NodeError> {
         let view = self.latest_view()?;
-        let stops = KnownStops {
-            pool: &queue::stops(self.dir()),
-            facts: Facts::new(&view.state, self.ledger.now()),
-        };
-        Ok(stops.unrecorded(selection, member))
+        let pool = queue::stops(self.dir());
+        let facts = Facts::new(&view.state, self.ledger.now());
+        Ok(delivery::unrecorded(&pool, selection, member, facts))
     }
 
     pub(super) fn delivery_of(&self, stops: &[UnrecordedStop]) -> Delivery {

@@ -10,10 +10,9 @@
 //! - the operator dismisses it.
 //!
 //! [`pool`] holds the statements and verdicts, [`count`] counts the approvals, and [`judged`] works out whether each
-//! stop denies now and can still be recorded. [`delivery`] says what a server has to have of it.
+//! stop denies now and can still be recorded.
 
 mod count;
-mod delivery;
 mod joining;
 mod judged;
 mod planning;
@@ -21,13 +20,11 @@ mod pool;
 mod progress;
 mod stored;
 
-pub use delivery::Delivery;
-pub(crate) use delivery::{Listing, Selection, UnrecordedStop};
 pub use joining::open_stop;
 #[cfg(test)]
 pub(crate) use joining::stop_to_join;
 pub(crate) use joining::{freeze_to_sign, split_approvers, stops_to_sign, unsigned_twins};
-pub(crate) use judged::Obstacle;
+pub(crate) use judged::{JudgedStop, Obstacle};
 pub(crate) use planning::KnownStops;
 pub(crate) use pool::Pool;
 pub use progress::{StopProgress, StopState};

@@ -5,9 +5,8 @@ use super::stop_wording::{Headline, Warning};
 use super::{Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
-use crate::protocol::stops::{
-    Delivery, Selection, StopProgress, StopState, freeze_to_sign, stops_to_sign,
-};
+use crate::protocol::delivery::{Delivery, Selection};
+use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{Authorizer, NextChange, Standing};
 use althing::plan::Plan;
 use althing::rules::action::{FreezeTarget, Matter};

@@ -5,7 +5,8 @@ use std::fmt;
 use serde::Serialize;
 
 use super::{AlsoSigned, OtherStop};
-use crate::protocol::stops::{Delivery, StopProgress};
+use crate::protocol::delivery::Delivery;
+use crate::protocol::stops::StopProgress;
 use althing::authorization::NextChange;
 use althing::rules::action::FreezeTarget;
 use althing::{ProposalId, ProposalKind, Subject, Timestamp};

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::AlsoSigned;
-use crate::protocol::stops::{Delivery, StopProgress, StopState};
+use crate::protocol::delivery::Delivery;
+use crate::protocol::stops::{StopProgress, StopState};
 use althing::Subject;
 use althing::authorization::NextChange;
 

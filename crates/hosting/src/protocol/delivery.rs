@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use super::judged::JudgedStop;
-use super::planning::KnownStops;
-use crate::protocol::exchange::id_of;
+use super::exchange::id_of;
+use super::facts::Facts;
+use super::stops::{JudgedStop, Pool};
 use althing::plan::stale::{overlap, stop_target};
 use althing::rules::action::FreezeTarget;
 use althing::rules::statements;
@@ -71,37 +71,39 @@ impl Selection<'_> {
     }
 }
 
-impl KnownStops<'_> {
-    /// What has to be delivered of the selected stops. For a stop that denies here, that is every ballot, because
-    /// another member's deciding ballot may have come in a file. For any other, it is the ballot of `member`.
-    pub(crate) fn unrecorded(
-        &self,
-        selection: Selection<'_>,
-        member: Option<NodeId>,
-    ) -> Vec<UnrecordedStop> {
-        let mut unrecorded = Vec::new();
-        for stop in self.pool.judge(self.facts) {
-            if !selection.includes(&stop) {
-                continue;
-            }
-            let own = stop.statements.iter().find(|it| is_ballot_of(it, member));
-            let own = own.filter(|_| stop.takes_ballots(self.facts.now));
-            let ids = if stop.denies() {
-                BTreeSet::from_iter(stop.statements.iter().map(id_of))
-            } else {
-                BTreeSet::from_iter(own.map(id_of))
-            };
-            if !ids.is_empty() {
-                unrecorded.push(UnrecordedStop {
-                    hash: stop.hash,
-                    awaits_ledger: own.is_some(),
-                    ids,
-                    statements: stop.statements,
-                });
-            }
+/// What has to be delivered of the selected stops. For a stop that denies here, that is every ballot, because another
+/// member's deciding ballot may have come in a file. For any other, it is the ballot of `member`.
+pub(crate) fn unrecorded(
+    pool: &Pool,
+    selection: Selection<'_>,
+    member: Option<NodeId>,
+    facts: Facts<'_>,
+) -> Vec<UnrecordedStop> {
+    let mut unrecorded = Vec::new();
+    for stop in pool.judge(facts) {
+        if !selection.includes(&stop) {
+            continue;
         }
-        unrecorded
+        let own = if stop.takes_ballots(facts.now) {
+            stop.statements.iter().find(|it| is_ballot_of(it, member))
+        } else {
+            None
+        };
+        let ids = if stop.denies() {
+            BTreeSet::from_iter(stop.statements.iter().map(id_of))
+        } else {
+            BTreeSet::from_iter(own.map(id_of))
+        };
+        if !ids.is_empty() {
+            unrecorded.push(UnrecordedStop {
+                hash: stop.hash,
+                awaits_ledger: own.is_some(),
+                ids,
+                statements: stop.statements,
+            });
+        }
     }
+    unrecorded
 }
 
 fn is_ballot_of(statement: &Command, member: Option<NodeId>) -> bool {
