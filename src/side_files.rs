@@ -62,6 +62,8 @@ pub const SUCCESSION: SideFile = SideFile::bare("succession.json");
 pub const DISCARDED: SideFile = SideFile::versioned("discarded.json");
 /// What a restored installation waits for.
 pub const RESTORED: SideFile = SideFile::versioned("restored.json");
+/// The archive that this directory was restored from.
+pub const RESTORED_FROM: SideFile = SideFile::versioned("restored-from.json");
 /// The last entry that the current history shares with the one that it replaced.
 pub const LAST_SHARED: SideFile = SideFile::versioned("last-shared.json");
 /// Proof that the host signed two histories.

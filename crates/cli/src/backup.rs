@@ -3,6 +3,7 @@
 pub mod archive;
 pub mod database;
 pub mod install;
+pub mod origin;
 pub mod snapshot;
 
 use std::path::Path;

@@ -163,9 +163,16 @@ impl<W: Write> Writer<W> {
     }
 }
 
+/// An archive whose hashes are all correct.
+pub struct Verified {
+    pub header: Header,
+    /// The hash of [`SUMS`], which covers the header and every file.
+    pub digest: Digest,
+}
+
 /// Reads a whole archive and checks every hash. With `target`, the archive is also unpacked into that empty directory.
 /// After an error, the directory's contents must not be used.
-pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError> {
+pub fn read(input: impl Read, target: Option<&Path>) -> Result<Verified, CliError> {
     let allowance = Cell::new(MAX_METADATA_BYTES);
     let mut archive = tar::Archive::new(Rationed {
         inner: GzDecoder::new(input),
@@ -173,7 +180,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
     });
     let mut header = None;
     let mut sums = String::new();
-    let mut is_complete = false;
+    let mut digest = None;
 
     for entry in archive.entries().map_err(damaged)? {
         let entry = entry.map_err(damaged)?;
@@ -189,7 +196,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
                 &mut content,
                 MAX_METADATA_BYTES,
             )?)?);
-        } else if header.is_none() || is_complete {
+        } else if header.is_none() || digest.is_some() {
             return Err(unexpected(&name));
         } else if name == SUMS {
             if read_up_to(&mut content, sums.len() as u64 + 1)? != sums.as_bytes() {
@@ -197,7 +204,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
                     "a file does not have the hash that was noted for it",
                 ));
             }
-            is_complete = true;
+            digest = Some(Digest::of(sums.as_bytes()));
         } else if !is_in_a_known_directory(&name) || !(kind.is_dir() || kind.is_file()) {
             return Err(unexpected(&name));
         } else if let Some(target) = target {
@@ -216,8 +223,8 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
 
     // The gzip checksum, which also covers names and modes, comes last.
     io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
-    match header {
-        Some(header) if is_complete => Ok(header),
+    match (header, digest) {
+        (Some(header), Some(digest)) => Ok(Verified { header, digest }),
         _ => Err(damaged("it ends early")),
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::install::Staging;
+use super::origin;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::filling::{check_finished, fill_database};
@@ -82,19 +83,35 @@ pub fn staging_place(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, 
     Ok(place_for(ledger, session)?.with_extension("new"))
 }
 
-/// The directory for the local data. What is there now may be set aside: it was disabled by a final backup, was left by
-/// an interrupted move, or has only blocks.
+/// The directory for the local data.
 fn place_for(ledger: LedgerId, session: &CliSession) -> Result<PathBuf, CliError> {
     let dir = local_data::future_dir(session.ledger_dir(), ledger)?;
-    let local = Installation::at(&dir);
-    if local_data::is_in_use(&dir) && !local.has(Fault::Moved) && !local.is_unfinished(0) {
-        let shown = escaped(&dir.display().to_string());
-        let message = format!("this machine already has local data for this ledger, in {shown}");
-        return Err(CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(
-            "if an earlier restore has finished, start `althing serve`; otherwise move that directory aside",
-        ));
+    if is_occupied(&dir) {
+        return Err(origin::unknown_copy(&dir, session));
     }
     Ok(dir)
+}
+
+/// Returns whether local data is in the way of a move. It may be set aside if it was disabled by a final backup, was left
+/// by an interrupted move, or has only blocks.
+pub fn is_occupied(dir: &Path) -> bool {
+    let local = Installation::at(dir);
+    local_data::is_in_use(dir) && !local.has(Fault::Moved) && !local.is_unfinished(0)
+}
+
+/// Returns whether the database has `ledger`, and its URL leads to this machine's local data for that. Local data
+/// outlives a database that is dropped.
+pub(super) fn is_attached(
+    database: &dyn Upstream,
+    ledger: LedgerId,
+    session: &CliSession,
+) -> Result<bool, CliError> {
+    match database.check() {
+        Err(error) if is_closed(&error) || error.is_missing_ledger() => Ok(false),
+        Err(error) => Err(error.into()),
+        Ok(()) => Ok(local_data::id_at(database)? == Some(ledger)
+            && local_data::id_in(session.ledger_dir()) == Some(ledger)),
+    }
 }
 
 /// Fills the database from an unpacked final backup. The local data is installed before the commit, so that this

@@ -53,14 +53,8 @@ impl Staging {
         };
         if let Some(name) = list(&target)?.iter().find(is_in_the_way) {
             let message = format!("{} is not empty: it has {name}", target.display());
-            let mut hint =
-                "stop its server and move the directory aside, or name another with --ledger"
-                    .to_owned();
-            if target.join(LEDGER).exists() {
-                hint = format!(
-                    "if an earlier restore has finished, start `althing serve`; otherwise {hint}"
-                );
-            }
+            let hint =
+                "stop its server and move the directory aside, or name another with --ledger";
             return Err(
                 CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(hint),
             );

@@ -22,7 +22,7 @@ use super::archive::{Content, Item, changed, is_open_lease};
 use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use althing::KeyStore;
-use althing::side_files::NODE_KEYS;
+use althing::side_files::{NODE_KEYS, RESTORED_FROM};
 use althing::storage::lock::{HeldLock as _, LockError, WriterLock};
 use althing::storage::{LockTimeout, OpenError, files};
 
@@ -42,6 +42,9 @@ const SEALS: &str = "SHA256SUMS";
 /// Top-level entries of a ledger directory that are not backed up. They hold work in progress: a history that is being
 /// fetched, and a cluster node's current height, which a restored node must not resume.
 const IN_PROGRESS: [&str; 4] = ["next", "undecided", "wal", "lost+found"];
+
+/// Top-level entries that would be wrong anywhere else.
+const OF_THIS_PLACE: [&str; 2] = [NODE_KEYS.name(), RESTORED_FROM.name()];
 
 /// The name suffixes of locks and of files that are still being written.
 const TRANSIENT: [&str; 6] = ["LOCK", ".lock", ".queue", ".sock", ".tmp", ".new"];
@@ -81,7 +84,10 @@ impl Snapshot {
         let later = [LEDGER, DECISIONS, RECORDS];
         for name in list(&dir)? {
             let name = name.as_str();
-            if !later.contains(&name) && !IN_PROGRESS.contains(&name) && name != NODE_KEYS.name() {
+            if !later.contains(&name)
+                && !IN_PROGRESS.contains(&name)
+                && !OF_THIS_PLACE.contains(&name)
+            {
                 snapshot.add(&dir.join(name), &format!("{LEDGER}/{name}"))?;
             }
         }

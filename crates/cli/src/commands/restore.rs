@@ -8,7 +8,9 @@ use clap::Args;
 use serde::Serialize;
 use uuid::Uuid;
 
+use crate::backup::archive::Verified;
 use crate::backup::install::Staging;
+use crate::backup::origin::{self, Origin, RestoreOptions};
 use crate::backup::{archive, database, verify_records};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -18,8 +20,9 @@ use crate::upstream::local_data;
 use althing::authorization::{Fault, Installation, PinnedHead, Role};
 use althing::ledger::LedgerView;
 use althing::records::RecordLog;
+use althing::side_files::RESTORED_FROM;
 use althing::storage::{FileStore, LedgerFiles};
-use althing::{LedgerId, MlDsaVerifier, Timestamp};
+use althing::{Digest, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{
     Original, Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
     note_move_to_database, set_original,
@@ -47,6 +50,7 @@ const RETIRE_QUESTION: &str =
   althing restore --in-place
 
 The ledger directory must be empty, and nothing is changed unless the whole archive verifies.
+Repeating a restore that has finished changes nothing.
 Keys and signing journals that have survived are kept. Afterwards the installation allows and
 signs nothing until its peers have reported, so start `althing serve`."
 ))]
@@ -72,6 +76,14 @@ pub struct RestoreArgs {
 }
 
 impl RestoreArgs {
+    const fn options(&self) -> RestoreOptions {
+        RestoreOptions {
+            moved: self.moved,
+            discard_history: self.discard_history,
+            retire_original: self.retire_original,
+        }
+    }
+
     /// Returns whether the operator asks for a move, and the files in `dir` are a final backup's.
     fn is_move_of(&self, dir: &Path) -> bool {
         self.moved && Installation::at(dir).has(Fault::Moved)
@@ -236,39 +248,94 @@ pub fn run(
         session.confirm_loss(GIVE_UP_QUESTION)?;
     }
 
-    let (view, mut report) = match &args.file {
-        Some(file) => restore_archive(file, args, session)?,
-        None => restore_in_place(args, session)?,
-    };
-
-    if args.discard_history {
-        let heads = session.memory().heads();
-        let (dir, keys) = (session.ledger_dir(), Some(session.keys()));
-        discard_history(dir, &view, keys, heads.as_ref(), session.now())?;
-        report.waits_for.clear();
-        report.missing = None;
-        report.has_discarded = true;
+    match &args.file {
+        Some(file) => restore_once(file, args, session, output)?,
+        None => output.report(&restore_in_place(args, session)?),
     }
-
-    if args.file.is_some() || args.discard_history {
-        session.pin_created(&view);
-    }
-
-    if args.discard_history && args.file.is_none() && report.role == Role::Replica {
-        // The host may be waiting for the entries that this replica has just given up.
-        session.sync_once(SyncOptions::BRIEF_WITH_EVERYONE)?;
-    }
-
-    output.report(&report);
     Ok(ExitReason::Ok)
 }
 
-fn restore_archive(
+/// Restores an archive, unless an earlier run has.
+fn restore_once(
     file: &Path,
     args: &RestoreArgs,
     session: &CliSession,
-) -> Result<(LedgerView, RestoreReport), CliError> {
+    output: &CliOutput,
+) -> Result<(), CliError> {
     let (ledger, input) = archive::peek(open(file)?)?;
+    if let Some(dir) = existing_copy(ledger, args, session)? {
+        let repeated = origin::recognize(&dir, ledger, input, args.options(), session)?;
+        output.report(&repeated);
+        return Ok(());
+    }
+
+    let Installed {
+        view,
+        mut report,
+        archive,
+    } = install_archive(ledger, input, args, session)?;
+    if args.discard_history {
+        give_up_history(&view, &mut report, session)?;
+    }
+    session.pin_created(&view);
+
+    let origin = Origin {
+        archive,
+        options: args.options(),
+        restored_at: session.now(),
+    };
+    origin.store(session.ledger_dir())?;
+    output.report(&report);
+    Ok(())
+}
+
+/// The directory in which a copy of `ledger` is in the way.
+fn existing_copy(
+    ledger: LedgerId,
+    args: &RestoreArgs,
+    session: &CliSession,
+) -> Result<Option<PathBuf>, CliError> {
+    let dir = session.ledger_dir();
+    if args.moved && session.upstream().is_some() {
+        let dir = local_data::future_dir(dir, ledger)?;
+        return Ok(database::is_occupied(&dir).then_some(dir));
+    }
+    Ok((local_data::id_in(dir) == Some(ledger)).then(|| dir.to_owned()))
+}
+
+fn give_up_history(
+    view: &LedgerView,
+    report: &mut RestoreReport,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let heads = session.memory().heads();
+    let dir = session.ledger_dir();
+    discard_history(
+        dir,
+        view,
+        Some(session.keys()),
+        heads.as_ref(),
+        session.now(),
+    )?;
+    report.waits_for.clear();
+    report.missing = None;
+    report.has_discarded = true;
+    Ok(())
+}
+
+/// An archive whose files are in place.
+struct Installed {
+    view: LedgerView,
+    report: RestoreReport,
+    archive: Digest,
+}
+
+fn install_archive(
+    ledger: LedgerId,
+    input: impl Read,
+    args: &RestoreArgs,
+    session: &CliSession,
+) -> Result<Installed, CliError> {
     let keys = session.keys();
     let target = match session.upstream() {
         // The database may still be empty, so it can't say which ledger it has.
@@ -284,8 +351,12 @@ fn restore_archive(
     others.extend(session.memory().dir());
     let staging = Staging::begin(&target, &others)?;
 
-    let header = archive::read(BufReader::new(input), Some(staging.dir()))?;
+    let Verified { header, digest } = archive::read(BufReader::new(input), Some(staging.dir()))?;
     let dir = staging.ledger();
+    // An older release also backs up the note of the restore that its directory came from.
+    RESTORED_FROM
+        .remove(&dir)
+        .map_err(|error| CliError::file(&dir, &error))?;
     let view = LedgerView::open(&dir, &MlDsaVerifier)?;
     verify_records(&dir, &view.state, session)?;
     let is_move = args.is_move_of(&dir);
@@ -317,29 +388,39 @@ fn restore_archive(
             noted.map_err(|error| CliError::file(&dir, &error))?;
         }
         database::move_in(database, ledger, &staging, is_move, session)?;
-        return Ok((view, report));
+    } else {
+        staging.finish()?;
+        if report.role == Role::ClusterNode && keys.dir().exists() {
+            link_node_keys(&target, keys.dir()).map_err(|error| CliError::file(&target, &error))?;
+        }
     }
-    staging.finish()?;
-    if report.role == Role::ClusterNode && keys.dir().exists() {
-        link_node_keys(&target, keys.dir()).map_err(|error| CliError::file(&target, &error))?;
-    }
-    Ok((view, report))
+    Ok(Installed {
+        view,
+        report,
+        archive: digest,
+    })
 }
 
-fn restore_in_place(
-    args: &RestoreArgs,
-    session: &CliSession,
-) -> Result<(LedgerView, RestoreReport), CliError> {
+fn restore_in_place(args: &RestoreArgs, session: &CliSession) -> Result<RestoreReport, CliError> {
     let dir = session.ledger_dir();
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
     let pinned = missing_head(dir, &view, session)?;
-    let report = if args.in_place {
+    let mut report = if args.in_place {
         verify_records(dir, &view.state, session)?;
         note_restore(dir, &view, None, pinned, args, session)?
     } else {
         RestoreReport::of(dir, &view, session)?
     };
-    Ok((view, report))
+
+    if args.discard_history {
+        give_up_history(&view, &mut report, session)?;
+        session.pin_created(&view);
+        if report.role == Role::Replica {
+            // The host may be waiting for the entries that this replica has just given up.
+            session.sync_once(SyncOptions::BRIEF_WITH_EVERYONE)?;
+        }
+    }
+    Ok(report)
 }
 
 /// Marks the installation in `dir` as restored. `pinned` is a pinned head that the restored ledger has not reached.

@@ -236,6 +236,41 @@ class ThereAndBack(MoveTest):
         propose([b, c, d], "authorize-model sepsis")
 
 
+class Repeating(MoveTest):
+    def refusal(self, machine, archive):
+        error = machine.run(f"restore {archive} --moved", code=UNAVAILABLE)["error"]
+        self.assertEqual(error["code"], "restore.not-empty")
+
+    def set_local_data_aside(self, machine, name):
+        [data] = [it for it in machine.home.glob("state/databases/*/v1") if not it.parent.is_symlink()]
+        data.rename(self.dir / name)
+
+    def test_a_second_move_does_not_pass_for_the_first(self):
+        a, b = self.found("ab")
+        new = self.on_database("new", keys_of=a)
+        a.stop()
+        a.run("backup first.tar.gz --final")
+        new.run("restore first.tar.gz --moved")
+        self.assertIn("restored_at", new.run("restore first.tar.gz --moved"))
+
+        a.run("restore --in-place --moved")
+        a.serve()
+        propose([a, b], "revoke-model triage")
+        a.stop()
+        a.run("backup second.tar.gz --final")
+        self.refusal(new, "second.tar.gz")
+        self.set_local_data_aside(new, "first")
+        new.run("restore second.tar.gz --moved")
+        self.assertEqual(new.check("triage"), DENIED)
+
+        # The local data outlives the database.
+        self.sql("DROP SCHEMA althing CASCADE")
+        self.refusal(new, "second.tar.gz")
+        self.set_local_data_aside(new, "second")
+        new.run("restore second.tar.gz --moved")
+        self.assertEqual(new.check("triage"), DENIED)
+
+
 class Closing(MoveTest):
     def setUp(self):
         super().setUp()
@@ -347,11 +382,10 @@ class Closing(MoveTest):
         for machine in a, keyless, guest, standby:
             self.assertNotIn("abandoned_database", self.attention(machine))
 
-    def test_a_machine_moves_in_a_second_time_but_does_not_repeat_a_finished_move(self):
+    def test_a_machine_moves_in_a_second_time_and_a_repeated_move_keeps_later_blocks(self):
         a = self.a
         a.run("block triage")
-        again = a.run("restore in.tar.gz --moved", code=UNAVAILABLE)
-        self.assertEqual(again["error"]["code"], "restore.not-empty")
+        self.assertIn("restored_at", a.run("restore in.tar.gz --moved"))
 
         a.run("backup out.tar.gz --final")
         a.run("restore out.tar.gz --moved --ledger between")

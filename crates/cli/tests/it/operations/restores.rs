@@ -516,6 +516,42 @@ fn a_refused_restore_changes_nothing() {
 }
 
 #[test]
+fn a_restore_recognizes_only_its_own_archive_and_options() {
+    let place = recent_group();
+    decide(&place, "authorize-model triage");
+    let restore = |archive: &str| format!("restore {archive} --ledger new");
+    let repeat = restore("first.tar.gz --moved");
+    json(&place, "backup first.tar.gz --final");
+    json(&place, &repeat);
+
+    // The move is cancelled. A block changes the installation, but not its last entry.
+    json(&place, "restore --in-place --moved");
+    json(&place, "block triage");
+    json(&place, "backup second.tar.gz --final");
+
+    let before = contents(place.dir.path());
+    assert!(json(&place, &repeat)["restored_at"].is_string());
+    for other in ["second.tar.gz --moved", "first.tar.gz"] {
+        assert_eq!(error_code(&place, &restore(other)), "restore.not-empty");
+    }
+    assert!(contents(place.dir.path()) == before);
+
+    // Earlier releases leave no note.
+    fs::remove_file(place.path("new/restored-from.json")).unwrap();
+    assert_eq!(error_code(&place, &repeat), "restore.not-empty");
+
+    // The way out that the hint gives.
+    fs::rename(place.path("new"), place.path("aside")).unwrap();
+    let second = restore("second.tar.gz --moved");
+    json(&place, &second);
+    run_now(&place, "check triage --ledger new").exits(3);
+
+    json(&place, &second);
+    json(&place, "backup third.tar.gz --final --ledger new");
+    assert_eq!(error_code(&place, &second), "restore.not-empty");
+}
+
+#[test]
 fn a_backup_replaces_an_archive_and_no_other_file() {
     let place = recent_group();
     place.file("secret.pem", "a key");
