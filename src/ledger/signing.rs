@@ -112,6 +112,18 @@ pub struct ProposalDraft {
 }
 
 impl ProposalDraft {
+    /// The content of a proposal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(proposal: &Proposal) -> Self {
+        Self {
+            action: proposal.action.clone(),
+            title: proposal.title.clone(),
+            description: proposal.description.clone(),
+            parameters: proposal.parameters.clone(),
+        }
+    }
+
     pub(crate) fn into_proposal(
         self,
         proposer: NodeId,

@@ -11,7 +11,7 @@ use crate::values::label::Prose;
 pub struct Intent {
     #[doc(hidden)]
     pub wish: Wish,
-    pub(super) skips_repeat: bool,
+    skips_repeat: bool,
     /// True if a person confirms the plan, at a prompt or on a page. Even a repeat is then a decision.
     #[doc(hidden)]
     pub is_confirmed: bool,
@@ -112,7 +112,10 @@ impl Intent {
 
     /// Signs nothing that has been said already, so that a request is safe to retry.
     ///
-    /// A proposal then joins an identical open vote, and is not made again while an identical one that has passed is in
+    /// If the earlier statement is still kept for the host, committing the plan sends that one again. Only the member's
+    /// latest ballot counts as an earlier one.
+    ///
+    /// A proposal joins an identical open vote, and is not made again while an identical one that has passed is in
     /// force. Its approval is left out if the member has voted on that open vote, has rejected an identical proposal, or
     /// if an identical grant was revoked or replaced by other terms. A replacement that goes back to a revoked version
     /// gets no approval either. Use [`vote`](Self::vote) to approve it anyway.
@@ -120,6 +123,11 @@ impl Intent {
     pub const fn unless_repeated(mut self) -> Self {
         self.skips_repeat = true;
         self
+    }
+
+    /// A file has to hold the statement that was asked for, even if that is a repeat.
+    pub(super) const fn avoids_repeats(&self) -> bool {
+        self.skips_repeat && !self.is_for_file
     }
 
     #[doc(hidden)]

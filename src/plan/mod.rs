@@ -39,6 +39,7 @@ use crate::authorization::VoteBrief;
 use crate::ledger::cluster::ClusterRisk;
 use crate::ledger::signing::ProposalDraft;
 use crate::model_files::ModelFiles;
+use crate::rules::Command;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::values::digest::Digest;
@@ -88,6 +89,10 @@ pub struct Plan {
     #[doc(hidden)]
     #[serde(skip)]
     pub opened: Arc<Mutex<Option<ProposalId>>>,
+    /// What an earlier attempt has signed and the ledger lacks. Committing the plan sends these statements again.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub kept: Vec<Command>,
     /// The member.
     pub member: NodeId,
     /// When the plan was made.
@@ -185,7 +190,7 @@ pub enum Purpose {
 #[serde(tag = "kind", content = "about", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Caution {
-    /// An identical proposal is open.
+    /// An identical proposal is open, or is kept for the host.
     Repeat(ProposalId),
     /// The member has cast the same ballot on this proposal before.
     RepeatedBallot(ProposalId),
@@ -205,7 +210,7 @@ pub enum Caution {
     WrongFileList,
     /// This digest may be a file's plain SHA-256, which no check by path matches.
     BareDigest(Digest),
-    /// The host was unreachable at the last attempt, and only a stop takes effect without it.
+    /// The host was unreachable at the last attempt. Only a stop takes effect without it, and later decisions are unknown.
     HostUnreachable,
     /// The statement is dated ahead of the clock.
     DatedAhead,

@@ -74,15 +74,11 @@ pub fn has_other_members(state: &State, vote: &ProposalState) -> bool {
 /// The same proposal under a title of its own, so that it does not count as the one that is still open.
 #[must_use]
 pub fn again(proposal: &ProposalState) -> ProposalDraft {
-    let content = proposal.content.clone();
-    ProposalDraft {
-        action: content.action,
-        title: format!("{}, again", content.title)
-            .parse()
-            .unwrap_or(content.title),
-        description: content.description,
-        parameters: content.parameters,
+    let mut draft = ProposalDraft::of(&proposal.content);
+    if let Ok(title) = format!("{}, again", draft.title).parse() {
+        draft.title = title;
     }
+    draft
 }
 
 /// The voting key that a proposal would admit.

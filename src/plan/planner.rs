@@ -4,6 +4,8 @@
 //! imagined proposals leave it.
 
 mod extras;
+mod in_force;
+mod kept;
 mod lifts;
 mod repeats;
 mod steps;
@@ -76,6 +78,8 @@ pub struct Planner<'a> {
     signed: State,
     /// The proposals that exist only in this planner.
     imagined: Vec<ProposalId>,
+    /// The statements that the ledger lacks and can still record.
+    kept: &'a [Command],
     stops: &'a dyn StopCounter,
     local: Option<&'a Authorizer>,
 }
@@ -126,6 +130,7 @@ impl<'a> Planner<'a> {
             ledger,
             signed,
             imagined: Vec::new(),
+            kept: &[],
             stops,
             local,
         }
@@ -142,6 +147,7 @@ impl<'a> Planner<'a> {
             intent: intent.clone(),
             ledger: self.ledger.ledger,
             opened: std::sync::Arc::default(),
+            kept: Vec::new(),
             member: self.member,
             at: self.now,
             steps: Vec::new(),
@@ -186,8 +192,7 @@ impl<'a> Planner<'a> {
                 reason,
             } => self.vote(plan, *proposal, *decision, reason)?,
             Wish::Withdraw(proposal) => {
-                plan.steps
-                    .push(self.withdrawal_step(*proposal, plan.intent.is_for_file)?);
+                self.withdraw(plan, *proposal)?;
                 return Ok(Vec::new());
             }
             Wish::JoinStop { draft, reason } => self.join_stop(plan, draft, reason)?,
@@ -239,9 +244,9 @@ impl<'a> Planner<'a> {
         draft: &ProposalDraft,
         mut approval: Option<&Prose>,
     ) -> Result<ProposalId, PlanError> {
-        // A file has to hold the statement that was asked for.
-        if plan.intent.skips_repeat && !plan.intent.is_for_file {
-            if let Some(id) = self.passed_repeat(&plan.intent, draft) {
+        if plan.intent.avoids_repeats() {
+            let draft = &self.with_earlier_claim(draft);
+            if let Some(id) = self.passed_repeat(&plan.intent, draft, approval.is_some()) {
                 plan.cautions.push(Caution::AlreadyPassed(id));
                 plan.steps.push(self.step_on(id)?);
                 return Ok(id);
@@ -280,15 +285,13 @@ impl<'a> Planner<'a> {
         id: ProposalId,
         approval: Option<&Prose>,
     ) -> Result<ProposalId, PlanError> {
-        // A kept ballot may be about to replace the recorded one.
-        let has_approved = [self.find(id)?.0, &self.signed].iter().all(|state| {
-            let vote = state.proposals.get(id);
-            vote.is_some_and(|vote| state.has_approved(vote, self.member))
-        });
-        if let Some(reason) = approval
-            && !has_approved
-        {
-            return self.vote(plan, id, Decision::Approve, reason);
+        self.resend_proposal(plan, id);
+        if let Some(reason) = approval {
+            let last = self.last_ballot(id);
+            if last.is_none_or(|last| last.decision != Decision::Approve) {
+                return self.vote(plan, id, Decision::Approve, reason);
+            }
+            self.resend_ballot(plan, id);
         }
         plan.steps.push(self.step_on(id)?);
         Ok(id)
@@ -301,40 +304,31 @@ impl<'a> Planner<'a> {
         decision: Decision,
         reason: &Prose,
     ) -> Result<ProposalId, PlanError> {
-        // A kept ballot may be about to replace the recorded one.
-        let (state, _) = self.find(id)?;
-        let is_repeat = [state, &self.signed]
-            .iter()
-            .all(|state| self.has_cast(state, id, decision, reason));
-        if is_repeat {
+        let last = self.last_ballot(id);
+        if last.is_some_and(|last| last.decision == decision && last.rationale == *reason) {
             plan.cautions.push(Caution::RepeatedBallot(id));
+            if plan.intent.avoids_repeats() {
+                self.resend_ballot(plan, id);
+                plan.steps.push(self.step_on(id)?);
+                return Ok(id);
+            }
         }
 
-        if is_repeat && plan.intent.skips_repeat && !plan.intent.is_for_file {
-            plan.steps.push(self.step_on(id)?);
-        } else {
-            self.check_ballot(id, decision)?;
-            plan.steps
-                .push(self.ballot_step(id, decision, reason, plan.intent.is_for_file)?);
-        }
+        self.check_ballot(id, decision)?;
+        plan.steps
+            .push(self.ballot_step(id, decision, reason, plan.intent.is_for_file)?);
         Ok(id)
     }
 
-    fn has_cast(&self, state: &State, id: ProposalId, decision: Decision, reason: &Prose) -> bool {
-        let elector = state
-            .proposals
-            .get(id)
-            .and_then(|vote| vote.electorate.get(&self.member));
-        let Some(cast) = elector.and_then(|elector| elector.last_vote()) else {
-            return false;
-        };
-        let replacements = state
-            .members
-            .get(self.member)
-            .map(|member| member.replacements);
-        let ballot = cast.ballot.content();
-        let counts = !cast.is_contradicted && Some(cast.replacements) == replacements;
-        counts && ballot.decision == decision && ballot.rationale == *reason
+    fn withdraw(&mut self, plan: &mut Plan, id: ProposalId) -> Result<(), PlanError> {
+        if plan.intent.avoids_repeats() && self.has_withdrawn(id) {
+            self.resend_withdrawal(plan, id);
+            plan.steps.push(self.withdrawn_step(id)?);
+        } else {
+            plan.steps
+                .push(self.withdrawal_step(id, plan.intent.is_for_file)?);
+        }
+        Ok(())
     }
 
     fn join_stop(

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::ADDED_TERM;
+use super::repeat::{due_grant, still_allows};
 use crate::authorization::Standings;
 use crate::model_files::{ModelContents, ProposedFiles};
 use crate::rules::State;
@@ -73,6 +74,17 @@ impl Renewal {
         let (id, old) = self.old_grant(state)?;
         let scope = old.terms.scope.with_changes(&self.changes)?;
         Ok((id, self.action(state, id, old, scope)))
+    }
+
+    /// The vote by which an earlier run has replaced the chosen grant, while the new grant is not due for renewal.
+    pub fn passed_vote<'a>(&self, state: &'a State) -> Option<&'a ProposalState> {
+        let (by, _) = state.grants.get(self.grant?)?.ended?;
+        let vote = state.proposals.get(by)?;
+        let (_, terms) = vote.content.action.grants()?;
+        let is_repeat = self.asks_for(state, self.grant, by, terms)
+            && still_allows(state, by, state.now)
+            && due_grant(state, by, self.expires, state.now).is_none();
+        is_repeat.then_some(vote)
     }
 
     /// Whether this renewal asks for the scope and term of a proposal. `current` is the grant that it would replace now.

@@ -1,6 +1,7 @@
 //! What counts as asking for the same grant again, both for a member's proposal and for a pipeline's request.
 
 use super::renewal::{is_half_over, last_renewal};
+use crate::authorization::Standings;
 use crate::rules::State;
 use crate::rules::action::{Action, RevocationTerms};
 use crate::rules::state::ProposalState;
@@ -31,6 +32,13 @@ pub(super) fn due_grant(
         && is_half_over(state, id, now)
         && open_revocations(state, id).next().is_none();
     is_due.then_some(id)
+}
+
+/// Whether a grant, or its latest renewal, allows now or later, and nobody has proposed to revoke it.
+pub(super) fn still_allows(state: &State, id: GrantId, now: Timestamp) -> bool {
+    let id = last_renewal(state, id);
+    open_revocations(state, id).next().is_none()
+        && !Standings::of(state).periods(id, now).is_empty()
 }
 
 /// The revocation that ended a grant; `None` if the grant stands or was replaced.

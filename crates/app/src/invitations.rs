@@ -11,12 +11,12 @@ use serde_json::json;
 
 use crate::side_file::SideFile;
 use althing::codes;
-use althing::ledger::signing::ClaimedKey;
+use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::plan::outgrown::offered_key;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
-use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, State, Timestamp};
+use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, ProposalStatus, State, Timestamp};
 use althing_views::forms::ProposalForm;
 use althing_views::wording::names::{Names, PersonName};
 
@@ -403,17 +403,35 @@ impl<'a> Invitations<'a> {
         else {
             return Err(InvitationError::NotAccepted(invitation.name));
         };
-        let digits = |text: &str| {
-            text.to_lowercase()
-                .replace(|c: char| !c.is_alphanumeric(), "")
-        };
-        if digits(typed) != digits(&fingerprint) {
+        if !is_same_fingerprint(typed, &fingerprint) {
             return Err(InvitationError::Fingerprint);
         }
         Ok(ClaimedKey {
             keys,
             name: invitation.name,
         })
+    }
+
+    /// The proposal that has already admitted the invitee, if `typed` is their fingerprint.
+    pub fn passed_admission(
+        &self,
+        name: &Slug,
+        typed: &str,
+    ) -> Result<Option<ProposalDraft>, InvitationError> {
+        let confirmed = self.list()?.into_iter().find(|invitation| {
+            let fingerprint = invitation.fingerprint(self.state);
+            invitation.name == *name
+                && fingerprint.is_some_and(|it| is_same_fingerprint(typed, &it))
+        });
+        let Some(keys) = confirmed.and_then(|invitation| invitation.keys) else {
+            return Ok(None);
+        };
+        let mut votes = self.state.proposals.about(&keys.node.to_string());
+        let passed = votes.find(|vote| {
+            vote.status == ProposalStatus::Passed
+                && offered_key(&vote.content.action) == Some(&keys.voting_key)
+        });
+        Ok(passed.map(|vote| ProposalDraft::of(&vote.content)))
     }
 
     /// The proposal to admit the invitee, if `typed` is their fingerprint.
@@ -449,4 +467,13 @@ impl<'a> Invitations<'a> {
         }
         Ok(self.file.write(&content)?)
     }
+}
+
+/// Ignores the spaces and the letter case in which a fingerprint was typed.
+fn is_same_fingerprint(typed: &str, fingerprint: &str) -> bool {
+    let digits = |text: &str| {
+        text.to_lowercase()
+            .replace(|c: char| !c.is_alphanumeric(), "")
+    };
+    digits(typed) == digits(fingerprint)
 }

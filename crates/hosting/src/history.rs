@@ -16,6 +16,7 @@ use althing::ledger::proofs::consistency;
 use althing::replay::Replay;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::Founder;
+use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, TreeRoot};
 use althing::{Checkpoint, Command, Digest, Entry, Event, Head, NodeId, PublicKey, State};
@@ -210,6 +211,21 @@ pub(crate) fn read_batches(
         }
     }
     Ok((lines, last))
+}
+
+/// The election that began the term of the entry `head`; `None` in the first term.
+pub(crate) fn last_election(files: &LedgerFiles, head: u64) -> io::Result<Option<HostElection>> {
+    let mut last = None;
+    for raw in files.range(1, head)? {
+        let raw = raw?;
+        let line = Line::decode(&raw).map_err(io::Error::other)?;
+        if line.operation == "host_changed"
+            && let Event::HostChanged(election) = decode(&raw)?.event
+        {
+            last = Some(*election);
+        }
+    }
+    Ok(last)
 }
 
 /// The end of the batch that began the term of the entry `head`; `None` in the first term.

@@ -154,7 +154,8 @@ use althing::storage::stalls;
 use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 
 pub use actions::{
-    AlsoSigned, Committed, OtherStop, Plans, StopOutcome, StopRequest, StopSummary, Submission,
+    AlsoSigned, Committed, EarlierAttempt, OtherStop, Plans, StopOutcome, StopRequest, StopSummary,
+    Submission,
 };
 pub use anchors::{AnchorProgress, NextAnchor};
 pub use attendant::Attendant;

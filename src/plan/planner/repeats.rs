@@ -7,27 +7,54 @@ use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::{is_abandoned, is_lost};
 use crate::plan::outgrown::has_other_members;
 use crate::plan::renewal::last_renewal;
-use crate::plan::repeat::{due_grant, is_same_grant, open_revocations, revocation_of};
-use crate::plan::stale::is_left_by_lift;
+use crate::plan::repeat::{
+    due_grant, is_same_grant, open_revocations, revocation_of, still_allows,
+};
+use crate::plan::stale::{has_grant_since, is_stale};
 use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};
+use crate::rules::statements::MemberKeys;
 use crate::values::id::{GrantId, ProposalId};
 
 impl Planner<'_> {
+    /// `draft` with the key claim of an earlier proposal that differs in nothing else. A claim that is made anew has
+    /// another signature each time.
+    pub(super) fn with_earlier_claim(&self, draft: &ProposalDraft) -> ProposalDraft {
+        let mut draft = draft.clone();
+        if claim_of(&mut draft.action).is_none() {
+            return draft;
+        }
+        let subject = draft.action.subject().unwrap_or_default();
+        for vote in self.signed.proposals.latest_about(&subject) {
+            let mut earlier = vote.content.action.clone();
+            if let (Some(old), Some(new)) = (claim_of(&mut earlier), claim_of(&mut draft.action)) {
+                old.proof.clone_from(&new.proof);
+            }
+            if earlier == draft.action {
+                draft.action = vote.content.action.clone();
+                break;
+            }
+        }
+        draft
+    }
+
     /// The open vote that takes the place of a new proposal. If several do, it is the one with the most approvals.
     pub(super) fn open_repeat(&self, draft: &ProposalDraft, approves: bool) -> Option<ProposalId> {
-        // This leaves out a kept proposal, whose retry has to report again that the host lacks it.
-        let state = self.state_for(&draft.action);
+        let state = &self.signed;
         let subject = draft.action.subject().unwrap_or_default();
-        let repeats = state.proposals.open_about(&subject).filter(|vote| {
+        let open = state.proposals.open_about(&subject).filter(|vote| {
+            self.is_open(vote.id)
+                && self.is_recorded_or_kept(vote.id)
+                && !self.has_withdrawn(vote.id)
+                && !self.imagined.contains(&vote.id)
+        });
+        let repeats = open.filter(|vote| {
             let is_same_text = draft.is_said_by(&vote.content);
-            // The approval of a stop extends to identical stops anyway.
+            // The approval of another member's stop extends to identical stops anyway.
             if draft.action.is_stop() {
-                return is_same_text
-                    && vote.content.proposer == self.member
-                    && !is_left_by_lift(state, vote);
+                return is_same_text && self.is_own_current_stop(vote);
             }
 
             let has_same_terms =
@@ -42,27 +69,38 @@ impl Planner<'_> {
         best.map(|vote| vote.id)
     }
 
+    /// Whether the member has proposed an open stop, still stands by it, and would get nothing more from a new one.
+    fn is_own_current_stop(&self, vote: &ProposalState) -> bool {
+        let last = self.last_ballot(vote.id);
+        vote.content.proposer == self.member
+            && last.is_none_or(|last| last.decision == Decision::Approve)
+            && self.now < vote.deadline
+            && !is_outgrown(&self.ledger, vote)
+            && !is_stale(&self.signed, &vote.content)
+            && !has_grant_since(vote, &self.signed)
+    }
+
     /// Proposing again is the way out of each of these cases, so it must open a new vote.
     fn can_join(&self, vote: &ProposalState) -> bool {
         let mut crossed = crossing::undone_by(&self.signed, vote);
         vote.electorate.contains_key(&self.member)
-            && !self.imagined.contains(&vote.id)
             && !is_outgrown(&self.ledger, vote)
             && !is_abandoned(&self.ledger, vote)
             && !crossed.any(|revocation| revocation.ended.is_some())
             && self.check_ballot(vote.id, Decision::Approve).is_ok()
     }
 
-    /// The passed vote that a draft repeats word for word, if what it decided is still in force.
+    /// The passed vote that a draft repeats, if what it decided is still in force.
     pub(super) fn passed_repeat(
         &self,
         intent: &Intent,
         draft: &ProposalDraft,
+        approves: bool,
     ) -> Option<ProposalId> {
         let mut identical = self.ledger.proposals.identical(&draft.action);
         let found = identical.find(|vote| {
             vote.status == ProposalStatus::Passed
-                && draft.is_said_by(&vote.content)
+                && (draft.is_said_by(&vote.content) || approves && self.has_joined(draft, vote))
                 && self.is_in_force(vote)
         });
         let id = found
@@ -71,11 +109,22 @@ impl Planner<'_> {
         (!self.imagined.contains(&id)).then_some(id)
     }
 
-    fn is_in_force(&self, vote: &ProposalState) -> bool {
-        match &vote.content.action {
-            Action::UpdatePolicy { policy } => *policy == self.ledger.policy,
-            action => action.grants().is_some() && self.still_allows(vote.id),
+    /// Whether an earlier attempt at `draft` gave its approval to `vote`, which has the same action in other words.
+    fn has_joined(&self, draft: &ProposalDraft, vote: &ProposalState) -> bool {
+        if vote.content.proposer == self.member || !self.ledger.has_approved(vote, self.member) {
+            return false;
         }
+        if !draft.action.is_stop() {
+            // Joining leaves no trace of the member's own words. Once a grant is due, other words ask for a new term.
+            return draft.has_parameters_of(&vote.content)
+                && due_grant(&self.ledger, vote.id, None, self.now).is_none();
+        }
+        let mut twins = self.ledger.proposals.identical(&draft.action);
+        twins.any(|own| {
+            own.content.proposer == self.member
+                && draft.is_said_by(&own.content)
+                && vote.ended.as_ref().is_some_and(|end| own.entry < end.entry)
+        })
     }
 
     /// Why a repeated proposal must not be approved: that would overturn what people have decided since. `open` is the
@@ -150,14 +199,6 @@ impl Planner<'_> {
             || open_revocations(&self.signed, id).next().is_some()
     }
 
-    /// Whether a grant, or its latest renewal, allows now or later.
-    fn still_allows(&self, id: GrantId) -> bool {
-        let id = last_renewal(&self.ledger, id);
-        // A revocation that waits for the host may have ended it already.
-        let is_contested = open_revocations(&self.signed, id).next().is_some();
-        !is_contested && !Standings::of(&self.ledger).periods(id, self.now).is_empty()
-    }
-
     /// Once a renewal or an upgrade has passed, the same request would replace the grant that it has just issued. That
     /// counts as a repeat until the grant is due for renewal.
     fn repeated_replacement(&self, intent: &Intent, draft: &ProposalDraft) -> Option<ProposalId> {
@@ -182,6 +223,14 @@ impl Planner<'_> {
             && draft.description == earlier.description
             && draft.has_parameters_of(earlier);
         let is_due = due_grant(&self.ledger, id, fixed_end, self.now).is_some();
-        (is_repeat && !is_due && self.still_allows(id)).then_some(id)
+        (is_repeat && !is_due && still_allows(&self.signed, id, self.now)).then_some(id)
+    }
+}
+
+fn claim_of(action: &mut Action) -> Option<&mut MemberKeys> {
+    match action {
+        Action::AddNode(new) => Some(&mut new.keys),
+        Action::ReplaceKey { keys } => Some(keys),
+        _ => None,
     }
 }

@@ -226,7 +226,7 @@ impl Planner<'_> {
         id: ProposalId,
         is_for_file: bool,
     ) -> Result<PlanStep, PlanError> {
-        let step = self.outline(id)?;
+        let step = self.withdrawn_step(id)?;
         let command = Command::Withdraw(imagined(Withdrawal {
             ledger: self.ledger.ledger,
             proposal: self.find(id)?.1.hash,
@@ -245,11 +245,18 @@ impl Planner<'_> {
         }
         Ok(PlanStep {
             draft: Some(StatementDraft::Withdrawal { proposal: id }),
+            ..step
+        })
+    }
+
+    /// A step that signs nothing, on a vote that the member withdraws.
+    pub(super) fn withdrawn_step(&self, id: ProposalId) -> Result<PlanStep, Refusal> {
+        Ok(PlanStep {
             prospect: Prospect::Ended {
                 status: ProposalStatus::Withdrawn,
             },
             past: Vec::new(),
-            ..step
+            ..self.outline(id)?
         })
     }
 

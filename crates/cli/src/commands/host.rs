@@ -11,7 +11,7 @@ use crate::session::CliSession;
 use althing::State;
 use althing::authorization::Role;
 use althing::values::label::Label;
-use althing_hosting::internal::{Election, Elections, Replication};
+use althing_hosting::internal::{Election, Elections, Replication, codes};
 use althing_hosting::{CopyError, Node, NodeError};
 use althing_views::layout::{self, Text, bold, escaped, fields, plural};
 
@@ -94,6 +94,8 @@ struct HostReport {
     /// The former host, if the election leaves its database behind.
     #[serde(skip_serializing_if = "Option::is_none")]
     abandons_database_of: Option<String>,
+    #[serde(skip)]
+    is_repeat: bool,
 }
 
 impl HostReport {
@@ -116,6 +118,7 @@ impl HostReport {
             total_weight: state.members.total_weight(),
             has_begun,
             abandons_database_of,
+            is_repeat: false,
         }
     }
 }
@@ -141,7 +144,10 @@ impl CommandReport for HostReport {
             ),
         ]);
 
-        let next = if self.has_begun {
+        let next = if self.is_repeat {
+            "Nothing was signed. You have already elected that member, and it is the host."
+                .to_owned()
+        } else if self.has_begun {
             "That is more than half, so that member is now the host at that address.".to_owned()
         } else {
             format!(
@@ -318,7 +324,16 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
     let state = std::sync::Arc::clone(&node.ledger().view().map_err(NodeError::from)?.state);
     let mut key = session.own_head_key(sign.signer.as_deref(), &state)?;
 
-    let election = Elections::of(node).candidacy_at(&sign.url)?;
+    let election = match Elections::of(node).candidacy_at(&sign.url) {
+        Err(error) if error.code() == codes::HOST_NO_CANDIDATE => {
+            let won = Elections::of(node).won_with(&sign.url, key.head_signer(&state)?)?;
+            return Ok(HostReport {
+                is_repeat: true,
+                ..HostReport::of(&won.ok_or(error)?, None)
+            });
+        }
+        election => election?,
+    };
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::planning::sign_unasked;
+use super::planning::{present_state, sign_unasked};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -17,6 +17,7 @@ use althing::plan::Intent;
 use althing::{Subject, Timestamp};
 use althing_app::import::columns::{Field, Mapping, Register};
 use althing_app::import::{Change, Difference, ImportPlan, ImportTerms};
+use althing_hosting::internal::{Plans, codes};
 use althing_logs::Workbook;
 use althing_server::keep_imported_addresses;
 use althing_views::SettledState;
@@ -356,6 +357,26 @@ fn complete_terms(
     Ok(())
 }
 
+/// Sends the proposals that an earlier import has left for the host. Their drafts can't be compared with today's,
+/// because the default review date changes every day.
+fn resend_rows(plan: &ImportPlan, session: &CliSession) -> Result<(), CliError> {
+    let known = present_state(session)?;
+    let mut proposals = Vec::new();
+    for row in &plan.today {
+        let identical = known.proposals.identical(&row.draft.action);
+        proposals.extend(identical.map(|vote| vote.id));
+    }
+    Ok(Plans::of(session.node()?).resend_proposals(&proposals)?)
+}
+
+fn explain_kept(error: CliError) -> CliError {
+    if error.code == codes::HOST_KEPT {
+        return error
+            .hint("repeat the import until it succeeds, so that it proposes any further rows");
+    }
+    error
+}
+
 pub fn run(
     InventoryCommand::Import(import): &InventoryCommand,
     session: &CliSession,
@@ -387,6 +408,7 @@ pub fn run(
         let mut shown = preview(&plan, &terms);
         session.confirm(&shown.gap().append(rows_to_check(&plan)).to_string())?;
         session.writable_node()?;
+        resend_rows(&plan, session).map_err(explain_kept)?;
         // Another import may have run while the user read the preview.
         let current = plan_in(&session.view()?.state, &terms);
         plan.today.retain(|system| current.today.contains(system));
@@ -404,7 +426,7 @@ pub fn run(
                 true => Intent::propose_and_approve(draft, Default::default()),
                 false => Intent::propose(draft),
             };
-            sign_unasked(&mut signer, &intent, session)?;
+            sign_unasked(&mut signer, intent, session).map_err(explain_kept)?;
         }
     }
 

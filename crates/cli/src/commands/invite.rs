@@ -140,9 +140,13 @@ fn confirm(
     sign(&invite.signing, session, output, &|state| {
         let invitations = Invitations::new(dir, state, session.now());
         let person = invitations.identify(&invite.person, true)?;
-        let draft = invitations.admission(&person.name, fingerprint)?.draft();
-        let mut draft =
-            draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?;
+        let mut draft = match invitations.passed_admission(&person.name, fingerprint)? {
+            Some(earlier) => earlier,
+            None => {
+                let draft = invitations.admission(&person.name, fingerprint)?.draft();
+                draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?
+            }
+        };
         if let althing::Action::AddNode(new) = &mut draft.action {
             new.weight = invite.weight.unwrap_or(new.weight);
             new.roles.extend(invite.roles.iter().cloned());

@@ -56,11 +56,14 @@ pub fn text(
     }
 }
 
-/// Describes the existing vote that a new proposal would have duplicated.
+/// Describes the vote that a repeated command is about.
 pub fn repeated(state: &SettledState<'_>, vote: &ProposalState) -> Text {
     let id = layout::id(state, vote.id);
     if let Some(end) = &vote.ended {
-        let outcome = Outcome::of(vote).name();
+        let outcome = match vote.status {
+            ProposalStatus::Withdrawn => "was withdrawn",
+            _ => Outcome::of(vote).name(),
+        };
         let at = layout::time(end.at);
         return Text::of(format!("Nothing was signed. Vote {id} {outcome} on {at}."));
     }

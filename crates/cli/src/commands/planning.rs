@@ -80,15 +80,21 @@ impl PlanArgs {
     ) -> Result<ExitReason, CliError> {
         if self.dry_run {
             let key_name = self.signing.key_name(session)?;
-            return dry_run(
-                &key_name,
-                &intent(&present_state(session)?)?,
-                session,
-                output,
-            );
+            let intent = repeatable(intent(&present_state(session)?)?, session);
+            return dry_run(&key_name, &intent, session, output);
         }
         sign(&self.signing, session, output, intent)
     }
+
+    pub const fn is_for_file(&self) -> bool {
+        self.signing.out.is_some()
+    }
+}
+
+/// Makes an intent safe to repeat.
+fn repeatable(mut intent: Intent, session: &CliSession) -> Intent {
+    intent.is_confirmed = session.confirms();
+    intent.unless_repeated()
 }
 
 fn prepare(member: NodeId, intent: &Intent, session: &CliSession) -> Result<Plan, CliError> {
@@ -201,7 +207,7 @@ pub fn sign(
     // Check membership first, because other errors are irrelevant to someone who can't sign.
     key.member(&state)?;
 
-    let mut intent = intent(&state)?;
+    let mut intent = repeatable(intent(&state)?, session);
     intent.is_for_file = signing.out.is_some();
     if let Some(path) = &signing.out {
         let plan = until_unchanged(session, || {
@@ -258,12 +264,15 @@ fn report(
 /// Prepares and commits in one step, for a command that has shown a summary of its own.
 pub fn sign_unasked(
     key: &mut JournaledKey,
-    intent: &Intent,
+    mut intent: Intent,
     session: &CliSession,
 ) -> Result<Committed, CliError> {
     let node = session.node()?;
+    // The command has chosen what to approve by rules of its own.
+    intent.is_confirmed = true;
+    let intent = intent.unless_repeated();
     until_unchanged(session, || {
-        let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
+        let plan = node.prepare(Plans::of(node).member_of(key)?, &intent)?;
         recorded(session.commit(key, &plan)?, session)
     })
 }

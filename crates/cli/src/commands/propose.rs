@@ -227,7 +227,7 @@ pub fn run(
         Kind::Renew(Requestable { args, .. }) => {
             let files = args.files(session)?;
             args.signing.run(session, output, &|state| {
-                let mut intent = desk.intent(args.draft(state, &files, session)?, args.approve);
+                let mut intent = intent(args.draft(state, &files, session)?, args.approve);
                 intent.is_untitled_change = args.is_untitled_change();
                 Ok(intent)
             })
@@ -337,23 +337,15 @@ impl Desk<'_> {
         draft: impl Fn(&State) -> Result<ProposalDraft, CliError>,
     ) -> Result<ExitReason, CliError> {
         case.signing.run(self.session, self.output, &|state| {
-            Ok(self.intent(draft(state)?, case.approve))
+            Ok(intent(draft(state)?, case.approve))
         })
     }
+}
 
-    fn intent(&self, draft: ProposalDraft, approve: bool) -> Intent {
-        let is_stop = draft.action.is_stop();
-        let mut intent = match approve {
-            true => Intent::propose_and_approve(draft, Prose::default()),
-            false => Intent::propose(draft),
-        };
-        intent.is_confirmed = self.session.confirms();
-        // A stop is proposed even if it repeats an older one, which may not cover the latest grant. Approving the new
-        // stop also approves its duplicates.
-        if is_stop {
-            intent
-        } else {
-            intent.unless_repeated()
-        }
+fn intent(draft: ProposalDraft, approve: bool) -> Intent {
+    if approve {
+        Intent::propose_and_approve(draft, Prose::default())
+    } else {
+        Intent::propose(draft)
     }
 }

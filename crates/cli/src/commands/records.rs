@@ -1,5 +1,6 @@
 //! `althing records`: find, verify, sign and forget what was recorded.
 
+mod anchor;
 mod find;
 mod forget;
 mod logs;
@@ -9,16 +10,13 @@ mod verify;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::signing::{SigningArgs, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::Refusal;
 use althing::records::{Preset, RecordDeletion};
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
-use althing_hosting::internal::{NextAnchor, codes};
 use althing_views::layout::{self, plural};
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
@@ -55,7 +53,7 @@ pub enum RecordsCommand {
     },
     /// Sign the head of the records into the ledger, so that any later change is detected.
     #[command(after_long_help = help!("  althing records anchor --as clinic"))]
-    Anchor(AnchorArgs),
+    Anchor(anchor::AnchorArgs),
     /// Destroy a person's key, which unlinks their records and erases the erasable ones.
     #[command(after_long_help = help!("  althing records forget 'Anna Lind'"))]
     Forget(ForgetArgs),
@@ -94,16 +92,6 @@ pub struct PruneArgs {
     owner: RecordsOwnerArgs,
 }
 
-/// Arguments of `records anchor`.
-#[derive(Debug, Args)]
-pub struct AnchorArgs {
-    /// The log's name; each of your machines needs its own. [default: its saved name, or records]
-    #[arg(long)]
-    log: Option<Slug>,
-    #[command(flatten)]
-    signing: SigningArgs,
-}
-
 /// Runs `althing records`.
 pub fn run(
     command: &RecordsCommand,
@@ -117,7 +105,7 @@ pub fn run(
         RecordsCommand::Retract(asked) => retract::run(asked, session, output)?,
         RecordsCommand::Preset { name } => output.text(name.mapping())?,
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
-        RecordsCommand::Anchor(anchor) => return sign_head(anchor, session, output),
+        RecordsCommand::Anchor(asked) => return anchor::run(asked, session, output),
         RecordsCommand::Forget(asked) => forget::run(asked, session, output)?,
     }
     Ok(ExitReason::Ok)
@@ -171,34 +159,4 @@ impl CommandReport for PruneReport {
             None => "Nothing to delete: only whole months are pruned.\n".to_owned(),
         }
     }
-}
-
-fn sign_head(
-    anchor: &AnchorArgs,
-    session: &CliSession,
-    output: &CliOutput,
-) -> Result<ExitReason, CliError> {
-    sign(&anchor.signing, session, output, |state, now| {
-        let key = session.own_head_key(anchor.signing.signer.as_deref(), state)?;
-        let next = NextAnchor::with_key(session.node()?, key, anchor.log.as_ref(), state)?;
-        let tree = next.verify(state)?;
-        session.confirm(&format!(
-            "You sign the head of {}.\n",
-            plural(tree.size as usize, "record")
-        ))?;
-        Ok(next.sign(tree, state, now)?)
-    })
-    .map_err(explain_unrecorded)
-}
-
-fn explain_unrecorded(mut error: CliError) -> CliError {
-    if error.code == codes::HOST_KEPT {
-        error.message =
-            "the anchor is signed and kept, but the host has not recorded it yet".to_owned();
-        return error.hint("`althing status` sends it again, and says why it waits");
-    }
-    if error.code == Refusal::RecordsShorter.code() {
-        return error.hint("these records are already anchored, so there is nothing to do");
-    }
-    error
 }

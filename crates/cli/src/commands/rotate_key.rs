@@ -2,15 +2,16 @@
 
 use clap::Args;
 
-use super::signing::{SigningArgs, sign};
+use super::signing::{SigningArgs, UnplannedStatement, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use althing::ledger::signing::claim;
+use althing::ledger::signing::{JournaledKey, claim};
 use althing::rules::Command;
 use althing::rules::action::Action;
-use althing_hosting::internal::EnforcementPoints;
+use althing::{State, Timestamp};
+use althing_hosting::internal::{EarlierAttempt, EnforcementPoints, Plans};
 use althing_views::layout::escaped;
 use althing_views::terminal;
 
@@ -36,30 +37,58 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let new = session.signer(&rotate.new)?;
-    let signer = session.signer(&rotate.signing.key_name(session)?)?;
-    sign(&rotate.signing, session, output, |state, now| {
-        let node = signer.member(state)?;
-        let machine_key = session.keys().public(&rotate.new)?.machine_key;
-        let keys = claim(&new.key, machine_key, node, state.ledger)?;
+    let rotation = Rotation {
+        new: session.signer(&rotate.new)?,
+        signer: session.signer(&rotate.signing.key_name(session)?)?,
+        args: rotate,
+        session,
+    };
+    sign(&rotation, &rotate.signing, session, output)
+}
+
+struct Rotation<'a> {
+    new: JournaledKey,
+    signer: JournaledKey,
+    args: &'a RotateKeyArgs,
+    session: &'a CliSession,
+}
+
+impl UnplannedStatement for Rotation<'_> {
+    fn earlier_attempt(&self) -> Result<Option<EarlierAttempt>, CliError> {
+        let plans = Plans::of(self.session.node()?);
+        Ok(plans.earlier_rotation(self.signer.key.public_key(), self.new.key.public_key())?)
+    }
+
+    fn describe_recorded(&self) -> String {
+        format!(
+            "Your key has already changed to {}.",
+            escaped(&self.args.new)
+        )
+    }
+
+    fn sign(&self, state: &State, now: Timestamp) -> Result<Command, CliError> {
+        let session = self.session;
+        let node = self.signer.member(state)?;
+        let machine_key = session.keys().public(&self.args.new)?.machine_key;
+        let keys = claim(&self.new.key, machine_key, node, state.ledger)?;
 
         let change = Action::ReplaceKey {
             keys: Box::new(keys.clone()),
         };
         let changes = terminal::changes(&state.preview(&change).changes);
-        let command = Command::RotateKey(Box::new(signer.rotate(keys, state, now)?));
-        rotate.signing.judge(&command, state, now)?;
+        let command = Command::RotateKey(Box::new(self.signer.rotate(keys, state, now)?));
+        self.args.signing.judge(&command, state, now)?;
 
         if has_other_installations(session) {
             session.warn(&format!(
                 "this member has a server or another installation. Each needs the files machines/{}.* from this key \
                  directory before the key changes, because a replica that lacks them allows nothing",
-                escaped(&rotate.new)
+                escaped(&self.args.new)
             ));
         }
         session.confirm(&format!("Your key changes:\n\n{changes}\n"))?;
         Ok(command)
-    })
+    }
 }
 
 /// Whether the member signs on another machine too. Every server enrols, so servers are included. Returns true if the

@@ -20,6 +20,7 @@ use althing::rules::statements::hash_of;
 use althing::rules::{Command, State, decide};
 use althing::values::time::Timestamp;
 use althing::{Decision, Digest};
+use althing_hosting::internal::EarlierAttempt;
 use althing_hosting::{AlsoSigned, Committed, Node, OtherStop};
 use althing_views::SettledState;
 use althing_views::layout::{Text, escaped, numbers};
@@ -63,7 +64,7 @@ impl SigningArgs {
 }
 
 /// The outcome of a statement.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct StatementReport {
     /// False if the statement was already in the ledger.
     pub recorded: bool,
@@ -170,8 +171,16 @@ impl StatementReport {
         })
     }
 
-    /// The report for a proposal that was not signed because it repeats an existing vote. It describes that vote, with
-    /// the same fields as the first run's report.
+    /// The report for a repeated command that is about no vote. `reason` is a sentence.
+    fn unsigned(reason: &str) -> Self {
+        Self {
+            result: Text::of(format!("Nothing was signed. {reason}")),
+            ..Self::default()
+        }
+    }
+
+    /// The report for a repeated command that is about a vote. It describes that vote, with the same fields as the
+    /// first run's report.
     pub fn repeated(state: &State, plan: &Plan) -> Self {
         let state = SettledState::new(state, state.now);
         let brief = plan.steps.first().and_then(|step| step.vote.as_ref());
@@ -181,17 +190,12 @@ impl StatementReport {
         Self {
             decision: ballot.map(|signed| signed.content().decision),
             vote_id: ballot.map(|signed| Digest::of(signed.statement.as_str().as_bytes())),
-            recorded: false,
-            entries: Vec::new(),
-            remark: None,
             proposal: vote.map(|vote| ProposalView::of(&state, vote)),
             result: vote
                 .map(|vote| super::outcome::repeated(&state, vote))
                 .unwrap_or_default(),
-            plan: None,
-            also_signed: Vec::new(),
-            other_stops: Vec::new(),
             next_step: vote.and_then(|vote| progress::next_step(&state, &Names::of(&state), vote)),
+            ..Self::default()
         }
     }
 
@@ -234,28 +238,48 @@ fn contradiction(state: &State, voter: althing::values::id::NodeId, entries: Vec
         .detail("entries", entries)
 }
 
-/// Signs a key rotation or an anchor, and records it or writes it to a file. Nobody votes on these, so they have no
-/// plan.
+/// A key rotation or an anchor. Nobody votes on these, so they have no plan.
+pub trait UnplannedStatement {
+    /// The same statement from an earlier run of the command.
+    fn earlier_attempt(&self) -> Result<Option<EarlierAttempt>, CliError>;
+
+    /// Says what is so already, if the ledger has the earlier statement.
+    fn describe_recorded(&self) -> String;
+
+    /// Asks the user, and signs.
+    fn sign(&self, state: &State, now: Timestamp) -> Result<Command, CliError>;
+}
+
+/// Signs a statement unless an earlier attempt has, and records it or writes it to a file.
 pub fn sign(
+    statement: &impl UnplannedStatement,
     signing: &SigningArgs,
     session: &CliSession,
     output: &CliOutput,
-    statement: impl FnOnce(&State, Timestamp) -> Result<Command, CliError>,
 ) -> Result<ExitReason, CliError> {
-    let node = signing.node(session)?;
-    let now = match signing.out {
-        // Skip the check of the host's clock for a statement that goes to a file. The clock is checked when the file is
-        // submitted.
-        Some(_) if node.is_host() => session.now(),
-        _ => node.signing_time()?,
+    let sign_anew = || {
+        let node = signing.node(session)?;
+        let now = match signing.out {
+            // Skip the check of the host's clock for a statement that goes to a file. The clock is checked when the
+            // file is submitted.
+            Some(_) if node.is_host() => session.now(),
+            _ => node.signing_time()?,
+        };
+        statement.sign(&node.signing_state(now)?, now)
     };
-
-    let command = statement(&node.signing_state(now)?, now)?;
     if let Some(path) = &signing.out {
-        statement_file::write(path, &command, output)?;
+        statement_file::write(path, &sign_anew()?, output)?;
         return Ok(ExitReason::Ok);
     }
 
+    let command = match statement.earlier_attempt()? {
+        Some(EarlierAttempt::Recorded) => {
+            output.report(&StatementReport::unsigned(&statement.describe_recorded()));
+            return Ok(ExitReason::Ok);
+        }
+        Some(EarlierAttempt::Kept(command)) => *command,
+        None => sign_anew()?,
+    };
     let recorded = session.submit(std::slice::from_ref(&command))?;
     output.report(&StatementReport::of(
         &session.view()?.state,

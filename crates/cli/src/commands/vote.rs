@@ -76,13 +76,10 @@ pub fn run(
             });
         }
 
-        // While ballots wait for the host, a retry has to report again that the ledger lacks them.
-        let ledger = session.view()?.state;
-        let recorded = ledger.proposals.get(proposal.id);
-        let intent = Intent::vote(proposal.id, vote.decision, vote.rationale.clone());
-        if recorded.is_some_and(|recorded| recorded.electorate == proposal.electorate) {
-            return Ok(intent.unless_repeated());
-        }
-        Ok(intent)
+        Ok(Intent::vote(
+            proposal.id,
+            vote.decision,
+            vote.rationale.clone(),
+        ))
     })
 }

@@ -17,6 +17,8 @@ def stop_in_different_words(site, people, subject):
     asa.click("button:has-text('Preview')")
     sign(asa)
     approve(ben, asa.url)
+    approve(ben, asa.url)
+    says(ben, "what you signed was there already")
 
     chen.goto(f"{site.url}/stop?subject={quote(subject)}")
     sign(chen)

@@ -11,6 +11,7 @@ mod pipeline;
 mod proving;
 mod releasing;
 mod relying;
+mod repeating;
 mod restoring;
 mod routine;
 mod stopping;

@@ -12,6 +12,7 @@ mod committed;
 mod dating;
 mod follow_up;
 mod prepare;
+mod repeats;
 mod stop_assessment;
 mod stop_delivery;
 mod stop_doubt;
@@ -33,6 +34,7 @@ use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalI
 
 pub use committed::{AlsoSigned, Committed, Submission};
 pub use follow_up::OtherStop;
+pub use repeats::EarlierAttempt;
 pub use stop::StopRequest;
 pub use stop_outcome::{StopOutcome, StopSummary};
 
@@ -59,6 +61,9 @@ impl Reader {
             }
             (Self::Visitor(member), Command::Vote(signed)) => {
                 member == Some(signed.content().voter)
+            }
+            (Self::Visitor(member), Command::Withdraw(signed)) => {
+                member == Some(signed.content().proposer)
             }
             (Self::Visitor(_), _) => false,
         }
@@ -131,7 +136,7 @@ impl Node {
     pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
         let prepare = || {
             let now = self.time_for(intent)?;
-            Plans::of(self).with_planner(member, now, |planner| self.plan(planner, intent))?
+            Plans::of(self).prepare_at(member, intent, now)
         };
         match prepare() {
             // Another machine may have written the proposal a moment ago.

@@ -3,7 +3,7 @@
 use std::slice;
 use std::sync::atomic::Ordering::SeqCst;
 
-use super::{Node, NodeError, Replication};
+use super::{EarlierAttempt, Node, NodeError, Plans, Replication};
 use crate::error::CopyError;
 use crate::machine_key::MachineKey;
 use crate::protocol::queue::QueueStatus;
@@ -208,6 +208,23 @@ impl<'a> NextAnchor<'a> {
             .tree)
     }
 
+    /// An earlier anchor of a verified root. The ledger takes only one, and a closing server may have signed it.
+    pub fn earlier_attempt(&self, tree: TreeRoot) -> Result<Option<EarlierAttempt>, NodeError> {
+        if let Some(kept) = &self.kept
+            && kept.content().root == tree.root
+        {
+            let kept = Command::AnchorRecords(kept.clone());
+            if Plans::of(self.node).kept_statements()?.contains(&kept) {
+                return Ok(Some(EarlierAttempt::Kept(Box::new(kept))));
+            }
+        }
+        let is_recorded = self
+            .last
+            .as_ref()
+            .is_some_and(|last| last.root == tree.root);
+        Ok(is_recorded.then_some(EarlierAttempt::Recorded))
+    }
+
     /// Signs a verified root, and notes that the anchor is this directory's.
     pub fn sign(
         &self,
@@ -215,13 +232,6 @@ impl<'a> NextAnchor<'a> {
         state: &State,
         now: Timestamp,
     ) -> Result<Command, NodeError> {
-        // The ledger takes only one anchor of these records, and a closing server may have signed it already.
-        if let Some(kept) = &self.kept
-            && kept.content().root == tree.root
-        {
-            return Ok(Command::AnchorRecords(kept.clone()));
-        }
-
         let signed = self.key.anchor(self.name.clone(), tree, state, now)?;
         self.log.bind(state, signed.content());
         Ok(Command::AnchorRecords(signed))
@@ -250,7 +260,11 @@ impl<'a> NextAnchor<'a> {
             ));
         }
 
-        let anchor = self.sign(tree, &state, self.node.signing_time()?)?;
+        let now = self.node.signing_time()?;
+        let anchor = match self.earlier_attempt(tree)? {
+            Some(EarlierAttempt::Kept(kept)) => *kept,
+            _ => self.sign(tree, &state, now)?,
+        };
         self.deliver(anchor, is_shutdown)
     }
 

@@ -14,14 +14,14 @@ use crate::protocol::restore::Awaited;
 use crate::protocol::role::Reason;
 use crate::replica::Replica;
 use crate::store::installation::restored;
-use crate::store::place::change_role;
+use crate::store::place::{change_role, is_same_url};
 use crate::transport::connection::HostError;
-use crate::{lock, transport};
+use crate::{history, lock, transport};
 use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;
-use althing::{Command, State, Timestamp};
+use althing::{Command, NodeId, State, Timestamp};
 
 /// An election and its result so far.
 #[derive(Debug)]
@@ -131,7 +131,7 @@ impl Elections<'_> {
                 self.node.settings.connect(signed)?.candidacy()?.statement == election.statement,
             )
         };
-        if !crate::store::place::is_same_url(signed, url) && !answers_there().unwrap_or(false) {
+        if !is_same_url(signed, url) && !answers_there().unwrap_or(false) {
             let problem = "the election names this address, but the candidate doesn't answer there; it should run \
                            `althing host stand` again with the right one";
             return Err(HostError::Address {
@@ -141,6 +141,35 @@ impl Elections<'_> {
             .into());
         }
         Ok(election)
+    }
+
+    /// The election that has made the server at `url` the host, if `member` has signed it. That server no longer shows
+    /// a candidacy, so a repeated signature finds the earlier one here.
+    pub fn won_with(&self, url: &str, member: NodeId) -> Result<Option<Election>, NodeError> {
+        let node = self.node;
+        // The reply to the deciding signature may have been lost.
+        node.with(&mut node.replica(), |replica| {
+            replica.follow_winner(node.now())?.transpose()
+        })?;
+
+        let view = node.ledger.view()?;
+        let host_url = view.state.host.url.as_ref();
+        if !host_url.is_some_and(|host| is_same_url(host.as_str(), url)) {
+            return Ok(None);
+        }
+        let Some(election) = history::last_election(&node.files(), view.head.seq)? else {
+            return Ok(None);
+        };
+        if !election.signatures.contains_key(&member) {
+            return Ok(None);
+        }
+        let electorate = node.with(&mut node.replica(), |replica| replica.electorate(&election))?;
+        Ok(Some(Election {
+            election,
+            electorate,
+            is_won: true,
+            synced: None,
+        }))
     }
 
     /// Signs the election from [`candidacy_at`](Self::candidacy_at), and follows the candidate if it has won.

@@ -11,7 +11,9 @@ use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::situation::Situation;
 use crate::protocol::start::Phase;
-use crate::protocol::statements::{date_after_future_entry, is_anchor, may_be_stop, proposal_of};
+use crate::protocol::statements::{
+    date_after_future_entry, is_anchor, is_last_rotation, may_be_stop, proposal_of,
+};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
@@ -54,6 +56,12 @@ impl Node {
         commands: &[Command],
     ) -> Result<Vec<Result<Vec<Entry>, NodeError>>, NodeError> {
         self.check_given_time()?;
+        if let [command] = commands
+            && let Some(view) = self.ledger.last_view()
+            && is_last_rotation(command, Facts::new(&view.state, self.ledger.now()))
+        {
+            return Ok(vec![Ok(Vec::new())]);
+        }
         self.await_date(commands);
         self.guard(commands)?;
 

@@ -8,6 +8,7 @@ pub const ACCESS_TOKEN_MISSING: &str = "access.token-missing";
 pub const BODY_MALFORMED: &str = "body.malformed";
 pub const ENTRIES_AFTER: &str = "entries.after";
 pub const HOST_KEPT: &str = "host.kept";
+pub const HOST_NO_CANDIDATE: &str = "host.no-candidate";
 pub const HOST_STANDING: &str = "host.standing";
 pub const HOST_STARTING: &str = "host.starting";
 pub const HOST_TROUBLE: &str = "host.trouble";

@@ -220,6 +220,11 @@ impl Queue {
         outgoing
     }
 
+    /// The statements that the next sync would send.
+    pub(crate) fn outgoing(mut self, facts: Facts<'_>) -> Vec<Command> {
+        self.reconcile(facts, facts.now)
+    }
+
     /// Updates the statements that are being resent or reported, and returns those to resend.
     fn reconcile_dropped(&mut self, facts: Facts<'_>) -> Vec<Command> {
         let mut resent = Vec::new();

@@ -9,7 +9,9 @@ use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::time::Seconds;
-use althing::{Action, Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
+use althing::{
+    Action, Command, Digest, Proposal, ProposalStatus, PublicKey, Refusal, State, Timestamp,
+};
 
 /// How long a statement is resent, and how long its loss is reported.
 pub(crate) const RETENTION: Seconds = Seconds::days(90);
@@ -128,6 +130,25 @@ pub(crate) fn is_recorded(command: &Command, state: &State) -> bool {
         }
         Command::RecordState => true,
     }
+}
+
+/// The earlier keys of the member who has rotated to `key` and still votes with it. They are empty if there is none.
+pub(crate) fn keys_rotated_to<'a>(key: &PublicKey, state: &'a State) -> &'a [PublicKey] {
+    let member = state.members.with_key(key);
+    let keys = member.and_then(|(_, member)| member.voting_keys().split_last());
+    keys.map_or(&[], |(_, earlier)| earlier)
+}
+
+/// Returns whether a statement is the rotation that gave a member its current key. The rules refuse it from then on,
+/// because the old key has signed it.
+pub(crate) fn is_last_rotation(command: &Command, facts: Facts<'_>) -> bool {
+    let Command::RotateKey(signed) = command else {
+        return false;
+    };
+    let rotation = signed.content();
+    let old = keys_rotated_to(&rotation.keys.voting_key, facts.state).last();
+    rotation.ledger == facts.state.ledger
+        && old.is_some_and(|old| signed.is_signed_by(old, facts.verifier))
 }
 
 /// Returns whether a vote that opened after this proposal was signed would have superseded it. A decision supersedes

@@ -313,7 +313,10 @@ pub(crate) async fn candidacy(asker: Asker) -> Result<Json<HostElection>, HttpEr
         .on_node(|node| Elections::of(node).candidacy())
         .await?;
     let election = election.ok_or_else(|| {
-        HttpError::not_found("host.no-candidate", "this member is not standing for host")
+        HttpError::not_found(
+            codes::HOST_NO_CANDIDATE,
+            "this member is not standing for host",
+        )
     })?;
     Ok(Json(election))
 }

@@ -62,7 +62,10 @@ pub(crate) async fn request(
         };
         let (proposal_id, unknown_keep) =
             match request.resolve(&state, &requester, default_title)? {
-                Resolution::Repeats(id) => (id, None),
+                Resolution::Repeats(id) => {
+                    plans.resend_proposals(&[id])?;
+                    (id, None)
+                }
                 Resolution::Propose {
                     draft,
                     unknown_keep,

@@ -243,7 +243,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
 
     let now = Moment::of(service.authorizer_or_last().await?);
     let recorded = now.settled();
-    // A repeated ballot may be about a stop that only the peers know.
+    // A repeated stop may be one that only the peers know.
     let is_pending = committed
         .proposals
         .iter()
@@ -266,7 +266,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
     })
 }
 
-/// Signs a proposal and opens it, unless the same one is open, or has passed and is in force.
+/// Signs a proposal and opens it, unless the same one is kept for the host, is open, or has passed and is in force.
 pub(crate) async fn propose(
     asker: Asker,
     body: RequestBody,
@@ -325,7 +325,7 @@ pub(crate) async fn vote(
     Ok(Shown::of(&sign(&asker, intent).await?))
 }
 
-/// Signs and submits the withdrawal of the member's proposal.
+/// Signs and submits the withdrawal of the member's proposal, unless it is withdrawn already.
 pub(crate) async fn withdraw(
     asker: Asker,
     Path(id): Path<String>,

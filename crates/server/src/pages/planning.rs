@@ -81,10 +81,10 @@ impl PostedIntent {
                     decision,
                     rationale,
                 };
-                super::voting::addressed(vote, to_owner)?.on(id_of(&proposal))
+                confirmed(super::voting::addressed(vote, to_owner)?.on(id_of(&proposal)))
             }
             Self::Freeze { subject, rationale } => stop::intent(state, &subject, rationale)?,
-            Self::Withdraw { proposal } => Intent::withdraw(id_of(&proposal)),
+            Self::Withdraw { proposal } => confirmed(Intent::withdraw(id_of(&proposal))),
             Self::IdenticalStops => Wish::IdenticalStops.into(),
         })
     }
@@ -158,7 +158,12 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
             let plan = plan?;
             let worded = WordedPlan::of(&plan, &state, &names);
             let draft = |step| BrowserDraft::of(step, member, &state);
+            // As text, because a script would round the large numbers in a statement.
+            let kept = Vec::from_iter(plan.kept.iter().map(|kept| json!(kept).to_string()));
+            let votes = plan.steps.iter().filter_map(|step| step.vote.as_ref());
             Ok(json!({
+                "proposals": Vec::from_iter(votes.map(|vote| vote.proposal)),
+                "kept": kept,
                 "drafts": Vec::from_iter(plan.steps.iter().filter_map(draft)),
                 "extras": Vec::from_iter(plan.extras.iter().filter_map(|extra| draft(&extra.step))),
                 "also_signs": worded.also_signs,

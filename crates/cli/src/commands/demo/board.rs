@@ -255,12 +255,12 @@ impl Board<'_> {
         );
 
         let intent = Intent::propose(form.draft().map_err(failed)?);
-        let opened = sign_unasked(&mut session.signer("medicine")?, &intent, &session)?;
+        let opened = sign_unasked(&mut session.signer("medicine")?, intent, &session)?;
 
         for proposal in opened.proposals {
             for (member, decision, reason) in votes {
                 let intent = Intent::vote(proposal, *decision, reason.parse().map_err(failed)?);
-                sign_unasked(&mut session.signer(member)?, &intent, &session)?;
+                sign_unasked(&mut session.signer(member)?, intent, &session)?;
             }
         }
         Ok(())

@@ -88,6 +88,9 @@ impl RenewalArgs {
         let renewal = self
             .renewal(Some(state), grant, files)?
             .with_subject(subject);
+        if let Some(earlier) = self.earlier_draft(&renewal, state) {
+            return Ok(earlier);
+        }
         let (id, action) = renewal
             .resolve(state)
             .map_err(|error| explain(error, &renewal, state))?;
@@ -108,6 +111,17 @@ impl RenewalArgs {
             description: self.description.clone(),
             parameters,
         })
+    }
+
+    /// The draft by which an earlier run has renewed a grant that is named by its id. That id is no longer renewable.
+    fn earlier_draft(&self, renewal: &Renewal, state: &State) -> Option<ProposalDraft> {
+        let earlier = ProposalDraft::of(&renewal.passed_vote(state)?.content);
+        let has_same_title = match &self.title {
+            Some(title) => *title == earlier.title,
+            None => default_title(state, renewal, renewal.grant?) == earlier.title.as_str(),
+        };
+        let is_repeat = has_same_title && self.description == earlier.description;
+        (is_repeat && !self.signing.is_for_file()).then_some(earlier)
     }
 
     pub fn request(&self, session: &CliSession) -> Result<GrantRequest, CliError> {

@@ -146,7 +146,7 @@ fn round(
             GrantStep::Vote(id) => Intent::vote(id, Decision::Approve, Default::default()),
             _ => continue,
         };
-        match sign_unasked(key, &intent, session) {
+        match sign_unasked(key, intent, session) {
             Ok(committed) => signed += usize::from(!committed.entries.is_empty()),
             Err(error) if error.code == (Refusal::BudgetSpent { node: member }).code() => {
                 is_over_budget = true

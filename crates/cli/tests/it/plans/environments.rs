@@ -205,7 +205,8 @@ fn the_status_drops_a_finished_stop_and_a_vote_to_repeat_it() {
     );
 
     place.wait_days(2);
-    let repeat = place.propose(&revocation);
+    let repeat = place.json(&format!("propose {revocation} --title Again --as ada"));
+    let repeat = repeat["proposal_id"].as_str().unwrap();
     let text = place.ok("status").stdout;
     let json = place.json("status");
     assert!(

@@ -197,3 +197,124 @@ fn a_rerun_of_an_upgrade_does_not_approve_a_version_that_was_revoked() {
         }
     }
 }
+
+#[test]
+fn approve_reject_approve_makes_three_ballots() {
+    let place = Place::founded();
+    let id = place.propose("authorize-model triage");
+    for (decision, recorded) in [
+        ("approve", true),
+        ("reject", true),
+        ("approve", true),
+        ("approve", false),
+    ] {
+        let report = place.json(&format!("vote {id} {decision} --as bea"));
+        assert_eq!(report["recorded"], recorded, "{decision}");
+    }
+}
+
+#[test]
+fn a_decision_is_proposed_again_only_once_it_has_been_undone() {
+    let freeze = "emergency-freeze triage";
+    let lift = "lift-freeze triage";
+    let revocation = "revoke-model triage";
+    let change = "change-member cid --role doctor";
+    for (decisions, repeated, opens_vote) in [
+        (&[freeze][..], freeze, false),
+        (&[freeze, lift], freeze, true),
+        (&[freeze, lift], lift, false),
+        (&[freeze, lift, freeze], lift, true),
+        (&[revocation], revocation, false),
+        (
+            &[revocation, "authorize-model triage --version 2"],
+            revocation,
+            true,
+        ),
+        (&[change], change, false),
+        (&[change, "change-member cid --no-roles"], change, true),
+    ] {
+        let place = Place::founded();
+        place.pass("authorize-model triage");
+        for decision in decisions {
+            place.pass(decision);
+        }
+        let report = place.json(&format!("propose {repeated} --title Test --as ada"));
+        assert_eq!(report["recorded"], opens_vote, "{decisions:?}, {repeated}");
+    }
+}
+
+#[test]
+fn a_stop_is_proposed_again_if_that_would_stop_more() {
+    let place = Place::founded();
+    let opens_vote = |what: &str| {
+        place.json(&format!("propose {what} triage --title Test --as ada"))["recorded"] == true
+    };
+    place.pass("authorize-model triage");
+    place.pass("emergency-freeze triage");
+    place.wait_days(2);
+    assert!(opens_vote("emergency-freeze"), "the freeze is about to end");
+
+    let revocation = place.propose("revoke-model triage");
+    assert!(!opens_vote("revoke-model"));
+    place.ok(&format!("vote {revocation} reject --as ada"));
+    assert!(opens_vote("revoke-model"), "ada has rejected the first");
+    place.pass("authorize-model triage --version 2");
+    assert!(
+        opens_vote("revoke-model"),
+        "the second is older than a grant"
+    );
+
+    place.pass("revoke-model triage");
+    assert!(!opens_vote("revoke-model"));
+    place.propose("authorize-model triage --version 3");
+    assert!(opens_vote("revoke-model"), "a vote on a grant is open");
+}
+
+#[test]
+fn a_proposal_that_has_decided_another_members_vote_can_be_repeated() {
+    let place = Place::founded();
+    for (what, members) in [
+        ("authorize-model triage", &["bea", "dan"][..]),
+        ("emergency-freeze triage", &["bea"]),
+        ("lift-freeze triage", &["dan"]),
+        ("revoke-model triage", &["dan"]),
+    ] {
+        let id = place.propose(&format!("{what} --approve"));
+        for recorded in [true, false] {
+            for member in members {
+                let line = format!("propose {what} --title Mine --approve --as {member}");
+                assert_eq!(place.json(&line)["recorded"], recorded, "{line}");
+            }
+            assert_eq!(place.status(&id), "passed", "{what}");
+        }
+    }
+}
+
+#[test]
+fn a_key_that_is_claimed_anew_is_proposed_once() {
+    let place = Place::founded();
+    place.ok("key new eve");
+    let id = place.propose("add-member eve");
+    assert_eq!(place.propose("add-member eve"), id);
+    assert_ne!(place.propose("add-member eve --weight 2"), id);
+}
+
+#[test]
+fn only_a_rotation_that_gave_the_member_its_key_counts_as_done() {
+    let place = Place::founded();
+    place.ok("key new ada2");
+    place.ok("key new ada3");
+    place.run("rotate-key ada --as ada").exits(3);
+    place.ok("rotate-key ada2 --as ada --out rotation.json");
+    for recorded in [true, false] {
+        assert_eq!(
+            place.json("submit rotation.json")["results"][0]["recorded"],
+            recorded
+        );
+    }
+    assert_eq!(place.json("rotate-key ada2 --as ada")["recorded"], false);
+    place.run("rotate-key ada2 --as bea").exits(3);
+
+    place.ok("rotate-key ada3 --as ada");
+    place.run("rotate-key ada2 --as ada").exits(3);
+}

@@ -184,17 +184,18 @@ impl Node {
     fn submit_step(
         &self,
         plan: &Plan,
-        signed: SignedStep,
+        mut signed: SignedStep,
         log: Log<'_>,
         committed: &mut Committed,
     ) -> Result<(), NodeError> {
         let id = id_of(&signed.vote);
         committed.proposals.push(id);
+        signed.commands.iter().try_for_each(log)?;
+        signed.commands = [plan.kept.as_slice(), &signed.commands].concat();
         if signed.commands.is_empty() {
             return Ok(());
         }
 
-        signed.commands.iter().try_for_each(log)?;
         let is_urgent = Route::of(plan) == Route::Urgent;
         if is_urgent && self.keep_for_sending(&signed.commands)? {
             committed.statements.extend(signed.commands);

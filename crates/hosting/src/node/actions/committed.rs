@@ -15,7 +15,7 @@ use althing::{Command, Entry, ProposalId};
 pub struct Committed {
     /// The vote of each step.
     pub proposals: Vec<ProposalId>,
-    /// The statements that were signed.
+    /// The statements that were signed, after any that an earlier attempt had left for the host.
     pub statements: Vec<Command>,
     /// The entries that the statements produced.
     pub entries: Vec<Entry>,

@@ -1,5 +1,7 @@
 //! Gathering the facts for a plan.
 
+use std::slice;
+
 use super::Plans;
 use crate::node::{ClusterRole, Node, NodeError};
 use crate::protocol::facts::Facts;
@@ -9,7 +11,7 @@ use crate::store::queue;
 use crate::store::statements::sent;
 use althing::authorization::Fault;
 use althing::ledger::signing::SignError;
-use althing::plan::{Caution, Intent, Plan, PlanError, Planner, add_kept};
+use althing::plan::{Caution, Intent, Plan, PlanError, PlanStep, Planner, add_kept};
 use althing::{LedgerError, NodeId, ProposalId, State, Timestamp};
 
 impl Node {
@@ -34,10 +36,7 @@ impl Node {
         self.check_planned_admissions(copy.signed(), &plan)?;
         *planner = copy;
 
-        if self.local().has(Fault::Unreachable)
-            && !intent.is_for_file
-            && plan.steps.iter().any(|step| !step.action.is_stop())
-        {
+        if self.local().has(Fault::Unreachable) && depends_on_host(&plan) {
             plan.cautions.push(Caution::HostUnreachable);
         }
         if self.is_dated_ahead() {
@@ -50,6 +49,14 @@ impl Node {
         }
         Ok(plan)
     }
+}
+
+/// Whether a plan takes effect only at the host, or relies on a decision that the host may have undone.
+fn depends_on_host(plan: &Plan) -> bool {
+    let waits = |step: &PlanStep| step.draft.is_some() && !step.action.is_stop();
+    let has_passed = |caution: &Caution| matches!(caution, Caution::AlreadyPassed(_));
+    !plan.intent.is_for_file
+        && (plan.steps.iter().any(waits) || plan.cautions.iter().any(has_passed))
 }
 
 impl Plans<'_> {
@@ -77,9 +84,10 @@ impl Plans<'_> {
         }
     }
 
-    pub(super) fn with_planner<T>(
+    fn with_planner<T>(
         self,
         member: NodeId,
+        intents: &[Intent],
         now: Timestamp,
         work: impl FnOnce(&mut Planner<'_>) -> T,
     ) -> Result<T, NodeError> {
@@ -96,8 +104,15 @@ impl Plans<'_> {
         // A stop must be possible even if the installation's other files can't be read.
         let authorizer = self.node.authorizer().ok();
 
-        let mut planner = Planner::new(member, now, ledger, signed, &stops, authorizer.as_ref());
-        Ok(work(&mut planner))
+        // A stop has its own rules for repeats, and must not wait while the kept signatures are verified.
+        let kept = if intents.iter().all(Intent::is_stop) {
+            Vec::new()
+        } else {
+            self.kept_statements()?
+        };
+
+        let planner = Planner::new(member, now, ledger, signed, &stops, authorizer.as_ref());
+        Ok(work(&mut planner.with_kept(&kept)))
     }
 
     /// Plans several intents in order, each on top of the earlier ones. This is for pages, so it contacts no other
@@ -108,7 +123,7 @@ impl Plans<'_> {
         intents: &[Intent],
     ) -> Result<Vec<Result<Plan, NodeError>>, NodeError> {
         let node = self.node;
-        self.with_planner(member, node.ledger.now(), |planner| {
+        self.with_planner(member, intents, node.ledger.now(), |planner| {
             intents
                 .iter()
                 .map(|intent| node.plan(planner, intent))
@@ -118,9 +133,17 @@ impl Plans<'_> {
 
     /// As [`prepare_each`](Self::prepare_each), for one intent.
     pub fn prepare_one(self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
-        let node = self.node;
-        self.with_planner(member, node.ledger.now(), |planner| {
-            node.plan(planner, intent)
+        self.prepare_at(member, intent, self.node.ledger.now())
+    }
+
+    pub(super) fn prepare_at(
+        self,
+        member: NodeId,
+        intent: &Intent,
+        now: Timestamp,
+    ) -> Result<Plan, NodeError> {
+        self.with_planner(member, slice::from_ref(intent), now, |planner| {
+            self.node.plan(planner, intent)
         })?
     }
 

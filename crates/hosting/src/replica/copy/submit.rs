@@ -127,7 +127,7 @@ impl LedgerCopy {
                 Err(CopyError::coded(
                     "host.unsigned",
                     "the host added the statement, but can't sign checkpoints with the key that it has",
-                    "don't sign again. After a key rotation, copy the new key's two files from `machines` in your key \
+                    "after a key rotation, copy the new key's two files from `machines` in your key \
                  directory to `machines` in the host's; otherwise start a failover with `althing host stand`",
                 ))
             }

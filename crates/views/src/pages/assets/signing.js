@@ -28,7 +28,7 @@
   }
 
   /** @typedef {{content?: {parameters: object}, approval?: string | null, hash: string, after: number, decision: string, rationale: string}} Draft */
-  /** @typedef {{drafts?: Draft[], extras?: Draft[], also_signs?: string[], detail?: string, hint?: string | null}} Plan */
+  /** @typedef {{proposals?: string[], kept?: string[], drafts?: Draft[], extras?: Draft[], also_signs?: string[], detail?: string, hint?: string | null}} Plan */
 
   const chosenBallots = () => [...form.querySelectorAll("[data-ballot]")].flatMap((part) => {
     const decision = inputIn(part, "[name^=decision]:checked")?.value;
@@ -217,7 +217,12 @@
 
         const bodies = await signAll(key, plans.flatMap((plan) => plan.drafts ?? []));
         await blocking;
-        const answers = await loggedIn(() => submit(bodies));
+        // What an earlier attempt has left for the host goes first, because a new ballot may be on that proposal.
+        const answers = await loggedIn(() => submit([...plans.flatMap((plan) => plan.kept ?? []), ...bodies]));
+        if (!answers.length && !frozenSubject) {
+          // The ledger had it all, so answer as the server does to statements that it has already.
+          answers.push({ recorded: [], proposals: plans.flatMap((plan) => plan.proposals ?? []).map((id) => ({ proposal_id: id })) });
+        }
         if (refusals.length) sessionStorage.setItem("failed", `${refusals.length} of ${plans.length} were not signed: ${refusals[0]}`);
         showResult(answers, await signExtras(key, plans));
       });

@@ -14,7 +14,7 @@ use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown::has_other_members;
 use althing::plan::{Caution, Plan, Prospect};
 use althing::rules::state::ProposalState;
-use althing::{ProposalId, ProposalKind, State};
+use althing::{Command, NodeId, ProposalId, ProposalKind, State};
 
 /// The other vote on the same subject that a caution is about.
 const fn other_vote(caution: &Caution) -> Option<ProposalId> {
@@ -30,6 +30,23 @@ const fn other_vote(caution: &Caution) -> Option<ProposalId> {
         Caution::Wider(wider) => Some(wider.proposal),
         _ => None,
     }
+}
+
+fn already_passed(vote: &ProposalState, member: NodeId, state: &State) -> String {
+    let passed = format!(
+        "An identical proposal, {}, has passed and is in force, so no vote is opened.",
+        vote.id.short()
+    );
+    // Only these gain anything from a second vote, namely more time.
+    let action = &vote.content.action;
+    let can_last_longer =
+        action.grants().is_some() || action.kind() == ProposalKind::EmergencyFreeze;
+    // A member who has joined the vote may have done so under any title.
+    let has_joined = vote.content.proposer != member && state.has_approved(vote, member);
+    if can_last_longer && !has_joined {
+        return format!("{passed} To vote again, give this one another title.");
+    }
+    passed
 }
 
 impl WordedPlan {
@@ -54,11 +71,9 @@ impl WordedPlan {
     ) -> Option<String> {
         Some(match caution {
             Caution::Repeat(id) => self.about_repeat(*id, state),
-            Caution::AlreadyPassed(id) => format!(
-                "An identical proposal, {}, has passed and is in force, so no vote is opened. To vote again, give \
-                 this one another title.",
-                id.short()
-            ),
+            Caution::AlreadyPassed(id) => {
+                already_passed(state.proposals.get(*id)?, self.plan.member, state)
+            }
             Caution::VotedOtherwise(id) => format!(
                 "This adds no approval, because you voted otherwise on the identical proposal {}. To approve it \
                  after all, use `althing vote`.",
@@ -69,6 +84,9 @@ impl WordedPlan {
                  revocation. To allow it again, use `althing vote`.",
                 id.short()
             ),
+            Caution::RepeatedBallot(_) if !self.plan.kept.is_empty() => {
+                "You have already signed this vote, and it waits for the host.".to_owned()
+            }
             Caution::RepeatedBallot(_) => "You have already cast this vote.".to_owned(),
             Caution::ProposedAgain(id) => format!(
                 "It has been proposed again as {}. Vote there: this ballot does not carry over.",
@@ -88,6 +106,10 @@ impl WordedPlan {
             }
             Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
             Caution::BareDigest(digest) => model_files::bare_digest(names, *digest),
+            Caution::HostUnreachable if self.plan.steps.iter().all(|step| step.draft.is_none()) => {
+                "The host is not answering, so the group may have undone that decision since."
+                    .to_owned()
+            }
             Caution::HostUnreachable => {
                 "The host is not answering. This takes effect only once the host has it.".to_owned()
             }
@@ -102,6 +124,12 @@ impl WordedPlan {
     }
 
     fn about_repeat(&mut self, id: ProposalId, state: &State) -> String {
+        if matches!(self.plan.kept.first(), Some(Command::Propose(_))) {
+            return format!(
+                "An identical proposal, {}, is already signed and waits for the host, so no second vote is opened.",
+                id.short()
+            );
+        }
         let open = format!("An identical proposal, {}, is already open", id.short());
         if self.plan.steps.iter().all(|step| step.vote.is_none()) {
             return format!("{open}.");
