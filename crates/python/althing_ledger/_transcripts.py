@@ -15,6 +15,8 @@ from ._server import NotAllowed
 from ._values import LONGEST, members, to_json
 from ._worker import BRIEF_TIMEOUT, CLOSE_TIMEOUT, Job, hand_over, is_early_end
 
+CUT = "the stream was cut, because this process has left its ledger"
+
 Record = Callable[[str, BaseException | None], None]
 
 # Whoever removes a stream from this table records it. The references are weak, because a `record_as` or a traceback can
@@ -44,11 +46,11 @@ class Transcript:
         for key in _open.copy():
             if transcript := key():
                 transcript._is_cut = True
-                transcript._end_early(None)
+                transcript._end_early(NotAllowed(CUT))
 
     def require_not_cut(self) -> None:
         if self._is_cut:
-            raise NotAllowed("the stream was cut, because this process has left its ledger")
+            raise NotAllowed(CUT)
 
     def add(self, chunk: object) -> None:
         self._reader_pid = os.getpid()

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import itertools
+import json
 import os
 import signal
 import subprocess
@@ -93,7 +94,7 @@ def test_a_stream_is_cut_when_its_ledger_is_left_but_not_when_it_is_chosen_again
     with pytest.raises(althing.NotAllowed, match="left its ledger"):
         next(running)
     [record] = machine.lines("records", "find", "--ledger", machine.ledger, "--request", "running")
-    assert record["output"] == "[0]"
+    assert json.loads(record["output"]) == {"output": [0], "error": "NotAllowed"}
 
 
 def test_finalizers_that_hold_up_the_worker_wait_for_it_only_once(ledger, model, monkeypatch):
