@@ -210,7 +210,7 @@ pub enum Caution {
     WrongFileList,
     /// This digest may be a file's plain SHA-256, which no check by path matches.
     BareDigest(Digest),
-    /// The host was unreachable at the last attempt. Only a stop takes effect without it, and later decisions are unknown.
+    /// The host was unreachable at the last attempt. Only a stop takes effect without it.
     HostUnreachable,
     /// The statement is dated ahead of the clock.
     DatedAhead,

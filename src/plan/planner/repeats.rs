@@ -90,15 +90,15 @@ impl Planner<'_> {
             && self.check_ballot(vote.id, Decision::Approve).is_ok()
     }
 
-    /// The passed vote that a draft repeats, if what it decided is still in force.
+    /// The latest passed vote that a draft repeats, if what it decided is still in force.
     pub(super) fn passed_repeat(
         &self,
         intent: &Intent,
         draft: &ProposalDraft,
         approves: bool,
     ) -> Option<ProposalId> {
-        let mut identical = self.ledger.proposals.identical(&draft.action);
-        let found = identical.find(|vote| {
+        let identical = Vec::from_iter(self.ledger.proposals.identical(&draft.action));
+        let found = identical.into_iter().rfind(|vote| {
             vote.status == ProposalStatus::Passed
                 && (draft.is_said_by(&vote.content) || approves && self.has_joined(draft, vote))
                 && self.is_in_force(vote)

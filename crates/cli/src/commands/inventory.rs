@@ -420,6 +420,9 @@ pub fn run(
             SettledState::new(&view.state, session.now()),
         );
         keep_imported_addresses(dir, &state, &plan).map_err(|error| CliError::file(dir, &error))?;
+        if plan.today.is_empty() {
+            Plans::of(session.node()?).check_repeat(None)?;
+        }
         for system in &plan.today {
             let draft = system.draft.clone();
             let intent = match import.approve {

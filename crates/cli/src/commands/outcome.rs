@@ -59,17 +59,20 @@ pub fn text(
 /// Describes the vote that a repeated command is about.
 pub fn repeated(state: &SettledState<'_>, vote: &ProposalState) -> Text {
     let id = layout::id(state, vote.id);
+    let title = layout::quoted(vote.content.title.as_str());
     if let Some(end) = &vote.ended {
         let outcome = match vote.status {
             ProposalStatus::Withdrawn => "was withdrawn",
             _ => Outcome::of(vote).name(),
         };
         let at = layout::time(end.at);
-        return Text::of(format!("Nothing was signed. Vote {id} {outcome} on {at}."));
+        return Text::of(format!(
+            "Nothing was signed. Vote {id} ({title}) {outcome} on {at}."
+        ));
     }
     let needs = progress::needs(state, &Names::of(state).for_terminal(), vote);
     Text::of(format!(
-        "Nothing was signed. Vote {id} is still open. {}",
+        "Nothing was signed. Vote {id} ({title}) is still open. {}",
         escaped(&needs)
     ))
 }

@@ -35,6 +35,10 @@ const NO_VOTING_KEY: &str = "You can't vote here, because no member's voting key
 
 const EXPORT: &str = "This is an export. It holds no confirmations of stops, and members sign on their own machines.";
 
+/// Why a restarted host does not record an anchor at once.
+pub(super) const ANCHOR_WAIT: &str = "the host takes anchors once every member's server or `althing status` has \
+                                      reported to it, after the next vote, or after a day";
+
 /// Arguments of `status`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!("  althing status\n  althing status triage\n  althing status --as clinic"))]

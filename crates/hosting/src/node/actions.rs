@@ -132,7 +132,8 @@ impl Node {
     /// Works out what a member would sign and what follows from it. It signs nothing.
     ///
     /// # Errors
-    /// If the rules or the guards refuse it, or this machine's clock is known to be wrong.
+    /// If the rules or the guards refuse it, or this machine's clock is known to be wrong. The code `host.trouble` means
+    /// that it [repeats](Intent::unless_repeated) a recorded statement, and that this node may lack later entries.
     pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
         let prepare = || {
             let now = self.time_for(intent)?;

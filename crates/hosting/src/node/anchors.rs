@@ -218,11 +218,11 @@ impl<'a> NextAnchor<'a> {
                 return Ok(Some(EarlierAttempt::Kept(Box::new(kept))));
             }
         }
-        let is_recorded = self
-            .last
-            .as_ref()
-            .is_some_and(|last| last.root == tree.root);
-        Ok(is_recorded.then_some(EarlierAttempt::Recorded))
+        if self.last.as_ref().is_none_or(|last| last.root != tree.root) {
+            return Ok(None);
+        }
+        Plans::of(self.node).check_repeat(None)?;
+        Ok(Some(EarlierAttempt::Recorded))
     }
 
     /// Signs a verified root, and notes that the anchor is this directory's.

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use crate::commands::signing::{SigningArgs, UnplannedStatement, sign};
+use crate::commands::status::ANCHOR_WAIT;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
@@ -67,7 +68,7 @@ fn explain_kept(mut error: CliError) -> CliError {
     if error.code == codes::HOST_KEPT {
         error.message =
             "the anchor is signed and kept, but the host has not recorded it yet".to_owned();
-        return error.hint("`althing status` sends it again, and says why it waits");
+        return error.hint(format!("try again later; after a restart, {ANCHOR_WAIT}"));
     }
     error
 }

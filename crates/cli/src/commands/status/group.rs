@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::ANCHOR_WAIT;
 use super::items::{self, SHOWN_ITEMS, Stops};
 use super::lists;
 use super::seen_head::SeenHead;
@@ -88,10 +89,9 @@ impl CommandReport for StatusReport<'_> {
             text.line(NOTHING_WAITS);
         }
         if self.status.node.outbox.iter().any(SentStatement::is_anchor) {
-            text.gap().line(
-                "An anchor of the records waits for the host. After a restart, the host takes anchors once every \
-                 member's server or `althing status` has reported to it, after the next vote, or after a day.",
-            );
+            text.gap().line(format!(
+                "An anchor of the records waits for the host. After a restart, {ANCHOR_WAIT}."
+            ));
         }
 
         let mut stops = Stops::new(self.status, &self.status.confirmations, &self.unenforced);

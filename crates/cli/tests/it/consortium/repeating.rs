@@ -219,6 +219,14 @@ fn assert_kept(ran: &Ran) {
     assert!(is_kept && ran.code != 0, "{ran:#?}");
 }
 
+/// Returns the error of a repeat on a machine that has not caught up.
+#[track_caller]
+fn assert_cannot_tell(ran: &Ran) -> Value {
+    let error = ran.json()["error"].take();
+    assert!(error["code"] == "host.trouble" && ran.code == 1, "{ran:#?}");
+    error
+}
+
 /// Runs `first_attempts` with each row's command line, repeats that with the host in reach, and counts the statements.
 fn repeat_each_row(first_attempts: impl Fn(&Year, &str)) {
     let group = group();
@@ -261,13 +269,16 @@ fn every_signing_command_has_a_row() {
 }
 
 #[test]
-fn a_command_that_has_succeeded_signs_nothing_more_even_while_the_host_is_down() {
+fn a_command_that_has_succeeded_signs_nothing_more_and_succeeds_only_with_the_host() {
     repeat_each_row(|group, line| {
         group.ok("b", line);
         redirect(group, "b", &dead_address());
         let repeated = group.run("b", line);
-        // A stop can't tell whether it has been lifted since.
-        repeated.exits(if line.starts_with("stop") { 3 } else { 0 });
+        if line.starts_with("stop") {
+            repeated.exits(3);
+        } else {
+            assert_cannot_tell(&repeated);
+        }
         assert_eq!(outbox(group), [], "{line}");
     });
 }
@@ -313,17 +324,69 @@ fn only_the_latest_statement_is_an_earlier_attempt() {
 }
 
 #[test]
-fn without_the_host_a_repeat_warns_that_the_decision_may_have_been_undone() {
+fn a_replica_that_may_have_missed_a_lift_reports_no_freeze_as_in_force() {
     let group = group();
     group.decide("emergency-freeze urn:m:x", &["a", "b"]);
+    let token = group.json("b", "token create signer --scope sign --scope read")["secret"].take();
+    group.decide("lift-freeze urn:m:x", &["a", "c"]);
+    let state = open(&group, "b").ledger().state().unwrap();
+    let freeze = state.proposals.iter().next_back().unwrap();
+    let draft = json!({"title": freeze.content.title, "action": freeze.content.action});
     group.stop("a");
-    let repeated = group.json("b", "propose emergency-freeze urn:m:x --title 'A title'");
-    assert_eq!(repeated["recorded"], false);
-    let cautions = repeated["plan"]["cautions"].as_array().unwrap();
-    assert!(
-        cautions.contains(&json!({"kind": "host-unreachable"})),
-        "{cautions:?}"
+
+    let line = "propose emergency-freeze urn:m:x --title 'A title' --json";
+    let error = assert_cannot_tell(&group.run("b", line));
+    assert!(error["hint"].as_str().unwrap().contains("althing block"));
+
+    group.serve_with("b", "--sign-as b");
+    let post = |path: &str, body: &Value| {
+        let request = Request::new(&format!("POST {path}")).bearer(token.as_str().unwrap());
+        request.json(&body.to_string()).send(&group.url("b"))
+    };
+    assert_eq!(
+        post("/v1/proposals", &draft).outcome(),
+        (503, "host.trouble".to_owned())
     );
+    let member = state.members.named("b").unwrap().0;
+    let intents = json!({"member": member, "intents": [{"propose": {"draft": draft}}]});
+    let plans = post("/plan", &intents).is(200).json();
+    assert_eq!(plans["plans"][0]["code"], "host.trouble", "{plans}");
+    assert_eq!(outbox(&group), []);
+
+    group.serve("a");
+    eventually(|| group.run("b", line).json()["recorded"] == true);
+}
+
+#[test]
+fn a_replica_that_may_have_missed_a_vote_does_not_take_a_name_for_the_old_one() {
+    let group = group();
+    let old = proposed_by_the_host(&group);
+    group.ok("b", "vote theirs approve");
+    group.ok("c", &format!("vote {old} approve"));
+    group.ok("a", "propose revoke-model theirs --title R --approve");
+
+    redirect(&group, "b", &dead_address());
+    assert_cannot_tell(&group.run("b", "vote theirs approve --json"));
+    redirect(&group, "b", &group.url("a"));
+    let voted = group.json("b", "vote theirs approve");
+    assert_eq!(voted["kind"], "revoke-model");
+    let screen = group.ok("b", "vote theirs approve").stdout;
+    assert!(screen.contains("\"R\""), "{screen}");
+}
+
+#[test]
+fn an_anchor_that_a_restarted_host_keeps_says_what_ends_the_wait() {
+    let group = group();
+    record(&group);
+    group.stop("a");
+    group.serve("a");
+    let kept = group.run("b", "records anchor --json");
+    assert_kept(&kept);
+    let hint = kept.json()["error"]["hint"].to_string();
+    assert!(hint.contains("after the next vote"), "{hint}");
+
+    proposed_by_the_host(&group);
+    group.ok("b", "records anchor");
 }
 
 #[test]

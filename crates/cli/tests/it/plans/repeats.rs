@@ -244,6 +244,17 @@ fn a_decision_is_proposed_again_only_once_it_has_been_undone() {
 }
 
 #[test]
+fn a_repeat_names_the_latest_identical_decision() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    place.pass("emergency-freeze triage");
+    place.pass("lift-freeze triage");
+    place.pass("emergency-freeze triage");
+    let latest = place.pass("lift-freeze triage");
+    assert_eq!(place.propose("lift-freeze triage"), latest);
+}
+
+#[test]
 fn a_stop_is_proposed_again_if_that_would_stop_more() {
     let place = Place::founded();
     let opens_vote = |what: &str| {

@@ -34,9 +34,12 @@ impl Node {
         let mut copy = planner.clone();
         let mut plan = copy.plan(intent)?;
         self.check_planned_admissions(copy.signed(), &plan)?;
+        if is_recorded_repeat(&plan) {
+            Plans::of(self).check_repeat(plan.steps.first())?;
+        }
         *planner = copy;
 
-        if self.local().has(Fault::Unreachable) && depends_on_host(&plan) {
+        if self.local().has(Fault::Unreachable) && waits_for_host(&plan) {
             plan.cautions.push(Caution::HostUnreachable);
         }
         if self.is_dated_ahead() {
@@ -51,12 +54,16 @@ impl Node {
     }
 }
 
-/// Whether a plan takes effect only at the host, or relies on a decision that the host may have undone.
-fn depends_on_host(plan: &Plan) -> bool {
+/// Whether a plan has nothing to sign or send, because the ledger has it all. A stop reports its own doubts.
+fn is_recorded_repeat(plan: &Plan) -> bool {
+    let signs_nothing = plan.steps.iter().all(|step| step.draft.is_none());
+    signs_nothing && plan.kept.is_empty() && !plan.intent.is_stop()
+}
+
+/// Whether a plan takes effect only at the host.
+fn waits_for_host(plan: &Plan) -> bool {
     let waits = |step: &PlanStep| step.draft.is_some() && !step.action.is_stop();
-    let has_passed = |caution: &Caution| matches!(caution, Caution::AlreadyPassed(_));
-    !plan.intent.is_for_file
-        && (plan.steps.iter().any(waits) || plan.cautions.iter().any(has_passed))
+    !plan.intent.is_for_file && plan.steps.iter().any(waits)
 }
 
 impl Plans<'_> {

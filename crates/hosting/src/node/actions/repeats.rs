@@ -3,10 +3,13 @@
 //! The planner applies this rule to proposals, ballots and withdrawals. Key rotations and anchors have no plan.
 
 use super::Plans;
+use crate::error::CopyError;
 use crate::node::NodeError;
+use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{keys_rotated_to, proposal_of};
 use crate::store::queue;
+use althing::plan::PlanStep;
 use althing::rules::statements::id_of;
 use althing::{Command, ProposalId, PublicKey};
 
@@ -20,6 +23,36 @@ pub enum EarlierAttempt {
 }
 
 impl Plans<'_> {
+    /// Call this before reporting that the ledger already has what a member asks for. `step` is the repeated step, if
+    /// there is a plan.
+    ///
+    /// # Errors
+    /// `host.trouble` unless this installation has caught up. An entry that it lacks may have undone the earlier
+    /// statement, or opened the vote that the member means.
+    pub fn check_repeat(self, step: Option<&PlanStep>) -> Result<(), NodeError> {
+        if self.node.has_caught_up(&self.node.authorizer()?) {
+            return Ok(());
+        }
+
+        let earlier = match step.and_then(|step| step.vote.as_ref()) {
+            Some(vote) => format!(
+                "this was done earlier, in vote {} (\"{}\")",
+                vote.proposal.short(),
+                vote.title
+            ),
+            None => "this was done earlier".to_owned(),
+        };
+        let detail = format!(
+            "{earlier}, but this machine can't sync to see what has happened since, so nothing was signed"
+        );
+        let hint = if step.is_some_and(|step| step.action.is_stop()) {
+            "to stop it now, run `althing block NAME` where it is served, and `althing stop NAME --reason TEXT` here"
+        } else {
+            "try again once `althing status` says that this machine is up to date"
+        };
+        Err(CopyError::coded(codes::HOST_TROUBLE, detail, hint).into())
+    }
+
     /// The statements that the ledger lacks and can still record, as far as the reader may see them.
     pub(in crate::node) fn kept_statements(self) -> Result<Vec<Command>, NodeError> {
         let view = self.node.latest_view()?;
@@ -50,7 +83,11 @@ impl Plans<'_> {
 
         let old_keys = keys_rotated_to(new, &view.state);
         let is_recorded = !old_keys.is_empty() && (signer == new || old_keys.contains(signer));
-        Ok(is_recorded.then_some(EarlierAttempt::Recorded))
+        if !is_recorded {
+            return Ok(None);
+        }
+        self.check_repeat(None)?;
+        Ok(Some(EarlierAttempt::Recorded))
     }
 
     /// Sends those of `proposals` again that are kept for the host, with their ballots. This is for requests that are

@@ -47,7 +47,7 @@ impl Node {
     }
 
     /// Returns whether this installation has all entries of its host, database or cluster.
-    fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
+    pub(super) fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
         if self.is_host() {
             return self.ledger.database_outage().is_none();
         }

@@ -106,10 +106,6 @@ impl WordedPlan {
             }
             Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
             Caution::BareDigest(digest) => model_files::bare_digest(names, *digest),
-            Caution::HostUnreachable if self.plan.steps.iter().all(|step| step.draft.is_none()) => {
-                "The host is not answering, so the group may have undone that decision since."
-                    .to_owned()
-            }
             Caution::HostUnreachable => {
                 "The host is not answering. This takes effect only once the host has it.".to_owned()
             }
