@@ -95,7 +95,7 @@ pub mod internal {
     pub use crate::protocol::stops::open_stop;
     pub use crate::store::confirmations::Holdings;
     pub use crate::store::installation::restored::{
-        Restoration, discard_history, mark_moved, mark_restored,
+        Restoration, check_can_cancel_move, discard_history, mark_moved, mark_restored,
     };
     pub use crate::store::installation::roster::ReplicaId;
     pub use crate::store::leases::{RENEWAL, leases_of_token, note_revoked_token};

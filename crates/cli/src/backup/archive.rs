@@ -168,6 +168,8 @@ pub struct Verified {
     pub header: Header,
     /// The hash of [`SUMS`], which covers the header and every file.
     pub digest: Digest,
+    /// The number of lines in the ledger's segments.
+    pub entries: u64,
 }
 
 /// Reads a whole archive and checks every hash. With `target`, the archive is also unpacked into that empty directory.
@@ -181,6 +183,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Verified, CliErro
     let mut header = None;
     let mut sums = String::new();
     let mut digest = None;
+    let mut entries = 0;
 
     for entry in archive.entries().map_err(damaged)? {
         let entry = entry.map_err(damaged)?;
@@ -215,6 +218,9 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Verified, CliErro
         }
 
         io::copy(&mut content, &mut io::sink()).map_err(damaged)?;
+        if is_ledger_segment(&name) {
+            entries += content.lines;
+        }
         if kind.is_file() {
             sums += &content.sum_line(&name);
         }
@@ -224,7 +230,11 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Verified, CliErro
     // The gzip checksum, which also covers names and modes, comes last.
     io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
     match (header, digest) {
-        (Some(header), Some(digest)) => Ok(Verified { header, digest }),
+        (Some(header), Some(digest)) => Ok(Verified {
+            header,
+            digest,
+            entries,
+        }),
         _ => Err(damaged("it ends early")),
     }
 }
@@ -253,6 +263,11 @@ pub fn peek(mut input: impl Read) -> Result<(LedgerId, impl Read), CliError> {
 /// must preserve that time.
 pub fn is_open_lease(name: &str) -> bool {
     name.ends_with(".open") && Path::new(name).starts_with(LEASES.path(Path::new(LEDGER)))
+}
+
+fn is_ledger_segment(name: &str) -> bool {
+    let segments = Path::new(LEDGER).join("ledger");
+    name.ends_with(".jsonl") && Path::new(name).parent() == Some(&segments)
 }
 
 fn set_modified(path: &Path, seconds: u64) -> Result<(), CliError> {
@@ -325,11 +340,12 @@ fn damaged(problem: impl std::fmt::Display) -> CliError {
         .hint("nothing was changed; use another copy, or an earlier backup")
 }
 
-/// A reader that hashes and counts the bytes passing through it.
+/// A reader that hashes and counts the bytes and lines passing through it.
 struct Hashed<R> {
     inner: R,
     hash: Sha256,
     length: u64,
+    lines: u64,
 }
 
 impl<R> Hashed<R> {
@@ -338,6 +354,7 @@ impl<R> Hashed<R> {
             inner,
             hash: Sha256::new(),
             length: 0,
+            lines: 0,
         }
     }
 
@@ -352,6 +369,9 @@ impl<R: Read> Read for Hashed<R> {
         let length = self.inner.read(buffer)?;
         self.hash.update(&buffer[..length]);
         self.length += length as u64;
+        for byte in &buffer[..length] {
+            self.lines += u64::from(*byte == b'\n');
+        }
         Ok(length)
     }
 }

@@ -11,7 +11,7 @@ use crate::filling::{check_finished, fill_database};
 use crate::session::CliSession;
 use crate::upstream::{first_line, local_data};
 use althing::authorization::{Fault, Installation, Role};
-use althing::storage::closing::is_closed;
+use althing::storage::closing::{ClosingStatements, is_closed};
 use althing::storage::filling::FillError;
 use althing::storage::{LedgerFiles, LedgerReader, Upstream, UpstreamError, files};
 use althing::{Head, LedgerId};
@@ -71,6 +71,25 @@ pub fn close(database: &dyn Upstream, session: &CliSession) -> Result<(), CliErr
     };
     Installation::at(dir).clear(Fault::Moved);
     Err(CliError::from(error).hint(hint))
+}
+
+/// Fails unless the database is open, because an installation can't go on from a closed one.
+pub fn check_reopened(database: &dyn Upstream) -> Result<(), CliError> {
+    let Err(error) = database.check() else {
+        return Ok(());
+    };
+    match database.closing_statements() {
+        Some(ClosingStatements { reopen, .. }) if is_closed(&error) => {
+            let hint = format!(
+                "nothing was changed; if no copy from the final backup was ever started, run `{reopen}` in the \
+                 database, and repeat the command"
+            );
+            Err(CliError::from(error)
+                .hint(hint)
+                .detail("reopen_database", reopen))
+        }
+        _ => Err(error.into()),
+    }
 }
 
 /// Adds the advice for a final backup that has failed after its database may have been closed.

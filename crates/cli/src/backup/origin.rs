@@ -15,7 +15,7 @@ use crate::output::CommandReport;
 use crate::session::CliSession;
 use althing::authorization::{Fault, Installation};
 use althing::side_files::RESTORED_FROM;
-use althing::storage::files;
+use althing::storage::{LedgerReader, files};
 use althing::{Digest, LedgerId, Timestamp};
 use althing_views::layout::{self, Text, escaped};
 
@@ -73,13 +73,15 @@ pub fn recognize(
     options: RestoreOptions,
     session: &CliSession,
 ) -> Result<RepeatedRestore, CliError> {
+    let archive = archive::read(BufReader::new(input), None)?;
+    let refuse = |refusal| longer_copy(dir, archive.entries).unwrap_or(refusal);
     // A damaged note proves as little as a missing one, and the way out is the same.
     let Ok(Some(origin)) = RESTORED_FROM.load::<Origin>(dir) else {
-        return Err(unknown_copy(dir, session));
+        return Err(refuse(unknown_copy(dir, session)));
     };
 
     let at = layout::time(origin.restored_at);
-    let difference = if archive::read(BufReader::new(input), None)?.digest != origin.archive {
+    let difference = if archive.digest != origin.archive {
         format!("which was restored from another archive on {at}")
     } else if options != origin.options {
         format!("which was restored from this archive on {at}, but with other options")
@@ -96,7 +98,27 @@ pub fn recognize(
             restored_at: origin.restored_at,
         });
     };
-    Err(another_copy(dir, &difference, session))
+    Err(refuse(another_copy(dir, &difference, session)))
+}
+
+/// The refusal for a copy that has more entries than the archive, if the one in `dir` does.
+fn longer_copy(dir: &Path, archive_entries: u64) -> Option<CliError> {
+    // A copy that can't be read is what a restore is meant to replace.
+    let entries = LedgerReader::open(dir).ok()?.tip()?.head.seq;
+    if entries <= archive_entries {
+        return None;
+    }
+
+    let difference =
+        format!("which has {entries} entries, while the archive has only {archive_entries}");
+    let hint = "that copy may be the one in use, and replacing it would lose its later decisions, such as revocations; \
+                only if you are sure, stop the server, move that directory aside, and repeat the command";
+    let refusal = not_empty(dir, &difference).hint(hint);
+    Some(
+        refusal
+            .detail("entries", entries)
+            .detail("archive_entries", archive_entries),
+    )
 }
 
 /// The refusal for a copy of the ledger that no restore has left a note in.
@@ -105,8 +127,6 @@ pub(super) fn unknown_copy(dir: &Path, session: &CliSession) -> CliError {
 }
 
 fn another_copy(dir: &Path, difference: &str, session: &CliSession) -> CliError {
-    let dir = escaped(&files::resolve(dir).display().to_string());
-    let message = format!("{dir} holds another copy of this ledger, {difference}");
     let hint = match session.upstream() {
         Some(_) => {
             "to use this archive instead, stop the server, move that directory aside, and repeat the command"
@@ -115,5 +135,11 @@ fn another_copy(dir: &Path, difference: &str, session: &CliSession) -> CliError 
             "to use this archive instead, stop the server and move that directory aside, or name another with --ledger"
         }
     };
-    CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(hint)
+    not_empty(dir, difference).hint(hint)
+}
+
+fn not_empty(dir: &Path, difference: &str) -> CliError {
+    let dir = escaped(&files::resolve(dir).display().to_string());
+    let message = format!("{dir} holds another copy of this ledger, {difference}");
+    CliError::new(ExitReason::Failure, "restore.not-empty", message)
 }

@@ -24,8 +24,8 @@ use althing::side_files::RESTORED_FROM;
 use althing::storage::{FileStore, LedgerFiles};
 use althing::{Digest, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{
-    Original, Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
-    note_move_to_database, set_original,
+    Original, Restoration, SyncOptions, check_can_cancel_move, discard_history, link_node_keys,
+    mark_restored, note_move_to_database, set_original,
 };
 use althing_views::layout::{self, escaped, fields};
 
@@ -48,6 +48,7 @@ const RETIRE_QUESTION: &str =
   althing restore final.tar.gz --moved
   althing restore final.tar.gz --moved --ledger postgres://althing@db/governance
   althing restore --in-place
+  althing restore --in-place --moved    (cancel a move)
 
 The ledger directory must be empty, and nothing is changed unless the whole archive verifies.
 Repeating a restore that has finished changes nothing.
@@ -115,6 +116,8 @@ struct RestoreReport {
     has_discarded: bool,
     #[serde(skip)]
     has_left_database: bool,
+    #[serde(skip)]
+    has_cancelled_move: bool,
 }
 
 impl CommandReport for RestoreReport {
@@ -146,6 +149,14 @@ impl CommandReport for RestoreReport {
                 "The backup lacks later entries: {}.",
                 escaped(missing)
             ));
+        }
+        if self.has_cancelled_move {
+            text.line("This installation is enabled again, so start `althing serve`.");
+            text.line(
+                "Remove any directory or database that was restored from the final backup. It must never be started, \
+                 because it would allow what the group revokes from now on.",
+            );
+            return text.to_string();
         }
         if self.original == Original::Moved {
             text.line("Start `althing serve`. It takes the place of the disabled installation, and waits for nobody.");
@@ -198,6 +209,7 @@ impl RestoreReport {
             is_final: false,
             has_discarded: false,
             has_left_database: false,
+            has_cancelled_move: false,
         })
     }
 
@@ -351,7 +363,8 @@ fn install_archive(
     others.extend(session.memory().dir());
     let staging = Staging::begin(&target, &others)?;
 
-    let Verified { header, digest } = archive::read(BufReader::new(input), Some(staging.dir()))?;
+    let Verified { header, digest, .. } =
+        archive::read(BufReader::new(input), Some(staging.dir()))?;
     let dir = staging.ledger();
     // An older release also backs up the note of the restore that its directory came from.
     RESTORED_FROM
@@ -405,12 +418,20 @@ fn restore_in_place(args: &RestoreArgs, session: &CliSession) -> Result<RestoreR
     let dir = session.ledger_dir();
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
     let pinned = missing_head(dir, &view, session)?;
+    if args.moved {
+        check_can_cancel_move(dir, &view, session.keys(), pinned.as_ref())?;
+        if let Some(database) = session.source_database() {
+            database::check_reopened(database)?;
+        }
+    }
+
     let mut report = if args.in_place {
         verify_records(dir, &view.state, session)?;
         note_restore(dir, &view, None, pinned, args, session)?
     } else {
         RestoreReport::of(dir, &view, session)?
     };
+    report.has_cancelled_move = args.moved;
 
     if args.discard_history {
         give_up_history(&view, &mut report, session)?;

@@ -399,9 +399,13 @@ class Closing(MoveTest):
         a = self.a
         report = a.run("backup out.tar.gz --final")
         self.assertEqual(a.check("triage"), UNAVAILABLE)
+        refusal = a.run("restore --in-place --moved", code=UNAVAILABLE)
+        self.assertEqual(refusal["reopen_database"], report["reopen_database"])
         self.sql(report["reopen_database"])
         self.assertEqual(a.check("triage"), UNAVAILABLE)
         a.run("restore --in-place --moved")
+        repeat = a.run("restore --in-place --moved", code=UNAVAILABLE)["error"]
+        self.assertEqual(repeat["code"], "restore.not-final")
         self.assertEqual(a.check("triage"), ALLOWED)
         a.serve()
         propose([a, self.b], "revoke-model triage")

@@ -14,7 +14,7 @@ use super::{
     KEYS, await_check, contents, decide, lasting_address, propose, recent_group, replica_of,
     run_now, token,
 };
-use crate::harness::{LEDGER, Place, TRIAGE, copy_dir, ran};
+use crate::harness::{LEDGER, Place, Says as _, TRIAGE, copy_dir, ran};
 use crate::server::Server;
 use crate::support::waiting::wait_until;
 
@@ -549,6 +549,61 @@ fn a_restore_recognizes_only_its_own_archive_and_options() {
     json(&place, &second);
     json(&place, "backup third.tar.gz --final --ledger new");
     assert_eq!(error_code(&place, &second), "restore.not-empty");
+}
+
+#[test]
+fn a_refusal_says_that_the_place_has_more_entries_than_the_archive() {
+    let place = recent_group();
+    record(&place, "anna");
+    let old = json(&place, "backup old.tar.gz");
+    json(&place, "restore old.tar.gz --ledger old");
+    decide(&place, "authorize-model triage");
+    let new = json(&place, "backup new.tar.gz");
+    json(&place, "restore new.tar.gz --ledger new");
+    let refusal = |arguments: &str| {
+        let printed = run_now(&place, &format!("restore {arguments} --json")).json();
+        assert_eq!(printed["error"]["code"], "restore.not-empty");
+        printed
+    };
+
+    for arguments in ["old.tar.gz", "old.tar.gz --ledger new"] {
+        let printed = refusal(arguments);
+        assert_eq!(printed["entries"], new["entries"], "{printed}");
+        assert_eq!(printed["archive_entries"], old["entries"], "{printed}");
+    }
+    for arguments in ["new.tar.gz", "new.tar.gz --ledger old"] {
+        assert!(refusal(arguments)["entries"].is_null());
+    }
+}
+
+#[test]
+fn cancelling_a_move_never_restores_a_snapshot() {
+    let place = recent_group();
+    record(&place, "anna");
+    let cancel = "restore --in-place --moved";
+    let refusal = || {
+        let before = contents(place.dir.path());
+        let error = run_now(&place, &format!("{cancel} --json")).exits(1).json()["error"].take();
+        assert_eq!(error["code"], "restore.not-final");
+        assert!(contents(place.dir.path()) == before);
+        error["message"].to_string()
+    };
+
+    json(&place, "backup first.tar.gz --final");
+    let screen = run_now(&place, cancel).exits(0).stdout;
+    assert!(screen.says("must never be started"), "{screen}");
+    assert!(refusal().contains("no move to cancel"));
+
+    // This time the new installation is used.
+    json(&place, "backup second.tar.gz --final");
+    json(&place, "restore second.tar.gz --moved --ledger new");
+    json(
+        &place,
+        "propose authorize-model triage --title T --as ada --ledger new",
+    );
+    assert!(refusal().contains("stays disabled"));
+    // The way out that the hint gives.
+    assert!(json(&place, "restore --in-place")["missing"].is_string());
 }
 
 #[test]

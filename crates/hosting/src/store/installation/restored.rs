@@ -26,6 +26,8 @@ use althing::side_files::{CONFIRMING_LOCK, RESTORED};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{KeyStore, LedgerError, NodeId, State, Timestamp};
 
+const NOT_FINAL: &str = "restore.not-final";
+
 /// A wait that has not ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Wait {
@@ -187,12 +189,37 @@ pub fn mark_restored(
     if is_move && !local.has(Fault::Moved) {
         let detail = "this is not a final backup, so its installation may have gone on since";
         let hint = "make one with `althing backup --final`, or restore without --moved";
-        return Err(CopyError::coded("restore.not-final", detail, hint));
+        return Err(CopyError::coded(NOT_FINAL, detail, hint));
     }
     let restoration = begin_wait(dir, view, keys, pinned, is_move, now)?;
     // Clear this last, so that a crash never leaves the installation enabled without its wait.
     local.clear(Fault::Moved);
     Ok(restoration)
+}
+
+/// Checks that the installation in `dir` is disabled, and could go on without a wait. `pinned` is as for
+/// [`mark_restored`].
+pub fn check_can_cancel_move(
+    dir: &Path,
+    view: &LedgerView,
+    keys: &KeyStore,
+    pinned: Option<&PinnedHead>,
+) -> Result<(), CopyError> {
+    if !Installation::at(dir).has(Fault::Moved) {
+        let detail = "this installation is not disabled, so there is no move to cancel and nothing was changed";
+        let hint =
+            "if you have not cancelled the move yet, run this where the final backup was made";
+        return Err(CopyError::coded(NOT_FINAL, detail, hint));
+    }
+
+    let has_gone_on = pinned.is_some() || guards::signed_beyond(keys, view).is_some();
+    if has_gone_on || is_waiting(dir) {
+        let detail = "this installation may lack later entries, so it stays disabled";
+        let hint = "use the installation that was restored from the final backup; if there is none any more, run \
+                    `althing restore --in-place` without --moved, which waits for the missing entries";
+        return Err(CopyError::coded(NOT_FINAL, detail, hint));
+    }
+    Ok(())
 }
 
 fn begin_wait(
