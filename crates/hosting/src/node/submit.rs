@@ -298,25 +298,25 @@ impl Node {
 
     /// Keeps `commands` for later delivery if they are all pending stops. Returns the error to report for `failure`.
     fn keep_stops(&self, commands: &[Command], failure: NodeError) -> Result<NodeError, NodeError> {
-        if self.keep_if_pending(commands)? {
-            return Ok(failure.kept());
+        if !self.are_pending(commands)? {
+            return Ok(failure);
         }
-        Ok(failure)
+        self.add_to_outbox(commands)?;
+        Ok(failure.kept())
     }
 
-    /// Puts `commands` into the outbox if they are all pending stops. Returns whether they are.
-    fn keep_if_pending(&self, commands: &[Command]) -> Result<bool, NodeError> {
+    /// Returns whether `commands` are all among the pending stops that the ledger would take.
+    fn are_pending(&self, commands: &[Command]) -> Result<bool, NodeError> {
         let view = self.latest_view()?;
         let facts = Facts::new(&view.state, self.now());
         let pending = queue::load(self.dir()).recordable_stops(facts);
-        let is_pending = |command| pending.contains(command);
-        if commands.is_empty() || !commands.iter().all(is_pending) {
-            return Ok(false);
-        }
-        queue::change(self.dir(), |queue| {
-            queue.accept(commands, view.state.term, facts.now)
-        })?;
-        Ok(true)
+        Ok(!commands.is_empty() && commands.iter().all(|command| pending.contains(command)))
+    }
+
+    pub(super) fn add_to_outbox(&self, commands: &[Command]) -> Result<(), NodeError> {
+        let term = self.latest_view()?.state.term;
+        queue::change(self.dir(), |queue| queue.accept(commands, term, self.now()))?;
+        Ok(())
     }
 
     /// Returns whether this process gives a stop to every server before it asks the host to record it.
@@ -324,17 +324,16 @@ impl Node {
         self.server.is_none() && !self.is_cache && self.forwarding_url().is_some()
     }
 
-    /// Stores a stop's statements, so that they count here and can be [sent](Self::send_stops). Returns false if they
+    /// Adds a stop's statements to the pending stops, so that they count here and can be [sent](Self::send_stops). Returns false if they
     /// have to be [submitted](Self::submit) instead.
-    pub(super) fn keep_for_sending(&self, commands: &[Command]) -> Result<bool, NodeError> {
+    pub(super) fn pool_for_sending(&self, commands: &[Command]) -> Result<bool, NodeError> {
         if !self.sends_stops_first() || self.admission(commands)? != Admission::Forward {
             return Ok(false);
         }
         self.check_given_time()?;
         self.guard(commands)?;
         self.pool(commands, &[]);
-        // Submitting meets a failure to store them again, and reports it.
-        Ok(self.keep_if_pending(commands).unwrap_or(false))
+        self.are_pending(commands)
     }
 
     /// Clocks are never quite the same, so a statement from the near future waits for its date.

@@ -197,7 +197,7 @@ impl Node {
         }
 
         let is_urgent = Route::of(plan) == Route::Urgent;
-        if is_urgent && self.keep_for_sending(&signed.commands)? {
+        if is_urgent && self.pool_for_sending(&signed.commands)? {
             committed.statements.extend(signed.commands);
             return Ok(());
         }
@@ -243,15 +243,15 @@ impl Node {
     ) -> AlsoSigned {
         let submitted = self.sign_step(key, plan, step).and_then(|signed| {
             signed.commands.iter().try_for_each(log)?;
-            let is_kept = route == Route::Urgent && self.keep_for_sending(&signed.commands)?;
-            if !is_kept
+            let is_pooled = route == Route::Urgent && self.pool_for_sending(&signed.commands)?;
+            if !is_pooled
                 && let Err(error) = self.submit(&signed.commands)
                 && !error.is_kept()
             {
                 return Err(error);
             }
             if route == Route::Urgent {
-                self.send_votes(&[signed.vote], plan.member)?;
+                self.send_votes(&[signed.vote], plan.member, &signed.commands)?;
             }
             Ok(id_of(&signed.vote))
         });

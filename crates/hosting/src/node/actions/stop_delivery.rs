@@ -80,17 +80,30 @@ impl Node {
         committed: &mut Committed,
     ) -> Result<(), NodeError> {
         self.record_directly(votes, committed)?;
-        self.send_votes(votes, member)
+        self.send_votes(votes, member, &committed.statements)
     }
 
-    /// Sends the statements on `votes`, unless submitting them has done that.
-    pub(super) fn send_votes(&self, votes: &[Digest], member: NodeId) -> Result<(), NodeError> {
+    /// Sends the statements on `votes`, unless submitting them has done that. `new` are those that have just been signed.
+    pub(super) fn send_votes(
+        &self,
+        votes: &[Digest],
+        member: NodeId,
+        new: &[Command],
+    ) -> Result<(), NodeError> {
         let stops = self.unrecorded_votes(votes, member)?;
         // A server sends in the background, so that no request waits for a peer.
         if self.server.is_some() && !self.is_only_in_memory(&stops) {
             return Ok(());
         }
-        if self.sends_stops_first() || !self.is_at_a_server(&stops) {
+        if self.sends_stops_first() {
+            let mut own = new.to_vec();
+            own.retain(|it| stops.iter().any(|stop| stop.statements.contains(it)));
+            // No ballot waits for this write. If it fails, a sync still sends them from the pending stops.
+            let keep = || drop(self.add_to_outbox(&own));
+            self.settings
+                .executor
+                .join(|| self.send_stops(&stops), keep);
+        } else if !self.is_at_a_server(&stops) {
             self.send_stops(&stops);
         }
         Ok(())
