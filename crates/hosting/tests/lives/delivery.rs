@@ -3,8 +3,8 @@
 use std::sync::atomic::Ordering::SeqCst;
 
 use althing::ProposalStatus;
-use althing::testing::actions::revoke;
-use althing_hosting::internal::{Replication, SyncOptions};
+use althing::testing::actions::{authorize, revoke};
+use althing_hosting::internal::{Original, Replication, SyncOptions};
 use althing_hosting::{Node, NodeError, StopOutcome, StopRequest};
 
 use crate::network::{Omission, Usage};
@@ -90,6 +90,7 @@ fn a_peer_that_answers_without_listing_the_ballot_has_not_acknowledged_it() {
 fn a_host_that_accepts_the_ballot_without_recording_it_has_not_acknowledged_it() {
     let world = group(Usage::CommandLine);
     stop(&world, FIRST);
+    world.lacks_exchange.store(true, SeqCst);
     world.set_omission(HOST, Some(Omission::BallotsOnStops));
 
     assert_result(&stop(&world, DECIDING), true, false);
@@ -138,9 +139,27 @@ fn a_host_without_the_exchange_gets_the_statements_one_by_one() {
     stop(&world, FIRST);
     world.lacks_exchange.store(true, SeqCst);
 
-    assert_result(&stop(&world, DECIDING), true, true);
+    // The second reply is lost, so only the first can show that the host has the ballot.
+    let outcome = stop_with(&world, DECIDING, || world.lost_reply.store(2, SeqCst));
+    assert_result(&outcome, true, true);
     assert_eq!(
         statuses(&world, HOST, &revoke("x")),
         [ProposalStatus::Passed]
     );
+}
+
+#[test]
+fn a_restored_host_does_not_vouch_for_an_earlier_stop_until_it_has_caught_up() {
+    let world = group(Usage::Announced);
+    stop(&world, FIRST);
+    stop(&world, HOST);
+    world.settle();
+    world.back_up(HOST);
+    world.pass_at(HOST, &[HOST, FIRST], authorize("x"));
+    world.settle();
+    world.stop(FIRST);
+    world.restore_files(HOST, true);
+    world.start_restored(HOST, Original::Gone);
+
+    assert!(!stop(&world, HOST).is_stopped());
 }

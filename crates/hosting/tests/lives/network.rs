@@ -167,7 +167,7 @@ impl Faults for Tampering {
 
     /// A host that omits stops takes no part in the exchange either.
     fn relays(wire: &Wire<Self>) -> bool {
-        wire.network.omission(wire.to).is_none() && !wire.network.lacks_exchange.load(SeqCst)
+        wire.network.omission(wire.to).is_none()
     }
 
     fn shown_checkpoint(wire: &Wire<Self>, checkpoint: Checkpoint) -> Checkpoint {
@@ -186,6 +186,14 @@ impl Faults for Tampering {
     ) -> Result<SyncMessage, HostError> {
         if let Some(requests) = &mut *self.wiretap.lock().unwrap() {
             requests.push(serde_json::to_string(request).unwrap());
+        }
+        if self.lacks_exchange.load(SeqCst) {
+            return Err(HostError::Refused {
+                url: String::new(),
+                code: "request.unknown-path".to_owned(),
+                detail: "no such route".to_owned(),
+                hint: None,
+            });
         }
         if self.repeats_reply.load(SeqCst) {
             return Ok(self.last_reply.lock().unwrap().clone().unwrap());

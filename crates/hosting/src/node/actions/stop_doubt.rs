@@ -3,7 +3,7 @@
 use crate::lock;
 use crate::node::Node;
 use crate::protocol::stops::{StopProgress, StopState};
-use althing::authorization::Authorizer;
+use althing::authorization::{Authorizer, Fault};
 use althing::{NodeId, Timestamp};
 
 /// Why a stop that denies here may no longer hold for the group.
@@ -49,7 +49,9 @@ impl Node {
     /// Returns whether this installation has all entries of its host, database or cluster.
     pub(super) fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
         if self.is_host() {
-            return self.ledger.database_outage().is_none();
+            let faults = [Fault::Restored, Fault::HostBehind, Fault::Moved];
+            let may_lack_entries = faults.into_iter().any(|fault| self.local().has(fault));
+            return !may_lack_entries && self.ledger.database_outage().is_none();
         }
         if authorizer.health().problem().is_none() {
             return true;
