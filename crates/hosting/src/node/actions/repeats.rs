@@ -36,17 +36,17 @@ impl Plans<'_> {
 
         let earlier = match step.and_then(|step| step.vote.as_ref()) {
             Some(vote) => format!(
-                "this was done earlier, in vote {} (\"{}\")",
+                "this repeats vote {} (\"{}\")",
                 vote.proposal.short(),
                 vote.title
             ),
-            None => "this was done earlier".to_owned(),
+            None => "this repeats an earlier statement".to_owned(),
         };
         let detail = format!(
             "{earlier}, but this machine can't sync to see what has happened since, so nothing was signed"
         );
         let hint = if step.is_some_and(|step| step.action.is_stop()) {
-            "to stop it now, run `althing block NAME` where it is served, and `althing stop NAME --reason TEXT` here"
+            "to stop it now, run `althing block NAME` where it is served. To ask the group again, propose it with another title"
         } else {
             "try again once `althing status` says that this machine is up to date"
         };
