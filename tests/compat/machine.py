@@ -37,10 +37,10 @@ def clock_at(moment):
 
 
 @contextmanager
-def holding(lock: Path):
+def holding(lock: Path, mode: int = fcntl.LOCK_EX):
     """Holds a lock, as if the process that wrote its file were still running."""
     with lock.open() as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
+        fcntl.flock(file, mode)
         yield
 
 

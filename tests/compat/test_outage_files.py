@@ -1,5 +1,6 @@
 """Work that a release knew to be down, or about to fail, is still reported."""
 
+import fcntl
 import shutil
 from pathlib import Path
 
@@ -61,5 +62,6 @@ def test_a_wrapper_that_lost_its_token_is_down(restored):
 
 def test_an_expired_certificate_is_reported_while_its_server_runs(restored):
     host = restored("uncertified")
-    with holding(host.home / tour.LEDGER / "server.lock"):
+    # The servers of every release share this lock. An exclusive holder is only looking for one.
+    with holding(host.home / tour.LEDGER / "server.lock", fcntl.LOCK_SH):
         assert "expiring_certificate" in attention(host)
