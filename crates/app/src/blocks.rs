@@ -121,7 +121,7 @@ pub fn subject_named(dir: &Path, name: &SubjectName) -> Result<Option<Subject>, 
 /// Returns the blocks in force. Other members don't get to see who set a block or why.
 pub fn visible(authorizer: &Authorizer, access: Access) -> Vec<Block> {
     let mut blocks = authorizer.blocks().to_vec();
-    if access == Access::Foreign {
+    if access != Access::Own {
         for block in &mut blocks {
             block.by.clear();
             block.reason.clear();

@@ -31,6 +31,8 @@ pub mod webhook;
 pub enum Access {
     /// A user of this installation, who also sees its records, its unsent statements and the reasons for its blocks.
     Own,
-    /// Another member of the group.
+    /// A member who is logged in to the pages. Every member is mailed about outages, so the pages show those too.
+    Member,
+    /// Anyone else, such as another member's machine.
     Foreign,
 }

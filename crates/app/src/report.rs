@@ -28,7 +28,7 @@ pub fn assemble<'a>(
             integrity.add_gaps(dir, state_directory, period.first);
             Some(integrity)
         }
-        Access::Foreign => None,
+        Access::Member | Access::Foreign => None,
     };
     let uses = match &integrity {
         Some(records) if records.failure.is_none() => {

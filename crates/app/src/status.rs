@@ -13,6 +13,7 @@ mod overdue;
 mod pending;
 mod sentences;
 mod spare;
+mod stopped;
 mod subject;
 mod token;
 mod work;
@@ -47,7 +48,6 @@ use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::completeness::{ANCHOR_DUE, RecordGap};
 use althing_views::wording::vocabulary::Vocabulary;
 
-pub use activity::context_of;
 pub use agenda::{Agenda, AgendaItem};
 pub use alerts::Alert;
 pub use document::{RefusalView, StatusDocument};
@@ -55,6 +55,7 @@ pub use interruption::{Cause, Interruption, new_token};
 pub use overdue::{OverdueStop, has_ended};
 pub use pending::PendingStop;
 pub use sentences::{advice_on, cause_of_wait};
+pub use stopped::Stopped;
 pub use subject::SubjectStatus;
 pub use token::{Credentials, ExpiringToken, certificate_warning};
 pub(crate) use work::LocalWork;
@@ -93,7 +94,7 @@ pub struct Status<'a> {
     pub own: OwnFacts<'a>,
 }
 
-/// What only the installation's own users may know. It is empty for any other reader.
+/// What only the installation's own users may know. Other readers get at most the outages.
 #[derive(Default)]
 pub struct OwnFacts<'a> {
     records: Option<&'a UseCounts>,
@@ -163,9 +164,12 @@ impl<'a> Status<'a> {
                 notices.retain(|notice| !work::is_unwanted(notice, situation));
                 OwnFacts::of(situation, &inquiry, &confirmations)
             }
-            Access::Foreign => {
+            Access::Member | Access::Foreign => {
                 report.outbox.clear();
-                OwnFacts::default()
+                OwnFacts {
+                    outages: situation.outages(inquiry.access),
+                    ..OwnFacts::default()
+                }
             }
         };
 

@@ -65,7 +65,8 @@ pub fn plan_text(plan: &Plan, state: &State) -> String {
     state.now = state.now.max(plan.at);
 
     let names = wording::names::Names::of(&state).for_terminal();
-    terminal::plan(plan, &state, &names, terminal::Needs::Shown).plain()
+    let local = wording::warnings::Warnings::default();
+    terminal::plan(plan, &state, &names, terminal::Needs::Shown, local).plain()
 }
 
 /// A view with a versioned JSON format.

@@ -17,6 +17,7 @@ pub mod renewal_step;
 pub mod review;
 pub mod sections;
 pub mod standing;
+pub mod stopped_work;
 pub mod subjects;
 pub mod switch_off;
 pub mod system_uses;

@@ -2,38 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Interruption;
 use super::work::Source;
+use super::{Cause, Credentials, Interruption};
 use crate::Access;
 use crate::situation::Situation;
-use althing::{Context, GrantKind, Subject};
-use althing_hosting::internal::{EnforcementPoints, OpenLease, Usage};
+use althing::{GrantKind, Subject};
+use althing_hosting::internal::{EnforcementPoints, Lease, OpenLease, Seen, Sighting, Usage};
 use althing_views::model::inventory::System;
 use althing_views::model::subjects::system_kind;
+use althing_views::model::timeline::Timeline;
 use althing_views::model::versions::{Activity, Versions};
-
-/// The context in which a lease's work was checked.
-pub fn context_of(stated: &BTreeMap<String, String>) -> Context {
-    let mut context = Context::default();
-    for (key, value) in stated {
-        // An invalid pair can't have affected the decision, so it is left out.
-        let _ = context.set(&key.to_ascii_lowercase(), value);
-    }
-    context
-}
 
 impl<'a> Situation<'a> {
     /// A system's versions as they stand now, with their activity if the reader may know it.
     pub fn versions(&self, kind: GrantKind, subject: &Subject, access: Access) -> Versions<'a> {
         let mut versions = self.rows(kind, subject);
         if access == Access::Own {
-            self.add_activity(
-                &mut versions,
-                subject,
-                &self.open_leases(),
-                &self.outages(access),
-            );
+            self.add_activity(&mut versions, subject, &self.open_leases());
         }
+        add_outages(&mut versions, &self.outages(access));
         versions
     }
 
@@ -52,42 +39,39 @@ impl<'a> Situation<'a> {
         let mut all = Vec::new();
         for (kind, subject) in systems {
             let mut versions = self.rows(kind, subject);
-            self.add_activity(&mut versions, subject, &leases, &outages);
+            self.add_activity(&mut versions, subject, &leases);
+            add_outages(&mut versions, &outages);
             all.push(versions);
         }
         all
     }
 
-    /// Tells each row of the inventory whether it is down, and which of its approvals are in use.
+    /// Tells each row of the inventory whether it is down, and when its work here has stopped or is about to.
     pub fn mark_activity(&self, inventory: &mut [System<'_>], access: Access) {
-        if access != Access::Own {
-            return;
-        }
-        let all = self.active_versions();
-        let by_subject = BTreeMap::from_iter(all.iter().filter_map(|versions| {
-            let grant = versions.rows.first()?.grant;
-            Some((
-                (system_kind(grant.kind), grant.terms.subject.as_str()),
-                versions,
-            ))
-        }));
+        let outages = self.outages(access);
+        let endings = self.endings(access, None, &Credentials::default());
+        let use_of = |grant| Some(self.names.use_of_grant(grant)?.id);
 
-        for system in inventory {
-            if let Some(versions) = by_subject.get(&(system_kind(system.kind), system.id))
-                && let Some(own) = system
-                    .decision
-                    .and_then(|vote| self.names.use_of_grant(vote.id))
+        let mut down = BTreeSet::new();
+        let mut ends = BTreeMap::new();
+        for outage in &outages {
+            down.extend(use_of(outage.grant));
+        }
+        for work in outages.iter().chain(&endings) {
+            if let (Cause::Grant(ended), Some(own), false) =
+                (&work.cause, use_of(work.grant), work.may_start)
             {
-                for row in versions
-                    .rows
-                    .iter()
-                    .filter(|row| row.use_id == Some(own.id))
-                {
-                    system.is_down |= row.is_down();
-                    if row.is_in_use() || (row.is_down() && self.state.grants.stands(row.id)) {
-                        system.in_use.push(row.id);
-                    }
-                }
+                ends.entry(own).or_insert((ended.at, work.grant));
+            }
+        }
+
+        // Deriving the uses of every system would slow down a long inventory.
+        let affected =
+            BTreeSet::from_iter(outages.iter().chain(&endings).map(|it| it.subject.as_str()));
+        for system in inventory.iter_mut().filter(|it| affected.contains(it.id)) {
+            if let Some(own) = system.decision.and_then(|vote| use_of(vote.id)) {
+                system.is_down = down.contains(&own);
+                system.ends_here = ends.get(&own).copied();
             }
         }
     }
@@ -95,9 +79,29 @@ impl<'a> Situation<'a> {
     /// The work that is down although nobody has stopped it.
     pub fn outages(&self, access: Access) -> Vec<Interruption> {
         match access {
-            Access::Own => self.work().outages(self),
+            Access::Own | Access::Member => self.work().outages(self),
             Access::Foreign => Vec::new(),
         }
+    }
+
+    /// The agenda's work in use that will stop unless somebody acts, the first to stop first.
+    pub fn endings(
+        &self,
+        access: Access,
+        only: Option<&Subject>,
+        credentials: &Credentials,
+    ) -> Vec<Interruption> {
+        if access != Access::Own || self.work().evidence.is_empty() {
+            return Vec::new();
+        }
+        let timeline = match only {
+            Some(subject) => Timeline::for_system(&self.state, subject),
+            None => Timeline::for_notices(&self.state),
+        };
+        let notices = timeline.notices_for(&self.names, None);
+        let mut endings = self.work().endings(&timeline, &notices, credentials);
+        endings.retain(|it| only.is_none_or(|subject| it.subject == *subject));
+        endings
     }
 
     fn rows(&self, kind: GrantKind, subject: &Subject) -> Versions<'a> {
@@ -116,13 +120,7 @@ impl<'a> Situation<'a> {
             .unwrap_or_default()
     }
 
-    fn add_activity(
-        &self,
-        versions: &mut Versions<'_>,
-        subject: &Subject,
-        leases: &[OpenLease],
-        outages: &[Interruption],
-    ) {
+    fn add_activity(&self, versions: &mut Versions<'_>, subject: &Subject, leases: &[OpenLease]) {
         let work = self.work();
         let by_grant = versions.by_grant();
         let mut seen = vec![Activity::default(); versions.rows.len()];
@@ -131,7 +129,7 @@ impl<'a> Situation<'a> {
         let mut rows_for = |stated| {
             by_context
                 .entry(stated)
-                .or_insert_with(|| versions.rows_for(&context_of(stated)))
+                .or_insert_with(|| versions.rows_for(&Lease::context_from(stated)))
                 .clone()
         };
 
@@ -163,18 +161,29 @@ impl<'a> Situation<'a> {
             }
         }
 
-        for outage in outages {
-            if let Some(index) = by_grant.get(&outage.grant) {
-                seen[*index].down_since = Some(outage.at);
-            }
-        }
-
-        let has_evidence = seen.iter().any(|it| *it != Activity::default());
+        let sightings = work.evidence.iter().map(|it| &it.sighting);
+        let sightings = Vec::from_iter(sightings.filter(|it| it.subject == *subject));
         for (row, activity) in versions.rows.iter_mut().zip(seen) {
-            // "Not seen here" would be a guess if some of the evidence can't be read.
-            if activity != Activity::default() || (has_evidence && work.is_complete) {
+            // "Not seen here" would be a guess if some evidence can't be read, and would mislead if this installation
+            // runs only other environments.
+            let own = Sighting::new(&self.state, row.id, self.state.at, Seen::Running);
+            let would_be_seen = || {
+                work.is_complete
+                    && own.is_some_and(|own| sightings.iter().any(|it| own.has_limits_of(it)))
+            };
+            if activity != Activity::default() || would_be_seen() {
                 row.activity = Some(activity);
             }
+        }
+    }
+}
+
+fn add_outages(versions: &mut Versions<'_>, outages: &[Interruption]) {
+    let by_grant = versions.by_grant();
+    for outage in outages {
+        if let Some(index) = by_grant.get(&outage.grant) {
+            let activity = versions.rows[*index].activity.get_or_insert_default();
+            activity.down_since = Some(outage.at);
         }
     }
 }

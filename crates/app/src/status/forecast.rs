@@ -1,14 +1,15 @@
 //! Which of the ends that the ledger announces would stop a given piece of work.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
-use std::iter::once;
 
 use super::interruption::Cause;
-use althing::authorization::{Question, kinds_of};
+use althing::authorization::{Question, Standings, kinds_of};
+use althing::plan::Consequences;
 use althing::plan::renewal::ends_at;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::state::ProposalState;
-use althing::{Grant, GrantId, Scope, State, Subject, Timestamp};
+use althing::{Grant, GrantId, GrantKind, Scope, State, Subject, Timestamp};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::standing::covers;
 use althing_views::model::subjects::system_kind;
@@ -31,6 +32,13 @@ impl<'a> Need<'a> {
         }
     }
 
+    fn kinds(self) -> &'static [GrantKind] {
+        kinds_of(match self {
+            Self::Context(question) => question.kind,
+            Self::Scope(grant) => system_kind(grant.kind),
+        })
+    }
+
     fn is_met_by(self, scope: &Scope) -> bool {
         match self {
             Self::Context(question) => scope.admits(question.context),
@@ -40,11 +48,7 @@ impl<'a> Need<'a> {
 
     /// The grants that meet it, and have not ended by `now`.
     pub(super) fn grants(self, state: &State, now: Timestamp) -> Vec<GrantId> {
-        let kind = match self {
-            Self::Context(question) => question.kind,
-            Self::Scope(grant) => system_kind(grant.kind),
-        };
-        let kinds = kinds_of(kind).iter();
+        let kinds = self.kinds().iter();
         let mut grants = Vec::from_iter(
             kinds
                 .flat_map(|kind| state.grants.of(*kind, self.subject()))
@@ -56,6 +60,51 @@ impl<'a> Need<'a> {
         });
         grants
     }
+
+    /// The grant that the work loses by a decision, if no other one then allows it.
+    pub(super) fn lost_by(
+        self,
+        found: &Consequences,
+        state: &State,
+        now: Timestamp,
+    ) -> Option<GrantId> {
+        let standings = Standings::of(state);
+        let mut before = Vec::new();
+        let mut after = Vec::new();
+        for id in self.grants(state, now) {
+            let periods = match found.changes.iter().find(|it| it.grant == Some(id)) {
+                Some(change) => {
+                    after.extend_from_slice(&change.after);
+                    change.before.clone()
+                }
+                None => {
+                    let periods = standings.periods(id, found.decided_at);
+                    after.extend_from_slice(&periods);
+                    periods
+                }
+            };
+            before.extend(periods.first().map(|period| (period.from, id)));
+        }
+        if let Some(new) = found.changes.iter().find(|it| it.grant.is_none())
+            && new.terms.subject == *self.subject()
+            && self.kinds().contains(&new.kind)
+            && self.is_met_by(&new.terms.scope)
+        {
+            after.extend_from_slice(&new.after);
+        }
+
+        // Frozen work would run again after the freeze, so that is the moment to compare.
+        let (next_run, grant) = before.into_iter().rev().min_by_key(|(from, _)| *from)?;
+        let is_allowed = after.iter().any(|period| period.contains(next_run));
+        (!is_allowed).then_some(grant)
+    }
+}
+
+/// An open vote that replaces a grant. Its consequences are worked out only if some work may depend on that grant.
+struct Replacement<'a> {
+    vote: &'a ProposalState,
+    replaced: &'a BTreeSet<GrantId>,
+    consequences: OnceCell<Consequences>,
 }
 
 /// The ends that the ledger announces: the expiries that have a notice, and the open votes that replace a grant.
@@ -63,7 +112,7 @@ pub(super) struct Forecast<'a> {
     timeline: &'a Timeline<'a>,
     expiring: BTreeSet<GrantId>,
     pub(super) last_calls: BTreeSet<GrantId>,
-    replacements: Vec<&'a ProposalState>,
+    replacements: Vec<Replacement<'a>>,
     /// The holders of those grants. Other work needs no forecast.
     subjects: BTreeSet<&'a Subject>,
 }
@@ -89,7 +138,11 @@ impl<'a> Forecast<'a> {
                 && VoteState::of(state, vote).is_waiting()
             {
                 ending.extend(&terms.replaces);
-                replacements.push(vote);
+                replacements.push(Replacement {
+                    vote,
+                    replaced: &terms.replaces,
+                    consequences: OnceCell::new(),
+                });
             }
         }
 
@@ -126,28 +179,28 @@ impl<'a> Forecast<'a> {
         is_announced.then_some((change.grant, change.at, Cause::Grant(ended)))
     }
 
-    /// An open vote that would end every grant that allows the work, and not allow it at once itself.
+    /// An open vote that would leave the work without a grant.
     fn replacement(&self, need: Need<'_>) -> Option<(GrantId, Timestamp, Cause)> {
         let state = self.timeline.state;
         let now = self.timeline.now;
-        let grants = need.grants(state, now);
-        let grant = *grants.last()?;
+        let mut needed = BTreeSet::new();
+        for id in need.grants(state, now) {
+            needed.insert(id);
+            needed.extend(state.grants.lineage(id).filter_map(|it| it.parent));
+        }
 
-        let vote = self.replacements.iter().find(|vote| {
-            let Some((_, terms)) = vote.content.action.grants() else {
-                return false;
-            };
-            let is_replaced = |id: &GrantId| {
-                let parents = state.grants.lineage(*id).filter_map(|it| it.parent);
-                once(*id)
-                    .chain(parents)
-                    .any(|id| terms.replaces.contains(&id))
-            };
-            let takes_over = terms.subject == *need.subject()
-                && need.is_met_by(&terms.scope)
-                && terms.not_before.is_none_or(|start| start <= now);
-            grants.iter().all(is_replaced) && !takes_over
-        })?;
-        Some((grant, vote.deadline, Cause::Vote(vote.id)))
+        for replacement in &self.replacements {
+            if !replacement.replaced.iter().any(|id| needed.contains(id)) {
+                continue;
+            }
+            let vote = replacement.vote;
+            let found = replacement
+                .consequences
+                .get_or_init(|| Consequences::direct(state, vote, None, now));
+            if let Some(grant) = need.lost_by(found, state, now) {
+                return Some((grant, vote.deadline, Cause::Vote(vote.id)));
+            }
+        }
+        None
     }
 }

@@ -187,20 +187,6 @@ impl Interruption {
         self.with_switch(self.stops(names, &end), names)
     }
 
-    /// The same, for a place under the vote that would cause it.
-    pub fn ending_by_vote(&self, names: &Names<'_>) -> String {
-        let sentence = self.stops(names, "at the deciding vote");
-        match self
-            .replacement(names.state())
-            .and_then(|terms| terms.not_before)
-        {
-            Some(start) if start > self.now => {
-                format!("{sentence} The new grant begins only on {}.", time(start))
-            }
-            _ => sentence,
-        }
-    }
-
     fn stops(&self, names: &Names<'_>, when: &str) -> String {
         let name = self.version(names);
         if self.is_running {

@@ -11,10 +11,12 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::Subject;
 use althing_app::situation::Situation;
+use althing_app::status::cause_of_wait;
 use althing_app::status::dismiss_outages;
-use althing_app::status::{cause_of_wait, context_of};
 use althing_hosting::Node;
-use althing_hosting::internal::{EnforcementPoints, OpenLease, OtherMachine, WaitingWrapper};
+use althing_hosting::internal::{
+    EnforcementPoints, Lease, OpenLease, OtherMachine, WaitingWrapper,
+};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
 use althing_views::wording::names::Names;
 
@@ -104,7 +106,7 @@ fn table(leases: &[OpenLease]) -> Table {
             escaped(&lease.machine),
             lease.grant.map(|grant| grant.short()).unwrap_or_default(),
             silence(lease).unwrap_or_else(|| format!("since {}", layout::time(lease.started_at))),
-            layout::context(&context_of(&lease.context)),
+            layout::context(&Lease::context_from(&lease.context)),
         ]);
     }
     table
@@ -250,7 +252,10 @@ pub fn running_here(
             layout::time(lease.started_at)
         );
         if !lease.context.is_empty() {
-            line += &format!(", with {}", layout::context(&context_of(&lease.context)));
+            line += &format!(
+                ", with {}",
+                layout::context(&Lease::context_from(&lease.context))
+            );
         }
         // A lease moves to any newer grant that allows it, so that grant may be for more files than these.
         if let Some(grant) = lease.grant.and_then(|id| names.state().grants.get(id))

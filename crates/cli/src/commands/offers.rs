@@ -17,6 +17,7 @@ use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::terminal::{self, Needs};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::{deed, introduction};
+use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 
 /// The offers that follow one plan.
@@ -107,7 +108,13 @@ impl<'a> Offers<'a> {
             "Not stopped yet."
         };
         let mut text = Text::of(format!("{} {}", bold(headline), self.introduce(other)?));
-        text.append(terminal::plan(&plan, &state, &names, Needs::Shown));
+        text.append(terminal::plan(
+            &plan,
+            &state,
+            &names,
+            Needs::Shown,
+            Warnings::default(),
+        ));
         if !self
             .session
             .offer_after(&format!("\n{text}\n"), &format!("{}?", capitalized(&deed)))

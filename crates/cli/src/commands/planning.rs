@@ -13,8 +13,9 @@ use crate::statement_file;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
-use althing::{Action, Command, NodeId, State};
+use althing::{Action, Command, Decision, NodeId, ProposalKind, State};
 use althing_app::invitations::Invitations;
+use althing_app::situation::Situation;
 use althing_hosting::Committed;
 use althing_hosting::internal::Plans;
 use althing_hosting::internal::codes;
@@ -23,6 +24,8 @@ use althing_views::terminal::{self, Needs};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::deed;
 use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::stopped_work;
+use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 
 /// The options of a command that can show its plan without signing.
@@ -55,11 +58,45 @@ impl ShownPlan {
     fn of(plan: &Plan, session: &CliSession, needs: Needs) -> Result<Self, CliError> {
         let state = present_state(session)?;
         let names = Invitations::new(session.ledger_dir(), &state, plan.at).names();
+        let mut local = Warnings::default();
+        if needs == Needs::Shown || session.has_shown() {
+            local = work_warnings(plan, session)?;
+        }
         Ok(Self {
             plan: WordedPlan::of(plan, &state, &names),
-            text: terminal::plan(plan, &state, &names.for_terminal(), needs),
+            text: terminal::plan(plan, &state, &names.for_terminal(), needs, local),
         })
     }
+}
+
+/// Says what a plan would stop at this installation.
+fn work_warnings(plan: &Plan, session: &CliSession) -> Result<Warnings, CliError> {
+    let mut warnings = Warnings::default();
+    // This reads the leases and the records, and an urgent stop must not wait for that.
+    let has_freeze = plan
+        .steps
+        .iter()
+        .any(|step| step.action.kind() == ProposalKind::EmergencyFreeze);
+    if plan.intent.is_stop() || has_freeze {
+        return Ok(warnings);
+    }
+
+    let node = session.node()?;
+    let authorizer = node.authorizer()?;
+    let situation = Situation::now(node, &authorizer).for_terminal();
+    for step in &plan.steps {
+        let step = plan.effective(step);
+        let is_objection = matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
+        if let (Some(found), false) = (&step.consequences, is_objection) {
+            let stopped = situation.stopped_with(&step.action, found);
+            warnings.append(stopped_work::warnings(
+                &situation.names,
+                &step.action,
+                &stopped.work,
+            ));
+        }
+    }
+    Ok(warnings)
 }
 
 /// The state in which names are looked up.

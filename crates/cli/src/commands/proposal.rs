@@ -16,6 +16,8 @@ use althing::model_files::ProposedFiles;
 use althing::plan::Consequences;
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalStatus;
+use althing_app::invitations::Invitations;
+use althing_app::situation::Situation;
 use althing_views::SettledState;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim};
@@ -25,6 +27,8 @@ use althing_views::proposals::{ProposalList, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
+use althing_views::wording::stopped_work;
+use althing_views::wording::warnings::Warnings;
 
 /// Look at proposals.
 #[derive(Debug, Subcommand)]
@@ -176,18 +180,38 @@ pub fn run(
             let is_open = proposal.ended.is_none();
             let forecast =
                 is_open.then(|| Consequences::of_vote(&state, proposal, local, state.at));
-            let names = Names::of(&state);
+            let mut here = Warnings::default();
+            if !show.past.is_given()
+                && let (Some(authorizer), Some(found)) = (local, &forecast)
+            {
+                let situation = Situation::now(session.node()?, authorizer).for_terminal();
+                let action = &proposal.content.action;
+                let stopped = situation.stopped_with(action, found);
+                here = stopped_work::warnings(&situation.names, action, &stopped.work);
+            }
+
+            let invitations = Invitations::new(session.ledger_dir(), &state, state.at);
+            let names = invitations.names();
+            let for_terminal = invitations.names().for_terminal();
             let view = ProposalView::of(&state, proposal);
             let content = &proposal.content;
             let files = ProposedFiles::of(&state, &content.action, &content.parameters);
 
             output.show(&ShownProposal {
-                text: details::text(&state, proposal, &view, &files, forecast.as_ref()),
+                text: details::text(
+                    &state,
+                    &for_terminal,
+                    proposal,
+                    &view,
+                    &files,
+                    forecast.as_ref(),
+                    here,
+                ),
                 next_step: progress::next_step(&state, &names, proposal),
                 view,
                 files,
                 outcome: ProposalOutcome::of(&state, proposal, state.at),
-                consequences: details::consequences(&state, proposal, forecast.as_ref()),
+                consequences: details::consequences(&state, &names, proposal, forecast.as_ref()),
             })?;
         }
     }

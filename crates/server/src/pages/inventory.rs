@@ -43,7 +43,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         None,
     );
     mark_running(&mut systems, &source.unenforced(None), source.state.at);
-    source.mark_activity(&mut systems, source.asker.access());
+    source.mark_activity(&mut systems, source.access());
 
     let all = systems.len();
     let filters = selection.filters(&systems);

@@ -47,6 +47,7 @@ use crate::service::{Asker, Service};
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 use althing::{Digest, NodeId, ProposalId};
+use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_app::status::PendingStop;
 use althing_views::pages::signing::{ServerSigner, Signing};
@@ -92,6 +93,14 @@ impl<'a> Deref for PageSource<'a> {
 }
 
 impl PageSource<'_> {
+    /// As the client's access, but a member who is logged in sees what members are mailed.
+    fn access(&self) -> Access {
+        match self.asker.access() {
+            Access::Foreign if self.asker.client.person.member.is_some() => Access::Member,
+            access => access,
+        }
+    }
+
     /// Whether the reader is a member, the secretary or an operator.
     fn sees_machines(&self) -> bool {
         self.asker.require_preparer().is_ok() || self.asker.operator().is_ok()

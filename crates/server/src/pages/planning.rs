@@ -126,7 +126,7 @@ fn plans_for(asker: &Asker) -> Plans<'_> {
     let node = &asker.service.node;
     match asker.access() {
         Access::Own => Plans::of(node),
-        Access::Foreign => Plans::for_visitor(node, asker.client.person.member),
+        Access::Member | Access::Foreign => Plans::for_visitor(node, asker.client.person.member),
     }
 }
 

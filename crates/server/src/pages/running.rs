@@ -4,12 +4,11 @@
 use super::{PageSource, switch_off};
 use crate::error::HttpError;
 use althing::rules::state::ProposalState;
-use althing::{Decision, NodeId, ProposalStatus, Seconds};
-use althing_app::status::context_of;
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OpenLease};
+use althing::{Action, Decision, NodeId, ProposalStatus, Seconds};
+use althing_app::status::Stopped;
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Lease, OpenLease};
 use althing_views::model::switch_off::met_running_work;
 use althing_views::model::timeline::system_of;
-use althing_views::model::versions::Version;
 use althing_views::pages::board::running::{self as markup, Process, Stop};
 use althing_views::pages::board::versions::VersionList;
 use althing_views::pages::{Markup, parts};
@@ -26,7 +25,11 @@ pub(super) struct StopParts {
     pub(super) details: Markup,
 }
 
-pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopParts, HttpError> {
+pub(super) fn of(
+    source: &PageSource<'_>,
+    vote: &ProposalState,
+    stopped: &Stopped,
+) -> Result<StopParts, HttpError> {
     if !vote.content.action.is_stop() {
         // If a use was already running when it was proposed, a failed vote means that it must be switched off.
         let has_failed = vote.ended.is_some() && vote.status != ProposalStatus::Passed;
@@ -39,17 +42,32 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
         });
     }
 
-    let (stopped, others) = leases(source, vote)?;
-    let (Some(end), ProposalStatus::Passed) = (&vote.ended, vote.status) else {
+    let mut leases = source.asker.leases()?;
+    let Some(end) = &vote.ended else {
+        leases.retain(|lease| stopped.includes(lease));
+        let missed = stopped
+            .work
+            .miss
+            .map(|miss| markup::missed(&source.names, miss));
         return Ok(StopParts {
             running: parts::join([
-                state_of(&stopped),
-                versions(source, vote, &stopped, &others),
+                state_of(&leases),
+                missed.unwrap_or_default(),
+                versions(source, vote),
             ]),
             proof: Markup::default(),
-            details: process_details(source, &stopped),
+            details: process_details(source, &leases),
         });
     };
+
+    leases.retain(|lease| was_meant(source, &vote.content.action, lease));
+    if vote.status != ProposalStatus::Passed {
+        return Ok(StopParts {
+            running: state_of(&leases),
+            proof: Markup::default(),
+            details: process_details(source, &leases),
+        });
+    }
 
     let by_hand = source.unenforced_by(&[vote], None);
     let confirmed = EnforcementPoints::of(&source.asker.service.node)
@@ -65,7 +83,7 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
         confirmed.iter().any(is_awaited) && source.state.at < end.at.saturating_add(watched);
 
     let mut running = vec![switch_off::notices(source, &by_hand)];
-    let mut details = vec![process_details(source, &stopped)];
+    let mut details = vec![process_details(source, &leases)];
     for stop in &confirmed {
         let stop = Stop {
             names: &source.names,
@@ -97,69 +115,36 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
     })
 }
 
-/// The open leases of a stop's system: those that it denies, and those that another grant goes on allowing.
-fn leases(
-    source: &PageSource<'_>,
-    vote: &ProposalState,
-) -> Result<(Vec<OpenLease>, Vec<OpenLease>), HttpError> {
-    let action = &vote.content.action;
-    let mut leases = source.asker.leases()?;
-    leases.retain(|lease| system_of(action).is_none_or(|subject| lease.subject == *subject));
-    let Some((id, grant)) = revoked_grant(&source.state, action) else {
-        return Ok((leases, Vec::new()));
-    };
-
-    let versions = source.versions(grant.kind, &grant.terms.subject, source.asker.access());
-    Ok(leases
-        .into_iter()
-        .partition(|lease| versions.depends_on(id, &context_of(&lease.context))))
+/// Whether a lease is of the system or the version that a stop names.
+fn was_meant(source: &PageSource<'_>, action: &Action, lease: &OpenLease) -> bool {
+    let revoked = revoked_grant(&source.state, action);
+    system_of(action).is_none_or(|subject| lease.subject == *subject)
+        && revoked.is_none_or(|(_, grant)| {
+            grant
+                .terms
+                .scope
+                .admits(&Lease::context_from(&lease.context))
+        })
 }
 
-/// The warning for a list of ballots, if a vote revokes a grant on which nothing that runs here depends.
-pub(super) fn stops_nothing(source: &PageSource<'_>, vote: &ProposalState) -> Option<String> {
-    revoked_grant(&source.state, &vote.content.action)?;
-    // The vote's own page reports leases that can't be read.
-    let (stopped, others) = leases(source, vote).ok()?;
-    (stopped.is_empty() && !others.is_empty()).then(|| markup::stops_none(others.len()))
-}
-
-/// For an open vote on one grant, the versions that end and stay, and whether it misses all that is running.
-fn versions(
-    source: &PageSource<'_>,
-    vote: &ProposalState,
-    stopped: &[OpenLease],
-    others: &[OpenLease],
-) -> Markup {
-    let (Some((id, grant)), None) = (
-        revoked_grant(&source.state, &vote.content.action),
-        &vote.ended,
-    ) else {
+/// For an open vote on one grant, the versions that end and stay.
+fn versions(source: &PageSource<'_>, vote: &ProposalState) -> Markup {
+    let Some((id, grant)) = revoked_grant(&source.state, &vote.content.action) else {
         return Markup::default();
     };
-    let mut versions = source.versions(grant.kind, &grant.terms.subject, source.asker.access());
+    let mut versions = source.versions(grant.kind, &grant.terms.subject, source.access());
     if let Some(own) = source.names.use_of_grant(id) {
         versions = versions.of_use(&own);
     }
-
-    let mut found = Vec::new();
-    if stopped.is_empty() && !others.is_empty() {
-        let revoked = Version::of(&grant.terms.scope);
-        let mut own = versions.rows.iter().filter(|row| row.version == revoked);
-        let is_running = own.any(|row| row.activity.is_some_and(|it| it.running + it.lost > 0));
-        found.push(markup::unaffected(
-            others.len(),
-            versions.exist() && !is_running,
-        ));
+    if !versions.exist() {
+        return Markup::default();
     }
-    if versions.exist() {
-        let list = VersionList {
-            state: &source.state,
-            names: &source.names,
-            versions: &versions,
-        };
-        found.push(list.on_ballot(id));
-    }
-    parts::join(found)
+    let list = VersionList {
+        state: &source.state,
+        names: &source.names,
+        versions: &versions,
+    };
+    list.on_ballot(id)
 }
 
 /// The block that counts these processes.

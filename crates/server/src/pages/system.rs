@@ -12,8 +12,8 @@ use crate::{Addressee, MailAddress, keep_owner_addresses};
 use althing::receipts::confirmation::Outcome;
 use althing::{GrantId, GrantKind, ProposalStatus, State, Subject, SubjectName, Timestamp};
 use althing_app::situation::Situation;
-use althing_app::status::{Alert, context_of, has_ended};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
+use althing_app::status::{Alert, has_ended};
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Lease};
 use althing_views::SettledState;
 use althing_views::input;
 use althing_views::model::facts::system_name;
@@ -123,7 +123,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         _ => None,
     };
 
-    let mut versions = source.versions(kind, &subject, source.asker.access());
+    let mut versions = source.versions(kind, &subject, source.access());
     if let Some(own) = only {
         versions = versions.of_use(own);
     }
@@ -256,24 +256,31 @@ fn local_parts(
     let Situation { state, names, .. } = &source.situation;
     let mut leases = source.asker.leases()?;
     leases.retain(|lease| {
-        lease.subject == *subject && !versions.rows_for(&context_of(&lease.context)).is_empty()
+        lease.subject == *subject
+            && !versions
+                .rows_for(&Lease::context_from(&lease.context))
+                .is_empty()
     });
     let mut folds = vec![running::process_details(source, &leases)];
 
     let own = versions.by_grant();
+    let mut outages = source.outages(source.access());
+    outages.retain(|it| own.contains_key(&it.grant));
+    let credentials = source.asker.service.tokens.credentials(state.at);
+    let mut endings = source.endings(source.access(), Some(subject), &credentials);
+    endings.retain(|it| own.contains_key(&it.grant));
+
     let mut rows = Vec::new();
     let mut details = Vec::new();
-    for outage in source
-        .outages(source.asker.access())
-        .iter()
-        .filter(|it| own.contains_key(&it.grant))
-    {
-        rows.push(interruption::row(
-            names,
-            &outage.outage_for_members(state, names),
-            &Markup::default(),
-        ));
+    for outage in &outages {
+        let notice = outage.outage_for_members(state, names);
+        rows.push(interruption::row(names, &notice, &Markup::default()));
         details.push(Alert::Outage(outage).sentence(state, names, None));
+    }
+    for ending in &endings {
+        let notice = ending.ending_for_members(state, names);
+        rows.push(interruption::row(names, &notice, &Markup::default()));
+        details.push(Alert::WorkEnding(ending).sentence(state, names, None));
     }
     // The details have commands, which only an operator can run.
     if !details.is_empty() && source.asker.operator().is_ok() {
@@ -284,7 +291,7 @@ fn local_parts(
     }
 
     Ok(markup::LocalParts {
-        outages: parts::alerts(&parts::join(rows)),
+        interruptions: parts::alerts(&parts::join(rows)),
         running: running::state_of(&leases),
         machines: parts::join(folds),
     })

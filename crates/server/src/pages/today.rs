@@ -13,7 +13,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let asker = source.asker;
     let Situation { state, names, .. } = &source.situation;
     let member = source.member.or(source.signer.map(|signer| signer.node));
-    let inquiry = (asker.service).inquiry(asker.access(), member, Vocabulary::Board(names));
+    let inquiry = (asker.service).inquiry(source.access(), member, Vocabulary::Board(names));
     let status = Status::of(source, inquiry)?;
     let refused = status.refusals(None);
 
@@ -69,6 +69,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         may_record: asker.require_preparer().is_ok(),
         drafts,
         unrecorded: &|proposal| source.unrecorded(proposal),
+        work_warnings: &|vote| source.work_warnings(vote, source.access()),
     };
     let body = parts::join([
         today.page(),

@@ -22,7 +22,6 @@ use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
 use althing::{Ballot, Decision, Entry, Event, ProposalId};
-use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::status::{Alert, Status};
 use althing_hosting::internal::ClusterRole;
@@ -36,8 +35,9 @@ use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
+use althing_views::wording::stopped_work;
 use althing_views::wording::vocabulary::Vocabulary;
-use althing_views::wording::warnings::{Concern, Warnings};
+use althing_views::wording::warnings::Warnings;
 
 /// How many entries to search for replaced ballots. Any further ballots appear only in the timeline.
 const SEARCHED: u64 = 10_000;
@@ -53,9 +53,18 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         return stop::pending_vote(source, &id);
     };
     let if_approved = source.if_approved(proposal);
+    let mut stopped = source.stopped_by(proposal, source.access());
+    let stop = running::of(source, proposal, &stopped)?;
+    // The page has a block of its own for that.
+    stopped.work.miss = None;
     let card = Card::of(state, &source.names, proposal)
         .with_status(source.unrecorded(proposal.id))
         .with_warnings(local_warnings(source, proposal))
+        .with_warnings(stopped_work::warnings(
+            &source.names,
+            &proposal.content.action,
+            &stopped.work,
+        ))
         .with_warnings(if_approved.warnings)
         .read_by(source.member);
 
@@ -82,7 +91,6 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         }
         _ => Markup::default(),
     };
-    let stop = running::of(source, proposal)?;
     let extras = Extras {
         running: parts::join([offers, stop.running]),
         notices: markup::after_failure(state, &source.names, proposal, &card),
@@ -132,10 +140,7 @@ fn local_warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings
 /// The warnings that the review page adds to a card.
 fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings {
     let mut warnings = local_warnings(source, proposal);
-    warnings.add(
-        Concern::NotInEffect,
-        running::stops_nothing(source, proposal),
-    );
+    warnings.append(source.work_warnings(proposal, source.access()));
 
     // Planning an approval for every card would be too slow. Only a revocation makes the plan depend on the reader.
     let subject = proposal.content.action.subject().unwrap_or_default();
@@ -201,7 +206,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     let member = source.require_member()?;
 
     let inquiry = (source.asker.service).inquiry(
-        Access::Foreign,
+        source.access(),
         Some(member),
         Vocabulary::Board(&source.names),
     );

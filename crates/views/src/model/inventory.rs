@@ -6,6 +6,7 @@ use super::facts::SystemFacts;
 use super::outcome::Outcome;
 use super::review::last_failure;
 pub use super::standing::Status;
+use super::standing::end_of;
 use super::subjects::slug;
 pub use super::subjects::{short_name, system_kind};
 use super::switch_off::StoppedUse;
@@ -15,7 +16,7 @@ use crate::text::date;
 use althing::authorization::{Authorizer, GrantStanding};
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
+use althing::{Decision, Grant, GrantId, GrantKind, NodeId, Scope, State, Timestamp};
 
 /// What is wrong with the review of a use that is still approved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,8 +65,8 @@ pub struct System<'a> {
     pub may_be_running: bool,
     /// Whether this installation has an outage of it.
     pub is_down: bool,
-    /// Those of its grants on which this installation depends, even if they have expired.
-    pub in_use: Vec<GrantId>,
+    /// When its work at this installation has stopped or is about to, and the grant that it loses.
+    pub ends_here: Option<(Timestamp, GrantId)>,
 }
 
 impl<'a> System<'a> {
@@ -83,7 +84,7 @@ impl<'a> System<'a> {
             review_problem: None,
             may_be_running: false,
             is_down: false,
-            in_use: Vec::new(),
+            ends_here: None,
         }
     }
 
@@ -153,6 +154,28 @@ impl<'a> System<'a> {
             .filter_map(|(id, _)| state.grants.get(*id))
     }
 
+    /// The limits within which the use is the first to lose its approval in every version, and when.
+    pub(crate) fn first_end(&self, state: &State) -> Option<(Timestamp, Scope)> {
+        let mut terms = Vec::from_iter(self.live(state).map(|grant| Term::of(state, grant)));
+        terms.sort_by_key(|term| term.start);
+
+        let mut distinct = Vec::new();
+        for term in &terms {
+            if !distinct.contains(&&term.limits) {
+                distinct.push(&term.limits);
+            }
+        }
+
+        let mut first: Option<(Timestamp, &Scope)> = None;
+        for limits in distinct {
+            let end = Term::first_gap(&terms, limits);
+            if end < first.map_or(Timestamp::MAX, |(at, _)| at) {
+                first = Some((end, limits));
+            }
+        }
+        first.map(|(at, limits)| (at, limits.clone()))
+    }
+
     /// What needs attention, beyond its status.
     pub(crate) fn flags(&self) -> impl Iterator<Item = &'static str> + use<> {
         let running = self.may_be_running.then_some(MAY_BE_RUNNING);
@@ -197,6 +220,35 @@ impl<'a> System<'a> {
         if outranks {
             self.status = status;
         }
+    }
+}
+
+/// When a live grant allows, and within which limits.
+struct Term {
+    start: Timestamp,
+    end: Timestamp,
+    limits: Scope,
+}
+
+impl Term {
+    fn of(state: &State, grant: &Grant) -> Self {
+        Self {
+            start: grant.terms.not_before.unwrap_or(grant.granted_at),
+            end: end_of(state, grant).unwrap_or(Timestamp::MAX),
+            limits: grant.terms.scope.without_version(),
+        }
+    }
+
+    /// When the terms that cover `limits` first leave a gap. `terms` are sorted by their start.
+    fn first_gap(terms: &[Self], limits: &Scope) -> Timestamp {
+        let mut covered_until = None;
+        for term in terms.iter().filter(|it| limits.is_within(&it.limits)) {
+            if covered_until.is_some_and(|end| end < term.start) {
+                break;
+            }
+            covered_until = covered_until.max(Some(term.end));
+        }
+        covered_until.unwrap_or(Timestamp::MAX)
     }
 }
 

@@ -15,7 +15,6 @@ use super::system_uses::{Use, Uses};
 use super::vote_state::VoteState;
 use crate::SettledState;
 use althing::authorization::GrantStanding;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Context, Grant, GrantId, GrantKind, State, Subject, Timestamp};
 
@@ -45,7 +44,7 @@ pub struct Row<'a> {
     pub use_id: Option<GrantId>,
     /// The ended grants with the same terms that it stands for, such as those that it renews.
     former: Vec<GrantId>,
-    /// `None` if there is no evidence about the system that the reader may see.
+    /// `None` if the reader may see no evidence of work within its limits, in any version.
     pub activity: Option<Activity>,
 }
 
@@ -225,19 +224,6 @@ impl<'a> Versions<'a> {
             }
         }
         indexes
-    }
-
-    /// Whether work in this context has no other grant than `revoked`.
-    pub fn depends_on(&self, revoked: GrantId, context: &Context) -> bool {
-        let mut is_hit = false;
-        for row in self.rows.iter().filter(|row| row.admits(context)) {
-            if row.id == revoked {
-                is_hit = true;
-            } else if row.is_live() && row.standing.decision != CheckReason::NotYetValid {
-                return false;
-            }
-        }
-        is_hit
     }
 }
 

@@ -23,7 +23,9 @@ use crate::wording::effect::Label;
 use crate::wording::endings;
 use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
+use crate::wording::warnings::Warnings;
 use crate::wording::words::{capitalized, shortened};
+use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -55,6 +57,8 @@ pub struct Today<'a> {
     pub drafts: Vec<Markup>,
     /// Describes a stop's progress, including approvals that the ledger does not show.
     pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
+    /// The warnings about the work that a vote would stop at this installation.
+    pub work_warnings: &'a dyn Fn(&ProposalState) -> Warnings,
 }
 
 impl Today<'_> {
@@ -121,7 +125,8 @@ impl Today<'_> {
 
     fn card(&self, id: ProposalId) -> Option<Card> {
         let proposal = self.state.proposals.get(id)?;
-        let card = Card::of(self.state, self.names, proposal);
+        let card = Card::of(self.state, self.names, proposal)
+            .with_warnings((self.work_warnings)(proposal));
         Some(card.with_status((self.unrecorded)(id)).read_by(self.reader))
     }
 

@@ -27,6 +27,7 @@ use crate::wording::warnings::Warnings;
 use crate::wording::words::{self, shortened};
 use crate::wording::{progress, rules, thresholds};
 use althing::Digest;
+use althing::authorization::VoteBrief;
 use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
@@ -46,6 +47,7 @@ pub struct Card {
     /// The proposer's title, which is never shown without the effect.
     pub heading: String,
     has_suggested_title: bool,
+    prevailing_reason: Option<String>,
     /// The effect in sentences, for text.
     pub effect: String,
     /// The effect as a verb, a name and a term, for pages.
@@ -125,6 +127,8 @@ impl Card {
         Self {
             heading: view.summary.title.clone(),
             has_suggested_title: words::has_suggested_title(names, &proposal.content),
+            prevailing_reason: consequences::prevailing_reason(names, &VoteBrief::of(proposal))
+                .map(|reason| shortened(reason, BRIEF_CHARS)),
             effect: words::effect(state, names, proposal),
             rules,
             outline: Effect::of(state, names, proposal),
@@ -227,16 +231,10 @@ impl Card {
             .then(|| shortened(&self.view.description, BRIEF_CHARS))
     }
 
-    /// The reason for the proposal: a stop's description, or else the first approver's reason, or else the title.
+    /// The reason for the proposal, or else its title, unless that explains nothing.
     pub fn cause(&self) -> Option<String> {
-        let approval = self
-            .reasons
-            .iter()
-            .find(|reason| reason.decision == Decision::Approve);
-        let reason = approval.map(|reason| shortened(&reason.text, BRIEF_CHARS));
-        self.why()
-            .or(reason)
-            .or_else(|| (!self.has_suggested_title).then(|| self.heading.clone()))
+        let title = (!self.has_suggested_title).then(|| self.heading.clone());
+        self.prevailing_reason.clone().or(title)
     }
 
     /// The first reason that anyone gave against the proposal.

@@ -122,7 +122,7 @@ impl<'a> ProposalDesk<'a> {
 
             let described = describe_with(state, names, draft, |names| {
                 let mut warnings = WordedPlan::of(&plan, state, names).warnings;
-                warnings.add_history(state, names, &draft.action);
+                warnings.add_history(state, names, &draft.action, &draft.parameters);
                 warnings
             });
             Ok(CheckedDraft::of(state, draft, described, signing))

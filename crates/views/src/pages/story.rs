@@ -12,10 +12,10 @@ use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
 use crate::model::notices::Notice;
 use crate::model::outcome::Outcome;
-use crate::model::standing::{KINDS, Status, charted, covers, live_grants, stood};
+use crate::model::standing::{Status, charted, live_grants, stood};
 use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
-use crate::model::versions::{Row, Version, Versions};
+use crate::model::versions::{Version, Versions};
 use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
 use crate::text::{calendar_distance, escaped, shortened};
@@ -27,7 +27,7 @@ use crate::wording::words;
 use althing::authorization::{GrantStanding, LocalDenial, Standings, VoteBrief};
 use althing::records::{UseCounts, UsedName};
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, GrantKind, Subject, Timestamp};
+use althing::{Action, GrantId, GrantKind, GrantTerms, State, Subject, Timestamp};
 
 const REASON_CHARS: usize = 300;
 /// The maximum number of events in each list. Earlier decisions can be found by searching.
@@ -41,7 +41,7 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
         None => "everything".to_owned(),
     };
     let version = match action.grants() {
-        Some((_, terms)) if Version::of(&terms.scope).is_stated() => {
+        Some((kind, terms)) if needs_scope(timeline.state, kind, terms) => {
             format!(", {}", names.scope(terms))
         }
         _ => String::new(),
@@ -57,6 +57,18 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
         EventKind::ReviewDue if timeline.is_overdue(event) => format!("Review overdue: {name}"),
         EventKind::ReviewDue => format!("Review due: {name}"),
     }
+}
+
+/// Whether a grant has to be told from the other versions or limits of its system.
+fn needs_scope(state: &State, kind: GrantKind, terms: &GrantTerms) -> bool {
+    let mut others = state.grants.standing(kind, &terms.subject);
+    let differs = |id| {
+        state
+            .grants
+            .get(id)
+            .is_some_and(|it| it.terms.scope != terms.scope)
+    };
+    Version::of(&terms.scope).is_stated() || (!terms.scope.is_unrestricted() && others.any(differs))
 }
 
 /// Whether a vote would approve this use. A use that was never approved is matched by name.
@@ -228,54 +240,35 @@ impl<'a> Story<'a> {
         })
     }
 
-    /// Says when the system will next start or stop. If it has versions, a stop is that of the version in use.
-    pub fn next_change(&self, versions: &Versions<'_>) -> Markup {
-        let mut grants = KINDS
-            .map(|kind| self.here.grant_ids(kind, self.subject))
-            .concat();
-        grants.retain(|id| self.is_own(*id));
+    /// Says when the system will next start or stop, if one date holds wherever it runs. With several approvals, that
+    /// depends on what runs, so only the end of a freeze does.
+    pub fn headline(&self, versions: &Versions<'_>) -> Markup {
+        let live = Vec::from_iter(versions.live());
+        if live.len() > 1 && live.iter().any(|row| row.status() != Status::Frozen) {
+            return Markup::default();
+        }
+        let grants = Vec::from_iter(live.iter().map(|row| row.id));
         let now = self.state.at.max(self.state.now);
+        let Some(change) = self.here.next_change(&grants, now) else {
+            return Markup::default();
+        };
 
-        let is_allowed = versions.live().any(|row| row.status() == Status::Approved);
-        if versions.exist() && is_allowed {
-            let end_of = |row: &Row<'_>| {
-                let mut covering = grants.clone();
-                covering.retain(|id| {
-                    self.timeline
-                        .grant(*id)
-                        .is_some_and(|it| covers(&it.terms.scope, &row.grant.terms.scope))
-                });
-                self.here
-                    .next_change(&covering, now)
-                    .filter(|change| !change.allows)
-            };
-            let in_use = Vec::from_iter(versions.live().filter(|row| row.is_in_use()));
-            let end = in_use
-                .iter()
-                .filter_map(|row| Some((end_of(row)?.at, row)))
-                .min_by_key(|(at, _)| *at);
-
-            return html! {
-                @if let Some((at, row)) = end {
-                    p.intro {
-                        "Unless someone acts, "
-                        @if in_use.len() > 1 { "what runs here " (parts::said(&self.names.extent(row.id, &row.grant.terms.scope))) }
-                        @else { "the version that is in use here" }
-                        " stops on " (parts::utc(at)) "."
-                    }
-                }
-            };
+        // The last approval may be for staging, while that for production has ended.
+        let mut remaining = None;
+        if let [only] = live[..] {
+            let limits = only.grant.terms.scope.without_version();
+            let mut scopes = versions.rows.iter().map(|row| &row.grant.terms.scope);
+            if scopes.any(|scope| !scope.without_version().is_within(&limits)) {
+                remaining = Some(words::limits(&limits));
+            }
         }
 
-        let next = self.here.next_change(&grants, now);
-
         html! {
-            @if let Some(change) = next {
-                p.intro {
-                    "Unless someone acts, it "
-                    @if change.allows { "may run from " } @else { "must stop on " }
-                    (parts::utc(change.at)) "."
-                }
+            p.intro {
+                @if let Some(limits) = remaining { "It is approved only " (parts::said(&limits)) ". " }
+                "Unless someone acts, it "
+                @if change.allows { "may run from " } @else { "must stop on " }
+                (parts::utc(change.at)) "."
             }
         }
     }
@@ -413,7 +406,7 @@ impl<'a> Story<'a> {
         // Show only objections to an approval. Its description is long, and is on the proposal's own page.
         let reason = match vote.content.action.grants() {
             Some(_) => objection,
-            None => prevailing_reason(&brief).or(objection),
+            None => prevailing_reason(self.names, &brief).or(objection),
         };
 
         let verdict = match outcome {

@@ -9,11 +9,11 @@ use super::{Detail, changes, named_effect, named_effect_of, quotes};
 use crate::layout::{self, Column, Table, Text, bold, dim, escaped, green, red, yellow};
 use crate::model::voters::would_pass;
 use crate::wording::afterwards::Afterwards;
-use crate::wording::consequences::speaking_against;
 use crate::wording::names::{Names, with_token};
 use crate::wording::objections::earlier_objections;
-use crate::wording::plan::{WordedPlan, vote_of};
-use crate::wording::warnings::Concern;
+use crate::wording::plan::{WordedPlan, parameters_of, vote_of};
+use crate::wording::precedents::speaking_against;
+use crate::wording::warnings::{Concern, Warnings};
 use crate::wording::words::capitalized;
 use althing::authorization::VoteBrief;
 use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft, Wish};
@@ -30,8 +30,11 @@ pub enum Needs {
 }
 
 /// Shows what will be signed, who proposed it, the files, the changes, the warnings and the other votes that matter.
-pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text {
+///
+/// `local` are the warnings about work at this installation, which are no part of the plan.
+pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs, local: Warnings) -> Text {
     let mut worded = WordedPlan::of(plan, state, names);
+    worded.warnings.append(local);
     let mut text = Text::new();
     for step in &plan.steps {
         text.append(signed(plan, step, state, names));
@@ -133,7 +136,8 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
         .iter()
         .any(|it| matches!(it, Caution::Lifted(_)));
     if !warns_of_lift {
-        for earlier in speaking_against(state, action, &step.past) {
+        let parameters = parameters_of(step, state);
+        for earlier in speaking_against(state, action, parameters, &step.past) {
             terms.append(quotes::past(names, action, earlier));
         }
     }

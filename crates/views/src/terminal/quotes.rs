@@ -121,7 +121,7 @@ pub(super) fn past_reason(names: &Names<'_>, action: &Action, vote: &VoteBrief) 
     let mut text = Text::new();
     let is_rejected = vote.status == ProposalStatus::Rejected;
 
-    if let Some(words) = prevailing_reason(vote) {
+    if let Some(words) = prevailing_reason(names, vote) {
         let mut comments = vote.comments.iter();
         let speaker = match comments.find(|comment| comment.reason.as_str() == words) {
             Some(comment) if is_rejected || words != vote.description.as_str() => {

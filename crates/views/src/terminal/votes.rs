@@ -20,13 +20,14 @@ use althing::{Action, NodeId, ProposalKind, State};
 
 /// What a vote would do, who asked for it, who objects, its warnings, and what it needs from `reader` or others.
 ///
-/// `stopped_work` says what the vote would stop at this installation.
+/// `local` are the warnings about work at this installation, and `advice` says how to keep that running.
 pub fn open_vote(
     state: &SettledState<'_>,
     names: &Names<'_>,
     vote: &ProposalState,
     reader: Option<NodeId>,
-    stopped_work: Text,
+    local: Warnings,
+    advice: Text,
 ) -> Text {
     let action = &vote.content.action;
     let mut text = Text::of(named_effect_of(names, vote, Detail::Brief));
@@ -45,20 +46,15 @@ pub fn open_vote(
         text.quote("Changes", &change.to_string());
     }
 
-    let list = Warnings::of_vote(state, names, vote);
-    let replaces_one = action
-        .grants()
-        .is_some_and(|(_, terms)| terms.replaces.len() == 1);
-    let has_outage = replaces_one && !stopped_work.is_empty();
-    let shown = list
-        .important()
-        .filter(|it| !(has_outage && it.concern == Concern::Outage));
-    text.append(stopped_work)
-        .append(warnings(state, names, action, shown));
+    let mut list = Warnings::of_vote(state, names, vote);
+    list.append(local);
+    text.append(warnings(state, names, action, list.important()))
+        .indented(advice);
 
     // A stop is urgent, so only a warning that speaks against it keeps the command from the reader.
     let is_doubtful = if action.is_stop() {
-        list.iter().any(|it| it.concern == Concern::OtherVote)
+        list.iter()
+            .any(|it| matches!(it.concern, Concern::OtherVote | Concern::NotInEffect))
     } else {
         list.must_be_read()
     };

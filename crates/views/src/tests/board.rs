@@ -219,7 +219,7 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
         review_problem: None,
         may_be_running: false,
         is_down: false,
-        in_use: Vec::new(),
+        ends_here: None,
     };
     let (group, systems) = (TestGroup::default(), [system]);
     for (tells_lapsed, expected) in [(false, ",rejected,"), (true, ",lapsed,")] {

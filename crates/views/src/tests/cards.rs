@@ -75,6 +75,7 @@ pub(super) fn today(group: &TestGroup) -> String {
         may_record: false,
         drafts: Vec::new(),
         unrecorded: &|_| None,
+        work_warnings: &|_| Default::default(),
     }
     .page()
     .into_string()
@@ -459,5 +460,28 @@ fn only_a_wholly_suggested_title_is_no_reason() {
         group.submit(&althing::Command::Propose(signed)).unwrap();
         let id = group.state.proposals.iter().next_back().unwrap().id;
         assert_eq!(card(&group, id).cause().is_some(), is_reason, "{title}");
+    }
+}
+
+#[test]
+fn a_stop_is_explained_by_its_proposer() {
+    for (title, own_reason, expected) in [
+        ("Freeze stroke", "Missed bleeds", "Missed bleeds"),
+        ("It missed a stroke", "", "It missed a stroke"),
+        ("Freeze stroke", "", "We see it too"),
+    ] {
+        // The seconder has the first seat in one of the two runs.
+        for (proposer, seconder) in [(0, 1), (1, 0)] {
+            let mut group = TestGroup::of(&[1; 3]);
+            let mut proposal = group.draft(proposer, actions::freeze("stroke", 1));
+            proposal.title = title.parse().unwrap();
+            proposal.description = Default::default();
+            let signed = group.signers[proposer].sign(proposal);
+            group.submit(&Command::Propose(signed)).unwrap();
+            let id = group.state.proposals.iter().next_back().unwrap().id;
+            vote(&mut group, proposer, id, Decision::Approve, own_reason);
+            vote(&mut group, seconder, id, Decision::Approve, "We see it too");
+            assert_eq!(card(&group, id).cause().as_deref(), Some(expected));
+        }
     }
 }

@@ -221,6 +221,7 @@ fn history(group: &TestGroup) -> Vec<String> {
         &group.state,
         &Names::of(&group.state),
         &actions::authorize("gpt"),
+        &Default::default(),
     );
     warnings.texts()
 }

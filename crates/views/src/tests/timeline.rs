@@ -254,8 +254,13 @@ fn an_approval_that_begins_during_a_freeze_stops_nothing() {
     let timeline = Timeline::of(&state);
     let subject = actions::model("sepsis");
     let story = Story::new(&state, &names, &timeline, &subject, None);
-    let text = story.next_change(&Default::default()).into_string()
-        + &story.future(|_| true).into_string();
+    let versions = names.versions(
+        &state.standings(),
+        althing::GrantKind::Model,
+        &subject,
+        state.at,
+    );
+    let text = story.headline(&versions).into_string() + &story.future(|_| true).into_string();
     assert!(
         text.contains("may run from") && !text.contains("must stop"),
         "{text}"

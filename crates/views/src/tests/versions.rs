@@ -10,7 +10,7 @@ use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::{TestGroup, actions};
 use althing::{Action, Context, Digest, GrantId, GrantKind, GrantTerms, Seconds};
 
-use super::{approve, propose_as, settled};
+use super::{approve, propose_as, settled, warnings_in_list};
 use crate::layout::Text;
 use crate::model::versions::Versions;
 use crate::pages::board::versions::VersionList;
@@ -208,33 +208,31 @@ fn a_page_has_twenty_rows_and_leads_to_the_others() {
 }
 
 #[test]
-fn a_revocation_stops_only_the_work_that_no_other_grant_allows() {
-    for (revoked, other, work, is_stopped) in [
-        ("artifact=1", "artifact=2", "artifact=1", true),
-        ("artifact=1", "artifact=2", "artifact=2", false),
-        ("artifact=1", "artifact=1", "artifact=1", false),
-        ("artifact=1", "", "artifact=1", true),
-        ("version=1", "", "version=1", false),
-        (
-            "env=prod artifact=1",
-            "env=test artifact=1",
-            "env=prod artifact=1",
-            true,
-        ),
-        (
-            "env=prod artifact=1",
-            "env=test artifact=1",
-            "env=test artifact=1",
-            false,
-        ),
+fn a_renewal_says_first_that_its_version_may_not_run() {
+    for (days, other, is_said) in [
+        (19, None, false),
+        (21, None, true),
+        (21, Some("env=test artifact=1"), true),
+        (21, Some("artifact=1"), false),
     ] {
         let mut group = TestGroup::of(&[1]);
-        let id = pass(&mut group, terms(revoked), "One");
-        pass(&mut group, terms(other), "Other");
+        let old = pass(&mut group, lasting(20, "env=prod artifact=1"), "Chat 1");
+        if let Some(other) = other {
+            pass(&mut group, terms(other), "Other");
+        }
+        group.wait_days(days);
+        let renewal = GrantTerms {
+            replaces: [old].into(),
+            ..lasting(20, "env=prod artifact=1")
+        };
+        let vote = propose_as(&mut group, Action::AuthorizeModel(renewal), "Renewal", "");
+
+        let warnings = warnings_in_list(&group, vote);
+        let first = warnings.first().map_or("", String::as_str);
         assert_eq!(
-            versions(&group).depends_on(id, &context(work)),
-            is_stopped,
-            "{revoked}, {other}, {work}"
+            first.contains("may not run until"),
+            is_said,
+            "{days} {other:?}"
         );
     }
 }

@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use super::names::Names;
 use super::reasons::in_quotes;
 use super::versions::revoked_grant;
+use super::warnings::{Concern, Warnings};
 use super::words::{self, listed};
 use crate::layout::{self, duration};
 use crate::model::inventory::short_name;
@@ -20,7 +21,7 @@ use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, GrantTerms, State, Timestamp};
 
-fn allows(periods: &[Period], at: Timestamp) -> bool {
+pub(super) fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
 }
 
@@ -326,31 +327,33 @@ fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Opt
 }
 
 /// Warns of each replaced grant whose work no other grant allows right after the decision.
-pub(super) fn interruptions(names: &Names<'_>, found: &Consequences) -> Vec<String> {
+pub(super) fn add_interruptions(list: &mut Warnings, names: &Names<'_>, found: &Consequences) {
     let Some(new) = found.changes.iter().find(|change| change.grant.is_none()) else {
-        return Vec::new();
+        return;
     };
-    let changes = found.changes.iter();
-    changes
-        .filter_map(|old| interruption(names, new, old, found))
-        .collect()
+    for old in &found.changes {
+        add_interruption(list, names, new, old, found);
+    }
 }
 
 /// An older version gets this warning too, because somebody may have rolled back to it.
-fn interruption(
+fn add_interruption(
+    list: &mut Warnings,
     names: &Names<'_>,
     new: &GrantChange,
     old: &GrantChange,
     found: &Consequences,
-) -> Option<String> {
-    let id = old.grant?;
+) {
+    let Some(id) = old.grant else {
+        return;
+    };
     let at = found.decided_at;
     let mut remaining = found.unchanged.iter().chain([new]);
     if !new.terms.replaces.contains(&id)
         || !allows(&old.before, at)
         || remaining.any(|other| takes_over(other, old, at))
     {
-        return None;
+        return;
     }
 
     let system = names.system(old.terms.subject.as_str());
@@ -378,11 +381,14 @@ fn interruption(
         } else {
             ""
         };
-        return Some(format!(
+        let text = format!(
             "Today {system} may run {limits}. {}, it stops wherever the new limits are not met{programs}.{}",
             words::capitalized(&when),
             unlimited_versions(names, id, found).unwrap_or_default()
-        ));
+        );
+        // Only some of the grant's work stops, so a warning about work here can't stand for this one.
+        list.add(Concern::Outage, [text]);
+        return;
     }
 
     let place = if old.terms.scope.is_unrestricted() {
@@ -404,9 +410,10 @@ fn interruption(
     } else {
         "To avoid an outage there"
     };
-    Some(format!(
+    let text = format!(
         "{system} stops {when} wherever it runs{place}.{gap} {reason}, don't replace that {noun}."
-    ))
+    );
+    list.add_outage(id, text);
 }
 
 /// A limit sounds as if it applied to the whole use, but its other versions keep their own grants.

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::names::Names;
+use super::precedents::has_run_out;
 use super::reasons::{REASON_CHARS, in_quotes};
 use super::versions::revoked_version;
 use super::words;
@@ -10,16 +11,14 @@ use crate::layout;
 use crate::model::defeat::correction;
 use crate::model::outcome::Outcome;
 pub(crate) use crate::model::standing::covers;
-use crate::model::standing::{end_of, stood};
+use crate::model::standing::end_of;
 use crate::model::switch_off::{is_in_use, is_running};
 use crate::model::versions::Version;
 use crate::text::plural;
 use althing::authorization::{Standings, VoteBrief};
 use althing::plan::stale::lifted_at;
 use althing::rules::state::ProposalState;
-use althing::{
-    Action, Decision, Grant, GrantId, GrantTerms, ProposalKind, ProposalStatus, State, Timestamp,
-};
+use althing::{Action, Decision, Grant, GrantId, ProposalKind, ProposalStatus, State, Timestamp};
 
 /// Whether a corrected version of this rejected proposal has passed. If so, the rejection needs no warning.
 pub(super) fn is_corrected(names: &Names<'_>, vote: &VoteBrief) -> bool {
@@ -41,20 +40,33 @@ pub(crate) fn of_correction(
     ))
 }
 
-/// The reason of those who prevailed in a vote: its description if it passed, or else the first of their comments.
-pub(crate) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
-    let (side, description) = match vote.status {
-        ProposalStatus::Rejected => (Decision::Reject, None),
-        _ => (Decision::Approve, Some(vote.description.as_str())),
+/// The reason of those who prevailed in a vote: the first objection if it was rejected, and otherwise the proposer's.
+///
+/// `None` if only the title explains it. A seconder's "We see it too" explains nothing, so another member's words count
+/// only if the proposer gave neither a reason nor a title of their own.
+pub(crate) fn prevailing_reason<'a>(names: &Names<'_>, vote: &'a VoteBrief) -> Option<&'a str> {
+    let is_rejected = vote.status == ProposalStatus::Rejected;
+    let side = if is_rejected {
+        Decision::Reject
+    } else {
+        Decision::Approve
     };
-    let comments = vote
-        .comments
-        .iter()
-        .filter(|comment| comment.decision == side);
-    let mut reasons = description
-        .into_iter()
-        .chain(comments.map(|comment| comment.reason.as_str()));
-    reasons.find(|reason| !reason.trim().is_empty())
+    let mut comments = Vec::from_iter(&vote.comments);
+    comments.retain(|it| it.decision == side && !it.reason.as_str().trim().is_empty());
+
+    if !is_rejected {
+        if !vote.description.as_str().trim().is_empty() {
+            return Some(vote.description.as_str());
+        }
+        if let Some(own) = comments.iter().find(|it| it.member == vote.proposer) {
+            return Some(own.reason.as_str());
+        }
+        let proposal = names.state().proposals.get(vote.proposal)?;
+        if !words::has_suggested_title(names, &proposal.content) {
+            return None;
+        }
+    }
+    Some(comments.first()?.reason.as_str())
 }
 
 /// Introduces an earlier decision: "The group froze triage on 3 Apr 2027 (3f2a91c0)".
@@ -104,60 +116,11 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
     }
 }
 
-fn has_run_out(state: &State, freeze: &ProposalState) -> bool {
-    match (&freeze.content.action, &freeze.ended) {
-        (
-            Action::EmergencyFreeze {
-                duration_seconds, ..
-            },
-            Some(decision),
-        ) => decision.at.saturating_add(*duration_seconds) <= state.now,
-        _ => false,
-    }
-}
-
-/// Those of the `past` decisions, the latest first, that speak against signing `action`.
-pub(crate) fn speaking_against<'a>(
-    state: &State,
-    action: &Action,
-    past: &'a [VoteBrief],
-) -> Vec<&'a VoteBrief> {
-    let mut found = Vec::new();
-    for (position, brief) in past.iter().enumerate() {
-        let Some(vote) = state.proposals.get(brief.proposal) else {
-            continue;
-        };
-        let is_freeze = brief.kind == ProposalKind::EmergencyFreeze;
-        let was_lifted = lifted_at(state, vote).is_some();
-
-        let matters = match action.grants() {
-            Some(_) if is_freeze => !was_lifted,
-            Some((_, terms)) => !is_renewal_of_another(state, terms, &vote.content.action),
-            // A late member's stop would undo the lift.
-            None if action.is_stop() => position == 0 && was_lifted,
-            None => is_freeze && !was_lifted && !has_run_out(state, vote),
-        };
-        if matters {
-            found.push(brief);
-        }
-    }
-    found
-}
-
-/// Whether `terms` only renew a live grant, which an earlier revocation has therefore left alone.
-fn is_renewal_of_another(state: &State, terms: &GrantTerms, earlier: &Action) -> bool {
-    let is_renewed = |id: &GrantId| {
-        let old = state.grants.get(*id);
-        old.is_some_and(|old| old.terms.scope == terms.scope) && stood(state, *id, None)
-    };
-    earlier.revokes().is_some() && terms.replaces.iter().any(is_renewed)
-}
-
 /// A [`past_heading`], followed by the winning side's reason.
 pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
     let decision = past_heading(names, action, vote);
     let title = (vote.status != ProposalStatus::Rejected).then(|| vote.title.as_str());
-    match prevailing_reason(vote).or(title) {
+    match prevailing_reason(names, vote).or(title) {
         Some(reason) => format!(
             "{decision}: {}",
             in_quotes(&words::shortened(reason, REASON_CHARS))

@@ -211,7 +211,7 @@ impl<'a> Ownership<'a> {
             Outcome::Passed | Outcome::Rejected
         );
         let prevailing = if is_decided {
-            prevailing_reason(&vote)
+            prevailing_reason(self.names, &vote)
         } else {
             None
         };
@@ -496,7 +496,7 @@ impl<'a> Ownership<'a> {
         );
         let revoked = revoked_version(self.state, &vote.content.action);
         let vote = VoteBrief::of(vote);
-        text += &match prevailing_reason(&vote) {
+        text += &match prevailing_reason(self.names, &vote) {
             Some(reason) => format!(" The reason given: “{reason}”"),
             None => format!(
                 " The decision is titled “{}”, and gives no other reason.",

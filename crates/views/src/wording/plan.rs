@@ -2,8 +2,10 @@
 
 mod cautions;
 
+use std::sync::LazyLock;
+
 use serde::Serialize;
-use serde_json::Map;
+use serde_json::{Map, Value};
 
 use super::advice::Advice;
 use super::afterwards::{Afterwards, SHOWN_CHANGES};
@@ -110,6 +112,7 @@ impl WordedPlan {
             concern,
             text: text.to_owned(),
             vote: Some(vote),
+            grant: None,
         });
     }
 
@@ -219,15 +222,9 @@ impl WordedPlan {
         let action = &step.action;
         let now = self.plan.at;
         let vote = vote_of(step, state);
-        let no_parameters = Map::new();
-        let parameters = match (&step.draft, vote) {
-            (Some(StatementDraft::Proposal { content, .. }), _) => &content.parameters,
-            (_, Some(vote)) => &vote.content.parameters,
-            _ => &no_parameters,
-        };
         let terms = ProposedTerms {
             action,
-            parameters,
+            parameters: parameters_of(step, state),
             vote,
         };
         let mut list = Warnings::of_terms(state, names, terms, found, now);
@@ -322,6 +319,16 @@ impl WordedPlan {
 
 pub(crate) fn vote_of<'a>(step: &PlanStep, state: &'a State) -> Option<&'a ProposalState> {
     state.proposals.get(step.vote.as_ref()?.proposal)
+}
+
+/// The parameters of the proposal that a step makes or votes on.
+pub(crate) fn parameters_of<'a>(step: &'a PlanStep, state: &'a State) -> &'a Map<String, Value> {
+    static NONE: LazyLock<Map<String, Value>> = LazyLock::new(Map::new);
+    match (&step.draft, vote_of(step, state)) {
+        (Some(StatementDraft::Proposal { content, .. }), _) => &content.parameters,
+        (_, Some(vote)) => &vote.content.parameters,
+        _ => &NONE,
+    }
 }
 
 fn stops_nothing(action: &Action, found: &Consequences) -> bool {

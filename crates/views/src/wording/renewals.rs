@@ -1,7 +1,11 @@
-//! The title of a renewal whose proposer gave none.
+//! A renewal's default title, and the warning that its grant has expired.
 
+use super::changes::allows;
+use super::names::Names;
 use super::words::suggested_title;
 use crate::layout;
+use crate::model::standing::{covers, end_of};
+use althing::plan::Consequences;
 use althing::plan::renewal::Renewal;
 use althing::values::label::Title;
 use althing::{GrantId, State};
@@ -38,4 +42,40 @@ fn title_of_change(state: &State, renewal: &Renewal) -> String {
         format!("version {}", versions.join(" or "))
     };
     format!("Change {name:.120} to {new:.100}")
+}
+
+/// Says that a vote renews a grant which has expired, unless another grant allows the same.
+pub(super) fn expired(names: &Names<'_>, found: &Consequences) -> Option<String> {
+    let state = names.state();
+    let at = found.decided_at;
+    let new = found.changes.iter().find(|change| change.grant.is_none())?;
+    if !allows(&new.after, at) {
+        return None;
+    }
+
+    let (id, old, end) = new.terms.replaces.iter().find_map(|id| {
+        let old = state.grants.get(*id)?;
+        let end = end_of(state, old)?;
+        let is_renewed =
+            old.terms.subject == new.terms.subject && old.terms.scope == new.terms.scope;
+        (is_renewed && old.ended.is_none() && end <= state.now).then_some((*id, old, end))
+    })?;
+    let mut others = found.changes.iter().chain(&found.unchanged);
+    let is_allowed = others.any(|other| {
+        other.terms.subject == old.terms.subject
+            && allows(&other.before, at)
+            && covers(&other.terms.scope, &old.terms.scope)
+    });
+    if is_allowed {
+        return None;
+    }
+
+    let mut name = names.grant(id);
+    if !old.terms.scope.is_unrestricted() {
+        name += &format!(" ({})", names.scope(&old.terms));
+    }
+    Some(format!(
+        "{name} expired on {}, and may not run until this passes.",
+        names.day(end)
+    ))
 }

@@ -16,21 +16,22 @@ use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 use althing_views::wording::{consequences, model_files, progress};
 
-/// `found` is what follows if the vote passes, while it is open.
+/// `found` is what follows if the vote passes, while it is open. `here` are the warnings about local work.
 pub(super) fn text(
     state: &SettledState<'_>,
+    names: &Names<'_>,
     vote: &ProposalState,
     view: &ProposalView,
     files: &ProposedFiles,
     found: Option<&Consequences>,
+    here: Warnings,
 ) -> Text {
-    let names = Names::of(state).for_terminal();
     let action = &vote.content.action;
     let brief = VoteBrief::of(vote);
 
-    let mut text = Text::of(bold(&terminal::named_effect_of(&names, vote, Detail::Full)));
+    let mut text = Text::of(bold(&terminal::named_effect_of(names, vote, Detail::Full)));
     text.append(quotes::proposer(
-        &names,
+        names,
         action.subject(),
         &brief,
         Detail::Full,
@@ -46,9 +47,9 @@ pub(super) fn text(
         text.append(ending(view)).gap().append(ballots(view));
     } else {
         let deadline = layout::time(vote.deadline);
-        let needs = escaped(&progress::needs(state, &names, vote));
+        let needs = escaped(&progress::needs(state, names, vote));
         text.line(format!("Open until {deadline}. {needs}"));
-        if let Some(sooner) = progress::passes_now(state, &names, vote) {
+        if let Some(sooner) = progress::passes_now(state, names, vote) {
             text.line(escaped(&sooner));
         }
         text.gap().append(ballots(view));
@@ -57,12 +58,12 @@ pub(super) fn text(
 
     text.gap();
     for model in &files.files {
-        if let Some(changes) = model_files::changes(&names, action, Some(vote), model) {
+        if let Some(changes) = model_files::changes(names, action, Some(vote), model) {
             text.line(escaped(&changes));
         }
     }
     text.gap().append(terminal::all_files(action, &files.files));
-    text.gap().append(warnings(state, &names, vote, found));
+    text.gap().append(warnings(state, names, vote, found, here));
 
     let mut record = vec![
         ("proposal", vote.id.to_string()),
@@ -95,15 +96,15 @@ pub(super) fn ending(view: &ProposalView) -> Text {
 /// What follows from a vote, or from its failure.
 pub(super) fn consequences(
     state: &SettledState<'_>,
+    names: &Names<'_>,
     vote: &ProposalState,
     found: Option<&Consequences>,
 ) -> Vec<String> {
-    let names = Names::of(state);
     let Some(found) = found else {
-        return Vec::from_iter(consequences::of_failure(state, &names, vote, state.at));
+        return Vec::from_iter(consequences::of_failure(state, names, vote, state.at));
     };
-    let mut sentences = Warnings::of_forecast(state, &names, vote, found).texts();
-    sentences.extend(consequences::of_rejecting(state, &names, vote, state.at));
+    let mut sentences = Warnings::of_forecast(state, names, vote, found).texts();
+    sentences.extend(consequences::of_rejecting(state, names, vote, state.at));
     sentences
 }
 
@@ -113,6 +114,7 @@ fn warnings(
     names: &Names<'_>,
     vote: &ProposalState,
     found: Option<&Consequences>,
+    here: Warnings,
 ) -> Text {
     let action = &vote.content.action;
     let mut text = Text::new();
@@ -132,7 +134,8 @@ fn warnings(
             .indented(terminal::afterwards(&changes));
     }
 
-    let list = Warnings::of_forecast(state, names, vote, found);
+    let mut list = Warnings::of_forecast(state, names, vote, found);
+    list.append(here);
     text.append(terminal::warnings(state, names, action, list.iter()));
     if let Some(surprise) = consequences::of_rejecting(state, names, vote, state.at) {
         text.line(escaped(&surprise));

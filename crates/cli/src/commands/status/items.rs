@@ -8,6 +8,7 @@ use althing::plan::stale::lifted_at;
 use althing::receipts::confirmation::Outcome;
 use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalId, Seconds, State, Timestamp};
+use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_app::status::{
     Alert, Cause, Interruption, PendingStop, RefusalView, Status, has_ended,
@@ -139,14 +140,17 @@ pub(super) const fn causing_vote(alert: Alert<'_>) -> Option<ProposalId> {
 /// An open vote, with the work that it would stop here.
 pub(super) fn open_vote(status: &Status<'_>, vote: &ProposalState) -> Text {
     let Situation { state, names, .. } = status.situation;
-    let mut stopped = Text::new();
+    let mut remedies = BTreeSet::new();
     for work in status.endings_by(vote.id) {
-        stopped.warning(escaped(&work.ending_by_vote(names)));
-        for advice in Alert::WorkEnding(work).advice(state) {
-            stopped.indented(Text::of(escaped(&advice.to_string())));
-        }
+        let advice = Alert::WorkEnding(work).advice(state);
+        remedies.extend(advice.iter().map(ToString::to_string));
     }
-    terminal::open_vote(state, names, vote, status.member, stopped)
+    let mut advice = Text::new();
+    for remedy in remedies {
+        advice.line(escaped(&remedy));
+    }
+    let local = status.situation.work_warnings(vote, Access::Own);
+    terminal::open_vote(state, names, vote, status.member, local, advice)
 }
 
 /// Lists the recently refused requests under a heading. Only the full list drafts proposals for them.

@@ -187,6 +187,34 @@ fn a_plan_recalls_a_revoked_version_whatever_its_own_files_are() {
 }
 
 #[test]
+fn a_revocation_stops_warning_once_a_later_version_has_passed() {
+    let place = with_folders();
+    for (folder, weights) in [("v3", "v3"), ("v1-repacked", "v1")] {
+        fs::create_dir(place.path(folder)).unwrap();
+        place.file(&format!("{folder}/tokenizer.json"), "the same");
+        place.file(&format!("{folder}/weights.bin"), weights);
+    }
+    let faulty = place.pass("authorize-model triage --scope env=prod --artifact v1");
+    let revocation = place.pass(&format!("revoke-model triage --grant {faulty}"));
+    let warns = |terms: &str| {
+        let line = format!("propose authorize-model triage {terms} --title T --dry-run --as ada");
+        place
+            .ok(&line)
+            .stdout
+            .says(&format!("({})", &revocation[..8]))
+    };
+
+    place.pass("authorize-model triage --scope env=test --artifact v2");
+    assert!(warns("--scope env=prod --artifact v3"));
+
+    place.pass("authorize-model triage --scope env=prod --artifact v2");
+    assert!(!warns("--scope env=prod --artifact v3"));
+    assert!(warns("--scope env=prod --artifact v1"));
+    assert!(warns("--scope env=prod --artifact v1-repacked"));
+    assert!(warns("--scope env=prod"));
+}
+
+#[test]
 fn a_version_is_revoked_by_the_id_of_its_renewal() {
     let place = with_folders();
     let first = place.pass("authorize-model triage --artifact v1 --duration 30d");

@@ -118,13 +118,20 @@ impl Lease {
         context.keys().filter_map(pair).collect()
     }
 
-    /// Calls `ask` with the point's question.
-    pub fn ask<T>(&self, ask: impl FnOnce(Question<'_>) -> T) -> T {
+    /// The inverse of [`pairs`](Self::pairs).
+    #[must_use]
+    pub fn context_from(pairs: &BTreeMap<String, String>) -> Context {
         let mut context = Context::default();
-        for (key, value) in &self.context {
+        for (key, value) in pairs {
             // The point's own check has refused any pair that is invalid.
             let _ = context.set(&key.to_ascii_lowercase(), value);
         }
+        context
+    }
+
+    /// Calls `ask` with the point's question.
+    pub fn ask<T>(&self, ask: impl FnOnce(Question<'_>) -> T) -> T {
+        let context = Self::context_from(&self.context);
         ask(Question::new(self.kind, &self.subject, &context).with_delegations())
     }
 

@@ -101,11 +101,13 @@ impl Sighting {
     }
 
     /// Whether `run` is the same work, in any version.
-    fn has_limits_of(&self, run: &Self) -> bool {
-        self.limits().all(|(key, own)| {
-            let theirs = run.values.get(key);
-            theirs.is_none_or(|theirs| !theirs.is_disjoint(own))
-        })
+    #[must_use]
+    pub fn has_limits_of(&self, run: &Self) -> bool {
+        self.subject == run.subject
+            && self.limits().all(|(key, own)| {
+                let theirs = run.values.get(key);
+                theirs.is_none_or(|theirs| !theirs.is_disjoint(own))
+            })
     }
 }
 

@@ -1,15 +1,12 @@
 //! The inventory's table: one row for each use, starting with those that need attention.
 
-use std::collections::BTreeMap;
-
 use maud::{Markup, html};
 
 use crate::layout;
 use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
-use crate::model::standing::{covers, end_of, ending};
-use crate::model::versions::Version;
+use crate::model::standing::{end_of, ending};
 use crate::pages::icons::Icon;
 use crate::pages::parts::said;
 use crate::pages::{LinkStyle, effect, links, table};
@@ -17,7 +14,7 @@ use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words::{self, capitalized, shortened};
 use althing::authorization::Standings;
-use althing::{Grant, State, Subject, Timestamp};
+use althing::{State, Subject, Timestamp};
 
 /// Each column's `sort` value, if it is sortable, and its heading.
 pub(super) const COLUMNS: [(Option<&str>, &str); 7] = [
@@ -122,47 +119,20 @@ fn limits(state: &State, system: &System<'_>) -> String {
     }
 }
 
-/// The grant that ends first among those that the use depends on, and when: the versions in use here, or else the last
-/// version of each environment.
-fn first_to_end<'a>(state: &'a State, system: &System<'_>) -> Option<(Timestamp, &'a Grant)> {
-    let end = |grant: &Grant| end_of(state, grant).unwrap_or(Timestamp::MAX);
-    let mut needed = Vec::from_iter(system.in_use.iter().filter_map(|id| state.grants.get(*id)));
-    if needed.is_empty() {
-        let mut versions = Vec::from_iter(
-            system
-                .live(state)
-                .filter(|it| Version::of(&it.terms.scope).is_stated()),
-        );
-        versions.sort_by_key(|grant| end(grant));
-        let last = BTreeMap::from_iter(
-            versions
-                .into_iter()
-                .map(|it| (layout::scope(&it.terms.scope.without_version()), it)),
-        );
-        needed.extend(last.into_values());
-    }
-
-    let ends = needed.into_iter().map(|grant| {
-        let covering = system
-            .live(state)
-            .filter(|other| covers(&other.terms.scope, &grant.terms.scope));
-        (covering.map(end).fold(end(grant), Timestamp::max), grant)
-    });
-    ends.filter(|(at, _)| *at < Timestamp::MAX)
-        .min_by_key(|(at, _)| *at)
-}
-
-/// When the use stops or has stopped. If other approvals go on, it says which one the date is for.
+/// When the use stops or has stopped. If other approvals go on, it says which limits the date is for.
 fn end(state: &State, system: &System<'_>) -> Markup {
+    let here = system
+        .ends_here
+        .and_then(|(at, id)| Some((at, state.grants.get(id)?.terms.scope.clone())));
+    let Some((at, scope)) = here.or_else(|| system.first_end(state)) else {
+        return html! { (last_end(state, system)) };
+    };
+    let is_only_grant = system.grants.len() == 1 && system.ends_here.is_none();
+    let has_others = system.live(state).any(|other| other.terms.scope != scope);
     html! {
-        @match first_to_end(state, system) {
-            Some((at, grant)) => {
-                (words::day(at))
-                @if system.live(state).any(|other| other.terms.scope != grant.terms.scope) {
-                    " " small { (said(&shortened(&words::limits(&grant.terms.scope), CELL_CHARS))) }
-                }
-            }
-            None => (last_end(state, system)),
+        (words::day(at))
+        @if has_others && !is_only_grant && !scope.is_unrestricted() {
+            " " small { (said(&shortened(&words::limits(&scope), CELL_CHARS))) }
         }
     }
 }

@@ -3,13 +3,14 @@
 
 use maud::{Markup, html};
 
+use crate::model::stopped_work::Miss;
 use crate::model::switch_off::{lacks_confirmation, met_running_work, sole_server};
 use crate::pages::icons::Icon;
 use crate::pages::{LinkStyle, parts};
 use crate::text::{escaped, plural};
-use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::words::{capitalized, listed};
+use crate::wording::{members, stopped_work};
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome, duration};
 use althing::{LedgerId, ProposalId};
 
@@ -52,23 +53,14 @@ pub fn running(all: &[Process]) -> Markup {
     html! { div.cards #running { (state) } }
 }
 
-/// Says that a vote stops none of `count` processes.
-pub fn stops_none(count: usize) -> String {
-    match count {
-        1 => "This vote does not stop the process seen here.".to_owned(),
-        2 => "This vote stops neither of the 2 processes seen here.".to_owned(),
-        _ => format!("This vote stops none of the {count} processes seen here."),
-    }
-}
-
-/// The state of a system whose `count` processes all go on after a vote. They may be of the very version that it revokes.
-pub fn unaffected(count: usize, is_other_version: bool) -> Markup {
-    let heading = if is_other_version {
-        "Another version is running"
-    } else {
-        "It runs under another approval"
+/// Says that a revocation misses what runs here.
+pub fn missed(names: &Names<'_>, miss: Miss) -> Markup {
+    let heading = match miss {
+        Miss::OtherVersion => "Another version is running here",
+        Miss::OtherGrant => "It runs here under another approval",
     };
-    html! { div.cards #running { (parts::state("over", Icon::Running, heading, &html! { (stops_none(count)) })) } }
+    let text = html! { (stopped_work::missed(names, miss)) };
+    html! { div.cards #running { (parts::state("over", Icon::Running, heading, &text)) } }
 }
 
 /// The collapsed row that lists the processes.

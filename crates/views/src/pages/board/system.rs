@@ -36,7 +36,8 @@ const SHOWN: usize = 20;
 
 /// What this server has seen of a system.
 pub struct LocalParts {
-    pub outages: Markup,
+    /// The work that is down or about to stop.
+    pub interruptions: Markup,
     /// Whether it is running, for a page without a list of versions.
     pub running: Markup,
     /// The folds that name machines.
@@ -185,9 +186,8 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
             a href="/authorizations" { "Inventory" } " / "
             a href=(LINKS.uses(kind, subject.as_str())) { (parts::said(short_name(subject.as_str()))) }
         }
-        div #standing { (parts::title(page.title(), &badges)) (story.next_change(page.versions))
-        }
-        (page.local.outages)
+        div #standing { (parts::title(page.title(), &badges)) (story.headline(page.versions)) }
+        (page.local.interruptions)
 
         div.columns.system {
             div {

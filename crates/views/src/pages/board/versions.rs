@@ -115,7 +115,7 @@ impl<'a> VersionList<'a> {
             version == Version::of(&other.terms.scope)
                 && (!version.has_files() || index.introduction(one.terms).is_some())
         };
-        let has_activity = self.versions.rows.iter().any(|row| row.activity.is_some());
+        let has_activity = self.has_activity();
 
         html! {
             div.cards.versions #versions {
@@ -133,10 +133,14 @@ impl<'a> VersionList<'a> {
             }
             @if has_activity {
                 p.foot { small { "This server sees only the programs that report to it. It can’t tell what runs elsewhere." } }
-            } @else if self.versions.are_several() {
+            } @else if self.versions.live().count() > 1 {
                 p.foot { small { "This server can’t show you which version runs. Ask the team that runs it." } }
             }
         }
+    }
+
+    fn has_activity(&self) -> bool {
+        self.versions.rows.iter().any(|row| row.activity.is_some())
     }
 
     fn name(&self, line: &Line<'_>) -> Markup {
@@ -255,7 +259,8 @@ impl<'a> VersionList<'a> {
 
     fn activity(&self, row: &Row<'_>) -> Markup {
         let Some(seen) = row.activity else {
-            return Markup::default();
+            let has_column = self.has_activity();
+            return html! { @if has_column && row.is_live() { span.soft { "Can’t tell from here" } } };
         };
         let now = self.state.at;
         html! {
@@ -307,7 +312,10 @@ impl<'a> VersionList<'a> {
         };
         let brief = VoteBrief::of(vote);
         let title = words::title_of(self.names, &vote.content);
-        let reason = shortened(prevailing_reason(&brief).unwrap_or(&title), REASON_CHARS);
+        let reason = shortened(
+            prevailing_reason(self.names, &brief).unwrap_or(&title),
+            REASON_CHARS,
+        );
         html! { p.words { a href=(LINKS.proposal(vote.id)) { "The decision" } ": " q { (said(&reason)) } } }
     }
 }

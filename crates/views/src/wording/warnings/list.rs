@@ -10,12 +10,14 @@ use crate::model::voters::would_pass;
 use crate::wording::effect::verb_of_approval;
 use crate::wording::names::Names;
 use crate::wording::offers::deed;
-use crate::wording::{changes, consequences, model_files, reversals, shared_model};
+use crate::wording::{
+    changes, consequences, model_files, precedents, renewals, reversals, shared_model,
+};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::stale::{lift_since, opposing_vote};
 use althing::plan::{Consequences, check_approval, crossing, past_of, wider_votes};
 use althing::rules::state::ProposalState;
-use althing::{Action, ProposalId, State, Timestamp};
+use althing::{Action, GrantId, ProposalId, State, Timestamp};
 
 /// What a warning is about. The order of the variants is their rank, and the first matters most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +56,8 @@ pub struct Warning {
     pub text: String,
     /// The other vote that it is about.
     pub vote: Option<ProposalId>,
+    /// The grant whose work stops.
+    pub(crate) grant: Option<GrantId>,
 }
 
 impl Warning {
@@ -155,7 +159,8 @@ impl Warnings {
         } = terms;
         let mut list = Self::default();
 
-        list.add(Concern::Outage, changes::interruptions(names, found));
+        list.add(Concern::NotInEffect, renewals::expired(names, found));
+        changes::add_interruptions(&mut list, names, found);
         list.add(Concern::Reach, super::reach(state, names, action, now));
         let surprises = changes::warnings(state, names, action, parameters, found);
         list.add(Concern::Consequence, surprises);
@@ -224,13 +229,19 @@ impl Warnings {
             let vote = super::other_vote(state, names, wider.proposal);
             self.add_about(wider.proposal, super::wider_vote(names, &vote, &wider));
         }
-        self.add_history(state, names, terms.action);
+        self.add_history(state, names, terms.action, terms.parameters);
     }
 
     /// Adds the group's earlier decisions against an action's subject.
-    pub(crate) fn add_history(&mut self, state: &State, names: &Names<'_>, action: &Action) {
+    pub(crate) fn add_history(
+        &mut self,
+        state: &State,
+        names: &Names<'_>,
+        action: &Action,
+        parameters: &Map<String, Value>,
+    ) {
         let past = past_of(state, action);
-        let against = consequences::speaking_against(state, action, &past);
+        let against = precedents::speaking_against(state, action, parameters, &past);
         for earlier in &past {
             let speaks_against = against.iter().any(|it| it.proposal == earlier.proposal);
             let concern = if speaks_against && !action.is_stop() {
@@ -243,6 +254,7 @@ impl Warnings {
                     concern,
                     text: consequences::past_decision(names, action, earlier),
                     vote: Some(earlier.proposal),
+                    grant: None,
                 });
             }
         }
@@ -297,8 +309,18 @@ impl Warnings {
                 concern,
                 text,
                 vote: None,
+                grant: None,
             });
         }
+    }
+
+    pub(crate) fn add_outage(&mut self, grant: GrantId, text: String) {
+        self.insert(Warning {
+            concern: Concern::Outage,
+            text,
+            vote: None,
+            grant: Some(grant),
+        });
     }
 
     pub(crate) fn add_about(&mut self, vote: ProposalId, text: String) {
@@ -306,6 +328,7 @@ impl Warnings {
             concern: Concern::OtherVote,
             text,
             vote: Some(vote),
+            grant: None,
         });
     }
 
@@ -315,11 +338,14 @@ impl Warnings {
         }
     }
 
-    /// One warning about another vote is enough, so a later one takes the earlier one's place.
+    /// One warning about another vote or a grant is enough, so a later one takes the earlier one's place.
     pub(crate) fn insert(&mut self, new: Warning) {
         if new.vote.is_some() {
             self.0
                 .retain(|old| old.concern != new.concern || old.vote != new.vote);
+        }
+        if new.grant.is_some() {
+            self.0.retain(|old| old.grant != new.grant);
         }
         let position = self.0.partition_point(|old| old.concern <= new.concern);
         self.0.insert(position, new);

@@ -377,7 +377,15 @@ fn status_item(
         return String::new();
     }
     let reader = Some(story.group.id(member));
-    let item = terminal::open_vote(state, names, vote, reader, Default::default()).to_string();
+    let item = terminal::open_vote(
+        state,
+        names,
+        vote,
+        reader,
+        Default::default(),
+        Default::default(),
+    )
+    .to_string();
     Vec::from_iter(item.split_whitespace()).join(" ")
 }
 
