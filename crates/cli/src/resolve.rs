@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
 use althing::authorization::{Standings, VoteBrief};
+use althing::names::NameError;
 use althing::plan::dormant::{is_lost, is_moot_stop};
 use althing::plan::stale::lift_since;
 use althing::rules::State;
@@ -13,6 +14,7 @@ use althing::values::id::{GrantId, NodeId};
 use althing::{Action, GrantKind, ProposalStatus, Refusal, Subject, SubjectName};
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::inventory::system_kind;
+use althing_views::model::subjects::slug;
 use althing_views::model::versions::Row;
 use althing_views::terminal::{self, Detail, Times, VersionTable, quotes};
 use althing_views::wording::names::Names;
@@ -23,10 +25,18 @@ const SHOWN_CHOICES: usize = 10;
 
 const CHOOSE: &str = "run the command again with one of these ids";
 
+/// A name as tables show it. They decode the percent-encoded names that the review board makes of non-ASCII ones.
+pub fn shown_name(text: &str) -> Result<SubjectName, NameError> {
+    if text.is_ascii() {
+        return text.parse();
+    }
+    slug(text).parse()
+}
+
 /// The subjects that a text can name: a model, an agent, a member, or `*`.
 pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
     let mut subjects = BTreeSet::new();
-    if let Ok(name) = text.parse::<SubjectName>() {
+    if let Ok(name) = shown_name(text) {
         subjects.extend(
             [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind).to_string()),
         );
@@ -261,7 +271,7 @@ pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
             .filter(|vote| is_grant(vote)),
     );
     if matching.is_empty()
-        && let Ok(name) = text.parse::<SubjectName>()
+        && let Ok(name) = shown_name(text)
     {
         let standings = Standings::of(state);
         for kind in [GrantKind::Model, GrantKind::Agent] {

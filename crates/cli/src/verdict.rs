@@ -15,6 +15,7 @@ use althing_views::layout::{self, Text, dim, escaped, green, red, shell_word};
 use althing_views::model::standing::end_of;
 use althing_views::wording::names::Names;
 use althing_views::wording::shortfall::GrantShortfall;
+use althing_views::wording::version_label::VersionLabel;
 use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::{answers, model_files};
 
@@ -97,7 +98,11 @@ impl<'a> Verdict<'a> {
         {
             return format!(
                 "{may_not}: grant {}, which covered this, {} on {}.",
-                self.id(ended.grant) + &self.version_tag(ended.grant),
+                self.id(ended.grant)
+                    + &self
+                        .label(ended.grant)
+                        .map(|it| it.name_in_brackets())
+                        .unwrap_or_default(),
                 answers::how_it_ended(ended),
                 layout::time(ended.at)
             );
@@ -170,12 +175,12 @@ impl<'a> Verdict<'a> {
                 _ => answers::denied_here(&self.name(), *denial, decision.reason),
             };
         }
-        // After an upgrade, it helps more to say what the grant's successor needs.
+        // After a change of limits, it helps more to say what the grant's successor needs. Files that were approved
+        // have not changed, though.
         let closest = self.shortfalls.first();
         let closest_id = closest.map_or(decision.grant, |it| Some(it.grant));
         if let Some(ended) = &decision.ended_grant
-            && ended.replaced_by != closest_id
-            && self.files.approved.is_none()
+            && (ended.replaced_by != closest_id || self.files.denied.is_some())
         {
             return format!(
                 "grant {} {}",
@@ -249,12 +254,9 @@ impl<'a> Verdict<'a> {
         }
     }
 
-    fn version_tag(&self, grant: GrantId) -> String {
-        let tag = self
-            .names
-            .as_ref()
-            .and_then(|names| Some(names.version_tag(&names.state().grants.get(grant)?.terms)));
-        tag.unwrap_or_default()
+    fn label(&self, grant: GrantId) -> Option<VersionLabel> {
+        let names = self.names.as_ref()?;
+        Some(names.label(&names.state().grants.get(grant)?.terms))
     }
 
     fn local_denial(&self, denial: LocalDenial) -> String {
@@ -353,8 +355,10 @@ impl<'a> Verdict<'a> {
             remarks.extend(model_files::remarks(found).into_iter().map(|it| it + "."));
         }
 
-        let mut text =
-            Text::of(format!("{} {needs}", self.version_tag(shortfall.grant)).trim_start());
+        let mut text = match self.label(shortfall.grant).and_then(|it| it.name()) {
+            Some(name) => Text::of(format!("{name} {needs}")),
+            None => Text::of(needs),
+        };
         for remark in remarks {
             text.line(remark);
         }

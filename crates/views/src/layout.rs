@@ -43,6 +43,7 @@ use std::sync::OnceLock;
 pub use crate::text::{distance, escaped, plural};
 pub use althing::values::time::elapsed;
 pub use colour::{bold, dim, green, red, yellow};
+pub(crate) use names::each_limit;
 pub use names::{
     argument, bare_name, context, files, grant, id, limits, name, numbers, quoted, scope,
     shell_word,

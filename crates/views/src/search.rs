@@ -74,10 +74,11 @@ impl Hit {
     /// Excerpts that contain the [folded] `words` that the result's name and title don't show.
     pub(crate) fn passages(&self, words: &str) -> Vec<Field> {
         let name = match &self.decision {
-            Some((Effect { label, .. }, _)) => format!(
-                "{} {}",
-                label.name,
-                label.tag.as_deref().unwrap_or_default()
+            Some((effect, _)) => format!(
+                "{} {} {}",
+                effect.label.name,
+                effect.label.tag.as_deref().unwrap_or_default(),
+                effect.term_with_version()
             ),
             None => self.item.text.clone(),
         };
@@ -102,7 +103,7 @@ impl Hit {
 /// Finds everything that contains all of the words, ignoring case. Decisions are listed newest first.
 #[must_use]
 pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<FoundItem> {
-    search_with(state, &Names::of(state), &[], text, links)
+    search_with(state, &Names::of(state).for_people(), &[], text, links)
 }
 
 /// As [`search`], with the names that an installation knows, and with `ballots` that may have been replaced since.
@@ -133,7 +134,7 @@ pub fn hits(
     let number = number.filter(|it| (1..=state.recorded.entries).contains(it));
     let mut hits = Vec::from_iter(number.map(|number| Hit::from(entry(number, links))));
 
-    let words = folded(text);
+    let words = words_of(text);
     hits.extend(members(state, names, &words, links));
     hits.extend(systems(state, names, &words, links));
     hits.extend(decisions(state, names, ballots, &words, links));
@@ -198,7 +199,7 @@ fn decisions(
 
     let decisions = state.proposals.iter().rev().filter_map(|vote| {
         let fields = fields_of(
-            state,
+            names,
             vote,
             reasons.get(&vote.hash).map_or(&[], Vec::as_slice),
         );
@@ -228,7 +229,7 @@ fn decisions(
 /// Finds the models and agents used here whose names contain all of the words, even if they were never proposed.
 #[must_use]
 pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
-    let text = folded(text);
+    let text = words_of(text);
     let names = uses.names.keys().filter(|it| has_all(&it.name, &text));
     let found = names.map(|it| {
         found(
@@ -238,6 +239,20 @@ pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
         )
     });
     found.take(MOST).collect()
+}
+
+/// The [folded] words of a query, without the punctuation that is pasted with a label or a digest.
+pub(crate) fn words_of(query: &str) -> String {
+    let is_punctuation = |letter: char| "\"'“”„‘’«»`()[],.;:\\".contains(letter);
+    let query = folded(query);
+    let mut words = Vec::new();
+    for word in query.split_whitespace() {
+        let word = word.trim_matches(is_punctuation);
+        let prefixes = ["sha256:", "artifact="];
+        let digest = prefixes.iter().find_map(|prefix| word.strip_prefix(prefix));
+        words.push(digest.unwrap_or(word));
+    }
+    words.join(" ")
 }
 
 /// Returns whether `text` contains all of the `words`, which must already be [folded].
@@ -297,11 +312,7 @@ fn found(sort: &'static str, link: String, text: String) -> FoundItem {
 }
 
 /// The searchable texts of a decision, including its description and the reasons that voters gave.
-fn fields_of(
-    state: &SettledState<'_>,
-    proposal: &ProposalState,
-    ballots: &[&Ballot],
-) -> Vec<Field> {
+fn fields_of(names: &Names<'_>, proposal: &ProposalState, ballots: &[&Ballot]) -> Vec<Field> {
     let content = &proposal.content;
     let name = system_name(&content.parameters).unwrap_or_default();
     let mut fields = vec![
@@ -326,10 +337,19 @@ fn fields_of(
         ("Id", proposal.id.to_string()),
         ("Hash", proposal.hash.to_string()),
     ]);
+
+    let state = names.state();
+    let mut labelled =
+        Vec::from_iter(revoked_grant(state, &content.action).map(|(_, it)| &it.terms));
     if let Some((_, terms)) = content.action.grants() {
+        labelled.push(terms);
+        let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+        labelled.extend(replaced.map(|grant| &grant.terms));
+    }
+    for terms in labelled {
+        let label = names.label(terms).proposed_as(content.title.as_str());
+        fields.push(("Version", label.to_string()));
         fields.extend(digests(&terms.scope));
-    } else if let Some((_, revoked)) = revoked_grant(state, &content.action) {
-        fields.extend(digests(&revoked.terms.scope));
     }
     fields
 }

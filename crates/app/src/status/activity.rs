@@ -49,7 +49,8 @@ impl<'a> Situation<'a> {
     /// Tells each row of the inventory whether it is down, and when its work here has stopped or is about to.
     pub fn mark_activity(&self, inventory: &mut [System<'_>], access: Access) {
         let outages = self.outages(access);
-        let endings = self.endings(access, None, &Credentials::default());
+        let mut endings = self.endings(access, None, &Credentials::default());
+        endings.retain(|work| !work.has_successor);
         let use_of = |grant| Some(self.names.use_of_grant(grant)?.id);
 
         let mut down = BTreeSet::new();

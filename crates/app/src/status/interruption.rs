@@ -20,8 +20,9 @@ use althing_views::model::notices::Notice;
 use althing_views::model::versions::Version;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::answers::how_it_ended;
+use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
-use althing_views::wording::words;
+use althing_views::wording::{mail_subjects, words};
 
 /// How long before the end of a token or a vote operators are told again.
 const LAST_CALL: Seconds = Seconds::days(3);
@@ -49,6 +50,8 @@ pub struct Interruption {
     pub(super) may_start: bool,
     /// True if a wrapper waits to start it again.
     pub(super) has_wrapper: bool,
+    /// True if it has ended, and another version runs here with the same limits.
+    pub(super) has_successor: bool,
     /// When it last ran, or `now` if it still does.
     last_seen: Timestamp,
     is_running: bool,
@@ -74,6 +77,7 @@ impl Interruption {
             is_last_call: at <= now.saturating_add(LAST_CALL),
             may_start: false,
             has_wrapper: false,
+            has_successor: false,
             last_seen: sighting.until,
             is_running: false,
             machines: BTreeSet::new(),
@@ -98,6 +102,7 @@ impl Interruption {
             Some(known) => {
                 known.is_running |= self.is_running;
                 known.has_wrapper |= self.has_wrapper;
+                known.has_successor &= self.has_successor;
                 known.last_seen = known.last_seen.max(self.last_seen);
                 known.machines.extend(self.machines);
                 known.leases.extend(self.leases);
@@ -137,14 +142,12 @@ impl Interruption {
         }
     }
 
-    /// As [`name`](Self::name), with the whole scope and the version's name.
+    /// The system's identifier, with the label of the version.
     fn version(&self, names: &Names<'_>) -> String {
         let name = layout::name(names.state(), &self.subject);
         match names.state().grants.get(self.grant) {
-            Some(grant) if !grant.terms.scope.is_unrestricted() => {
-                format!("{name} ({})", names.scope(&grant.terms))
-            }
-            _ => name,
+            Some(grant) => names.label(&grant.terms).after(&name),
+            None => name,
         }
     }
 
@@ -164,16 +167,17 @@ impl Interruption {
         }
     }
 
-    pub(super) fn ending_headline(&self, state: &State) -> String {
-        let name = self.name(state, layout::limits);
-        match self.cause {
-            Cause::Vote(_) => format!("an open vote would stop {name}"),
-            _ => format!("{name} stops on {}", words::day(self.at)),
-        }
+    pub(super) fn ending_subject(&self, names: &Names<'_>) -> Headline {
+        let news = match self.cause {
+            _ if self.has_successor => "loses its approval".to_owned(),
+            Cause::Vote(_) => "may stop by a vote".to_owned(),
+            _ => format!("stops on {}", words::day(self.at)),
+        };
+        mail_subjects::of_grant(names, self.grant).ending_with(&news)
     }
 
-    pub(super) fn outage_headline(&self, state: &State) -> String {
-        format!("{} is down", self.name(state, layout::limits))
+    pub fn outage_subject(&self, names: &Names<'_>) -> Headline {
+        mail_subjects::of_grant(names, self.grant).ending_with("is down")
     }
 
     pub(super) fn ending(&self, names: &Names<'_>) -> String {
@@ -353,7 +357,7 @@ impl Interruption {
             &self.subject,
             self.grant,
             self.at,
-            self.outage_headline(state),
+            format!("{} is down", self.name(state, layout::limits)),
             detail,
         )
     }

@@ -12,20 +12,20 @@ use althing_views::layout::{argument, shell_word, time};
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::completeness::RecordGap;
+use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
 use althing_views::wording::{answers, members, owners, words};
 
 impl Alert<'_> {
     /// A few words for the subject line of a mail, if the alert has them.
-    pub fn headline(self, state: &State) -> Option<String> {
+    pub fn headline(self, names: &Names<'_>) -> Option<Headline> {
         match self {
-            Self::Outage(work) => Some(work.outage_headline(state)),
-            Self::WorkEnding(work) => Some(work.ending_headline(state)),
-            Self::RecordGap(RecordGap::Damaged) => Some("a record is damaged".to_owned()),
-            Self::RefusedToken(token) => Some(format!(
-                "the clients of the token {} are refused",
-                token.name
-            )),
+            Self::Outage(work) => Some(work.outage_subject(names)),
+            Self::WorkEnding(work) => Some(work.ending_subject(names)),
+            Self::RecordGap(RecordGap::Damaged) => Some("a record is damaged".to_owned().into()),
+            Self::RefusedToken(token) => {
+                Some(format!("the clients of the token {} are refused", token.name).into())
+            }
             _ => None,
         }
     }

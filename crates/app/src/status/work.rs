@@ -141,6 +141,7 @@ impl LocalWork {
             for (grant, at, cause) in ends {
                 let mut ending = Interruption::new(sighting, grant, at, cause, timeline.now);
                 ending.is_last_call |= forecast.last_calls.contains(&ending.ended_grant());
+                ending.has_successor = self.has_successor(sighting, work);
                 if let Some(work) = work {
                     ending = ending.with_lease(&work.lease);
                 }
@@ -149,6 +150,16 @@ impl LocalWork {
         }
         endings.sort_by_key(|ending| ending.at);
         endings
+    }
+
+    /// Whether work has ended beside a process with the same limits, as after a release without downtime.
+    fn has_successor(&self, sighting: &Sighting, work: Option<&Work>) -> bool {
+        if work.is_none_or(|work| work.lease.end.is_none()) {
+            return false;
+        }
+        let open = self.leases.iter().filter(|it| it.lease.end.is_none());
+        let mut runs = open.filter_map(|it| it.sighting.as_ref());
+        runs.any(|run| run.grant != sighting.grant && sighting.has_limits_of(run))
     }
 
     /// The work that is down although nobody has stopped, blocked or dismissed it.

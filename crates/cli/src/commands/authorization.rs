@@ -43,6 +43,7 @@ pub enum AuthorizationCommand {
 #[derive(Debug, Args)]
 pub struct ListGrantsArgs {
     /// Only this model or agent, including its grants that have ended.
+    #[arg(value_parser = crate::resolve::shown_name)]
     name: Option<SubjectName>,
     #[command(flatten)]
     past: PastArgs,

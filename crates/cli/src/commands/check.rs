@@ -58,6 +58,7 @@ those listed in --members, to the members who signed it."
 ))]
 pub struct CheckArgs {
     /// The model or agent.
+    #[arg(value_parser = crate::resolve::shown_name)]
     subject: SubjectName,
     /// model, agent or delegation. [default: as `run` decides, with an agent's delegations]
     #[arg(long)]

@@ -261,7 +261,7 @@ pub fn running_here(
         if let Some(grant) = lease.grant.and_then(|id| names.state().grants.get(id))
             && grant.terms.scope.artifact_digests().len() == 1
         {
-            line += &names.introduced(&grant.terms);
+            line += &names.label(&grant.terms).name_in_brackets();
         }
         if let Some(silence) = silence(lease) {
             line += &format!(". Lease {} {silence}", lease.id);

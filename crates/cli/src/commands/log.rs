@@ -38,6 +38,7 @@ With --json each line is the ledger's own line, byte for byte: its hash can be c
 ))]
 pub struct LogArgs {
     /// Only entries about this model or agent.
+    #[arg(value_parser = crate::resolve::shown_name)]
     name: Option<SubjectName>,
     /// Only this operation. Repeatable.
     #[arg(long, value_name = "OPERATION", value_parser = PossibleValuesParser::new(OPERATIONS))]

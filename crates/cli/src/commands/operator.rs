@@ -30,6 +30,7 @@ delegated from the subject. To stop it for the whole group, use `althing stop`."
 ))]
 pub struct BlockArgs {
     /// The model or agent.
+    #[arg(value_parser = crate::resolve::shown_name)]
     subject: SubjectName,
     /// The reason, for `althing status` and the records.
     #[arg(long, value_name = "TEXT")]
@@ -41,7 +42,7 @@ pub struct BlockArgs {
 #[command(after_long_help = help!("  althing unblock triage\n  althing unblock --dropped 3f2a91c0"))]
 pub struct UnblockArgs {
     /// The model or agent.
-    #[arg(required_unless_present = "dropped")]
+    #[arg(required_unless_present = "dropped", value_parser = crate::resolve::shown_name)]
     subject: Option<SubjectName>,
     /// Dismiss a revocation or freeze that is not in the ledger. `althing status` lists them.
     #[arg(long, value_name = "PROPOSAL", conflicts_with = "subject")]

@@ -185,10 +185,8 @@ fn allowed(state: &State, vote: &ProposalState, kind: GrantKind, terms: &GrantTe
 
     let mut limits = Vec::new();
     if !terms.scope.is_unrestricted() {
-        limits.push(format!(
-            " with {}",
-            Names::of(state).for_terminal().scope(terms)
-        ));
+        let label = Names::of(state).for_terminal().label(terms);
+        limits.push(format!(" {}", label.extent()));
     }
     if first.from > state.now {
         limits.push(format!(" from {}", layout::time(first.from)));

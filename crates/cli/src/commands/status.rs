@@ -44,6 +44,7 @@ pub(super) const ANCHOR_WAIT: &str = "the host takes anchors once every member's
 #[command(after_long_help = help!("  althing status\n  althing status triage\n  althing status --as clinic"))]
 pub struct StatusArgs {
     /// Show one model or agent: its grants, freezes, open votes and next change.
+    #[arg(value_parser = crate::resolve::shown_name)]
     name: Option<SubjectName>,
     /// A member: its name or id. [default: the one whose key is yours]
     #[arg(long = "as", value_name = "MEMBER")]

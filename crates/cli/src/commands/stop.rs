@@ -69,7 +69,7 @@ impl FromStr for StopTarget {
     fn from_str(text: &str) -> Result<Self, NameError> {
         match text {
             "*" => Ok(Self::Everything),
-            name => name.parse().map(Self::Named),
+            name => crate::resolve::shown_name(name).map(Self::Named),
         }
     }
 }

@@ -21,7 +21,7 @@ use althing::plan::stale::stop_target;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
-use althing::{Ballot, Decision, Entry, Event, ProposalId};
+use althing::{Ballot, Decision, Entry, Event, ProposalId, ProposalKind};
 use althing_app::invitations::Invitations;
 use althing_app::status::{Alert, Status};
 use althing_hosting::internal::ClusterRole;
@@ -55,8 +55,11 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let if_approved = source.if_approved(proposal);
     let mut stopped = source.stopped_by(proposal, source.access());
     let stop = running::of(source, proposal, &stopped)?;
-    // The page has a block of its own for that.
+    // The page has a block of its own for these.
     stopped.work.miss = None;
+    if proposal.content.action.kind() == ProposalKind::EmergencyFreeze {
+        stopped.work.grants.clear();
+    }
     let card = Card::of(state, &source.names, proposal)
         .with_status(source.unrecorded(proposal.id))
         .with_warnings(local_warnings(source, proposal))

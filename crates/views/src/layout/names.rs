@@ -92,10 +92,15 @@ pub fn scope(scope: &Scope) -> String {
 
 /// A scope without its files: `environment=prod or staging, max_amount=200`.
 pub fn limits(scope: &Scope) -> String {
+    joined(each_limit(scope))
+}
+
+/// The parts of [`limits`].
+pub(crate) fn each_limit(scope: &Scope) -> Vec<String> {
     let others = scope
         .dimensions()
         .filter(|(key, _)| key.as_str() != ARTIFACT);
-    joined(others.map(|(key, dimension)| match dimension {
+    Vec::from_iter(others.map(|(key, dimension)| match dimension {
         ScopeDimension::Limit(limit) => format!("{key}={limit}"),
         ScopeDimension::Values(values) => {
             let values = Vec::from_iter(values.iter().map(|it| value(it)));

@@ -250,8 +250,7 @@ impl Notice {
         self.section = Section::OtherVersions;
         self.urgency = self.urgency.min(Urgency::Information);
         self.key += " spare";
-        "This version was not seen running here. Renew it only if it still runs elsewhere."
-            .clone_into(&mut self.detail);
+        "Renew this version only if it still runs somewhere.".clone_into(&mut self.detail);
     }
 
     /// The same notice under another topic.

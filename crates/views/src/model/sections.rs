@@ -53,7 +53,7 @@ impl Section {
             Self::YourVotes => "Waiting for your vote",
             Self::OpenVotes => Topic::Vote.heading(),
             Self::ProposeAgain => Topic::ProposeAgain.heading(),
-            Self::OtherVersions => "Other versions, not seen running here",
+            Self::OtherVersions => "Other versions",
             Self::LeftByLift => "Still open after a lift",
             Self::Outvoted => "Your proposal is outvoted",
             Self::Upkeep => "Upkeep",

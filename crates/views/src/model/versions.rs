@@ -16,7 +16,7 @@ use super::vote_state::VoteState;
 use crate::SettledState;
 use althing::authorization::GrantStanding;
 use althing::rules::state::ProposalState;
-use althing::{Context, Grant, GrantId, GrantKind, State, Subject, Timestamp};
+use althing::{Context, Grant, GrantId, GrantKind, Scope, State, Subject, Timestamp};
 
 /// How many of the rows that have ended are shown, besides those that are running or down.
 const SHOWN_ENDED: usize = 3;
@@ -174,6 +174,30 @@ impl<'a> Versions<'a> {
 
     pub fn live(&self) -> impl Iterator<Item = &Row<'a>> {
         self.rows.iter().take_while(|row| row.is_live())
+    }
+
+    /// The limits within which every version has expired or been revoked, while the system is approved elsewhere.
+    pub(crate) fn lost_limits(&self, state: &State) -> Vec<Scope> {
+        let mut approved = Vec::new();
+        let mut lost = Vec::new();
+        for row in &self.rows {
+            let limits = row.grant.terms.scope.without_version();
+            let is_replaced = row
+                .ended_by(state)
+                .is_some_and(|vote| !vote.content.action.is_stop());
+            if row.is_live() {
+                if !approved.contains(&limits) {
+                    approved.push(limits);
+                }
+            } else if !is_replaced
+                && !approved.is_empty()
+                && !approved.iter().any(|other| other.overlaps(&limits))
+                && !lost.contains(&limits)
+            {
+                lost.push(limits);
+            }
+        }
+        lost
     }
 
     /// The index of each grant's row.

@@ -193,13 +193,12 @@ impl Notifier<'_> {
             && !self
                 .approved(subject, event.at)
                 .any(|other| is_same_use(&other));
-        let extent = if is_only_one {
-            format!("its {noun}")
+        let (name, extent) = if is_only_one {
+            (self.names.grant(id), format!("its {noun}"))
+        } else if grant.terms.scope.is_unrestricted() {
+            (self.names.grant(id), format!("its {noun} without limits"))
         } else {
-            format!(
-                "the {noun} that holds {}",
-                self.names.extent(id, &grant.terms.scope)
-            )
+            (self.names.labelled(id), format!("its {noun}"))
         };
         let mut notice;
         if event.is_past {
@@ -207,7 +206,7 @@ impl Notifier<'_> {
                 Topic::Expired,
                 "expired",
                 event,
-                format!("{} has lost {extent}", self.names.grant(id)),
+                format!("{name} has lost {extent}"),
             );
             notice.detail =
                 format!("What that {noun} allowed must stop until the group renews it.");
@@ -216,7 +215,7 @@ impl Notifier<'_> {
                 Topic::Expiring,
                 "ends",
                 event,
-                format!("{} loses {extent}", self.names.grant(id)),
+                format!("{name} loses {extent}"),
             );
             notice.detail = self.renewal_advice(event);
             notice.is_last_call = event.at <= self.end_of_vote(event.proposal, LAST_CALL);
@@ -310,6 +309,10 @@ impl Notifier<'_> {
                 "A vote to replace that {} is open, and has to pass before then.",
                 self.names.grant_noun()
             ),
+            // The hour matters only when time is short.
+            (_, Some(latest)) if self.names.is_for_board() && latest > self.now.saturating_add(LAST_CALL) => {
+                format!("Propose a renewal before {}.", self.names.day(latest))
+            }
             (_, Some(latest)) => format!(
                 "To leave time for the vote, propose a renewal by {}.",
                 self.names.moment(latest)

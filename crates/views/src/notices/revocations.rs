@@ -58,7 +58,7 @@ impl Notifier<'_> {
         };
         let target = match terms.grant_id {
             Some(_) if is_one_use && !self.names.is_for_terminal() => name.clone(),
-            Some(id) => format!("{} of {name}", self.names.grant_in_sentence(id)),
+            Some(id) => self.names.grant_of(id, &name),
             None => name.clone(),
         };
         let headline = format!(

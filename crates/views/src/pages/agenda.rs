@@ -26,7 +26,7 @@ use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::warnings::Warnings;
 use crate::wording::words::{capitalized, shortened};
 use althing::rules::state::ProposalState;
-use althing::{NodeId, ProposalId};
+use althing::{Grant, NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 /// The maximum number of rows in a list. A link leads to the rest.
@@ -194,11 +194,19 @@ impl Today<'_> {
         }
     }
 
+    /// This server may not be where the other versions run, so they are folded away, but not left out.
     fn other_versions(&self, list: &List<&Notice>) -> Markup {
+        let summary = match list.items.len() {
+            1 => "The approval of another version has expired, or will soon".to_owned(),
+            count => format!("{count} approvals of other versions have expired, or will soon"),
+        };
         html! {
-            (heading(list.heading, list.items.len(), &html! {}))
-            ul.cards { @for notice in list.items.iter().take(MOST) { (self.task(notice)) } }
-            (more(list.items.len(), "/authorizations"))
+            details.more #other-versions {
+                summary { (summary) }
+                p.soft { "Renew one only if it still runs somewhere." }
+                ul.cards { @for notice in list.items.iter().take(MOST) { (self.task(notice)) } }
+                (more(list.items.len(), "/authorizations"))
+            }
         }
     }
 
@@ -217,10 +225,41 @@ impl Today<'_> {
         }
     }
 
+    /// An approval that ends or has ended: its system, its label and one short line.
+    fn ending(&self, notice: &Notice, grant: &Grant) -> Markup {
+        let label = self.names.label(&grant.terms);
+        let is_over = notice.topic == Topic::Expired;
+        let when = calendar_distance(self.state.at, notice.at);
+        html! {
+            li.row {
+                @if is_over { span.symbol.open { (Icon::Clock) } } @else { span.symbol { (Icon::Calendar) } }
+                div {
+                    p {
+                        a.name href=(notice.link()) { (parts::said(&self.names.grant(notice.proposal_id))) }
+                        @if !label.is_empty() { " " (effect::label(&label)) }
+                    }
+                    small {
+                        @if is_over { "Expired " (when) ", and may not run until it is renewed." }
+                        @else {
+                            "Expires " (when) ", on " (parts::day(notice.at)) "."
+                            @if !notice.is_spare { " " (escaped(&notice.detail)) }
+                        }
+                    }
+                }
+                (remedies(&notice.remedies))
+            }
+        }
+    }
+
     fn task(&self, notice: &Notice) -> Markup {
+        if matches!(notice.topic, Topic::Expiring | Topic::Expired)
+            && let Some(grant) = self.state.grants.get(notice.proposal_id)
+        {
+            return self.ending(notice, grant);
+        }
         let now = self.state.at;
         let is_review = notice.topic == Topic::ReviewDue;
-        let is_late = notice.is_overdue || notice.topic == Topic::Expired;
+        let is_late = notice.is_overdue;
         let when = match calendar_distance(now, notice.at) {
             _ if is_review && is_late => format!("{} overdue", time_between(now, notice.at)),
             _ if is_review && notice.at <= now => "today".to_owned(),

@@ -41,7 +41,7 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
     html! {
         p.intro {
             @if is_about_all && !ends_first { "This review is about a use with " (approvals.len()) " approvals. " }
-            @else { "This review is about the approval that holds " (limits(names, &[id])) ". " }
+            @else { "This review is about its approval to run " (limits(names, &[id])) ". " }
             a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
         }
         @if let Some(vote) = open {

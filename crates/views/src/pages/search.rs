@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::icons::Icon;
 use super::{effect, parts};
 use crate::model::outcome::Outcome;
-use crate::search::{FoundItem, Hit, excerpt, folded};
+use crate::search::{FoundItem, Hit, excerpt, words_of};
 use crate::text::{escaped, plural};
 use crate::wording::effect::Effect;
 use crate::wording::words::capitalized;
@@ -20,7 +20,7 @@ pub fn page(text: &str, found: &[FoundItem]) -> Markup {
 #[doc(hidden)]
 #[must_use]
 pub fn results(text: &str, hits: &[Hit]) -> Markup {
-    let words = folded(text);
+    let words = words_of(text);
     html! {
         p.soft role="status" {
             @if text.is_empty() { "Search for a system, its owner, a member, a title, a reason or an entry number." }
@@ -65,7 +65,7 @@ fn decision(
             h3.effect {
                 a.name.whole href=(link) { (marked(&shown.label.name, words)) }
                 @if let Some(tag) = &shown.label.tag { " " span.id { (marked(tag, words)) } }
-                " " span.term { (escaped(&shown.term)) }
+                " " span.term { (effect::term(shown)) }
             }
             (passages)
         }

@@ -42,17 +42,17 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
     };
     let version = match action.grants() {
         Some((kind, terms)) if needs_scope(timeline.state, kind, terms) => {
-            format!(", {}", names.scope(terms))
+            names.label(terms).after(&name)
         }
-        _ => String::new(),
+        _ => name.clone(),
     };
     match event.kind {
         EventKind::VoteEnds(_) => {
             let effect = words::effect(timeline.state, names, event.proposal);
             format!("Vote closes: {effect}")
         }
-        EventKind::GrantStarts => format!("Approval begins: {name}{version}"),
-        EventKind::GrantExpires => format!("Approval ends: {name}{version}"),
+        EventKind::GrantStarts => format!("Approval begins: {version}"),
+        EventKind::GrantExpires => format!("Approval ends: {version}"),
         EventKind::FreezeEnds => format!("Freeze ends: {name}"),
         EventKind::ReviewDue if timeline.is_overdue(event) => format!("Review overdue: {name}"),
         EventKind::ReviewDue => format!("Review due: {name}"),
@@ -240,37 +240,36 @@ impl<'a> Story<'a> {
         })
     }
 
-    /// Says when the system will next start or stop, if one date holds wherever it runs. With several approvals, that
-    /// depends on what runs, so only the end of a freeze does.
+    /// Says where the system has lost its approval, and when it will next start or stop.
     pub fn headline(&self, versions: &Versions<'_>) -> Markup {
+        let lost = words::listed(versions.lost_limits(self.state).iter().map(words::limits));
+        let next = self.next_for_all(versions);
+        html! {
+            @if lost.is_some() || next.is_some() {
+                p.intro {
+                    @if let Some(lost) = &lost { strong { "It is no longer approved " (parts::said(lost)) "." } " " }
+                    @if let Some((at, allows)) = next {
+                        "Unless someone acts, " @if lost.is_some() { "the rest " } @else { "it " }
+                        @if allows { "may run from " } @else { "must stop on " }
+                        (parts::utc(at)) "."
+                    }
+                }
+            }
+        }
+    }
+
+    /// When it starts or stops wherever it runs. With several approvals that depends on what runs, so only the end of a
+    /// freeze holds for all.
+    fn next_for_all(&self, versions: &Versions<'_>) -> Option<(Timestamp, bool)> {
         let live = Vec::from_iter(versions.live());
         if live.len() > 1 && live.iter().any(|row| row.status() != Status::Frozen) {
-            return Markup::default();
+            return None;
         }
         let grants = Vec::from_iter(live.iter().map(|row| row.id));
-        let now = self.state.at.max(self.state.now);
-        let Some(change) = self.here.next_change(&grants, now) else {
-            return Markup::default();
-        };
-
-        // The last approval may be for staging, while that for production has ended.
-        let mut remaining = None;
-        if let [only] = live[..] {
-            let limits = only.grant.terms.scope.without_version();
-            let mut scopes = versions.rows.iter().map(|row| &row.grant.terms.scope);
-            if scopes.any(|scope| !scope.without_version().is_within(&limits)) {
-                remaining = Some(words::limits(&limits));
-            }
-        }
-
-        html! {
-            p.intro {
-                @if let Some(limits) = remaining { "It is approved only " (parts::said(&limits)) ". " }
-                "Unless someone acts, it "
-                @if change.allows { "may run from " } @else { "must stop on " }
-                (parts::utc(change.at)) "."
-            }
-        }
+        let change = self
+            .here
+            .next_change(&grants, self.state.at.max(self.state.now))?;
+        Some((change.at, change.allows))
     }
 
     /// The label for an event that changes the system's standing, such as "Frozen" or "Expired".
@@ -424,8 +423,8 @@ impl<'a> Story<'a> {
             li {
                 (effect::verb(shown.verb, Outcome::of(vote)))
                 div.lede {
-                    h4.effect { (effect::name(&shown.label, Some(link))) " " span.term { (escaped(&shown.term)) } }
-                    p.said { (parts::said(&self.names.proposer(vote.id, vote.content.proposer))) ": " q { (parts::said(&title)) } }
+                    h4.effect { (effect::name(&shown.label, Some(link))) " " span.term { (effect::term(&shown)) } }
+                    p.said { (parts::said(&self.names.proposer(vote.id, vote.content.proposer))) @if effect::needs_title(&shown, &title) { ": " q { (parts::said(&title)) } } }
                     @if let Some(reason) = reason.filter(|reason| !reason.is_empty() && *reason != title) {
                         p.soft {
                             @if Some(reason) == objection { "Objection: " } @else { "Reason: " }

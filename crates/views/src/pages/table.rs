@@ -156,7 +156,7 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
                 (statuses(system))
                 @for grant in system.live(state) {
                     small {
-                        " " (text(&words::extent(&grant.terms.scope, has_conditions(conditions)))) (said(&names.introduced(&grant.terms)))
+                        " " (text(&words::labelled_extent(&names.label(&grant.terms), has_conditions(conditions))))
                         @match end_of(state, grant) { Some(end) => { ", until " (parts::day(end)) }, None => ", no end date" }
                     }
                 }

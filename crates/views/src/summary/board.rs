@@ -98,7 +98,7 @@ fn matter(effect: &Effect) -> String {
 fn addition(event: &Event, names: &Names<'_>, vote: &ProposalState, effect: &Effect) -> String {
     let term = match effect.verb {
         Verb::Admit | Verb::Remove | Verb::Change => String::new(),
-        _ => format!(", {}", effect.term),
+        _ => format!(", {}", effect.term_with_version()),
     };
     let limits = match vote.content.action.grants() {
         Some((_, terms)) if effect.verb != Verb::Change => words::appended_limits(&terms.scope),

@@ -6,6 +6,7 @@ use crate::model::standing::end_of;
 use crate::model::versions::{Activity, Row};
 use crate::wording::names::Names;
 use crate::wording::words::joined;
+use althing::GrantTerms;
 use althing::authorization::{DenialCause, LocalDenial, Permission};
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -44,7 +45,7 @@ impl<'a> VersionTable<'a> {
             Column::fixed("acts for"),
             Column::wrapped("limits"),
             Column::wrapped("files"),
-            Column::fixed("introduced as"),
+            Column::fixed("version"),
             Column::wrapped("status"),
             Column::quoted("title"),
         ]);
@@ -83,7 +84,7 @@ impl<'a> VersionTable<'a> {
                 .unwrap_or_default(),
             layout::limits(&terms.scope),
             layout::files(&terms.scope),
-            self.names.version_tag(terms).trim_start().to_owned(),
+            name_in_cell(self.names, terms),
             status.join(", "),
             own_title,
         ]);
@@ -103,6 +104,19 @@ impl<'a> VersionTable<'a> {
         let mut text = Text::new();
         text.table(self.table);
         text
+    }
+}
+
+/// A title is never cut, because "Fix for the Chat 2…" would then name version 3. A long one gives way to its date.
+fn name_in_cell(names: &Names<'_>, terms: &GrantTerms) -> String {
+    let label = names.label(terms);
+    let (Some(title), Some(vote)) = (label.title(), names.version_index().introduction(terms))
+    else {
+        return String::new();
+    };
+    match label.name() {
+        Some(name) if layout::stays_whole(&layout::quoted(title)) => name,
+        _ => format!("(added {})", layout::time(vote.opened_at)),
     }
 }
 

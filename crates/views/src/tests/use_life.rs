@@ -332,7 +332,7 @@ fn subjects_name_the_use_and_the_news() {
         notices.extend(timeline.decision_notices(&names));
         let to_members = notices
             .iter()
-            .map(|it| mail_subjects::of_notice(&state, &names, it));
+            .map(|it| mail_subjects::of_notice(&state, &names, it).to_string());
         let to_owner = Ownership::of(&state, &names, group.proposal(id)).news(&notices);
         Vec::from_iter(to_members.chain(to_owner.into_iter().map(|it| it.headline)))
     };
@@ -556,9 +556,9 @@ fn the_subject_of_a_revocation_says_if_it_is_for_one_version() {
     notices.retain(|it| it.topic == Topic::Vote);
     let subjects = notices
         .iter()
-        .map(|it| mail_subjects::of_notice(&state, &names, it));
+        .map(|it| mail_subjects::of_notice(&state, &names, it).to_string());
     assert_eq!(
         Vec::from_iter(subjects),
-        ["Vote on revoking gpt, version=2", "Vote on revoking gpt"]
+        ["Vote on revoking gpt (version=2)", "Vote on revoking gpt"]
     );
 }

@@ -13,9 +13,14 @@ use althing::{Action, Context, Digest, GrantId, GrantKind, GrantTerms, Seconds};
 use super::{approve, propose_as, settled, warnings_in_list};
 use crate::layout::Text;
 use crate::model::versions::Versions;
+use crate::pages::LinkStyle;
 use crate::pages::board::versions::VersionList;
+use crate::search::search;
+use crate::terminal::VersionTable;
+use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
+use crate::wording::version_label::VersionLabel;
 use crate::wording::versions::after_stop;
 
 fn digest(files: &str) -> String {
@@ -86,10 +91,8 @@ fn shown(group: &TestGroup) -> Vec<GrantId> {
         .collect()
 }
 
-fn tag(group: &TestGroup, scope: &str) -> String {
-    Names::of(&group.state)
-        .for_terminal()
-        .version_tag(&terms(scope))
+fn label(group: &TestGroup, scope: &str) -> VersionLabel {
+    Names::of(&group.state).for_terminal().label(&terms(scope))
 }
 
 #[test]
@@ -109,7 +112,10 @@ fn a_renewal_or_a_rollback_keeps_its_row_its_place_and_its_name() {
     let rollback = pass(&mut group, terms("artifact=1"), "Back");
     let twin = pass(&mut group, terms("artifact=1"), "Again");
     assert_eq!(shown(&group), [rollback, twin, second]);
-    assert_eq!(tag(&group, "env=other artifact=1"), " \"Chat 1\"");
+    assert_eq!(
+        label(&group, "env=other artifact=1").title(),
+        Some("Chat 1")
+    );
 }
 
 #[test]
@@ -136,34 +142,107 @@ fn versions_are_in_the_order_of_their_proposals_and_only_three_that_ended_are_sh
 }
 
 #[test]
-fn a_terminal_shows_the_time_instead_of_a_long_or_look_alike_title() {
+fn look_alike_titles_get_their_day_and_only_then_their_time() {
     let mut group = TestGroup::of(&[1]);
-    let longest = "x".repeat(32);
-    let too_long = "x".repeat(33);
-    let cases = [
-        ("artifact=1", "Chat 1", false),
-        ("artifact=2", "\u{421}hat 1", false),
-        ("artifact=3", &longest, true),
-        ("artifact=4", &too_long, false),
-        ("artifact=1 artifact=3", "Both", true),
-    ];
-    for (scope, title, _) in cases {
-        pass(&mut group, terms(scope), title);
-    }
+    pass(&mut group, terms("artifact=1"), "Chat 1");
+    pass(&mut group, terms("artifact=2"), "\u{421}hat 1");
+    group.wait_days(1);
+    pass(&mut group, terms("artifact=3"), "Chat 1");
+    pass(&mut group, terms("artifact=1 artifact=3"), "Both");
 
-    for (scope, title, is_shown) in cases {
-        let tag = tag(&group, scope);
+    for (scope, has_day, has_time) in [
+        ("artifact=1", true, true),
+        ("artifact=2", true, true),
+        ("artifact=3", true, false),
+        ("artifact=1 artifact=3", false, false),
+    ] {
+        let name = label(&group, scope).name().unwrap();
         assert_eq!(
-            (tag.contains(title), tag.contains("UTC")),
-            (is_shown, !is_shown),
-            "{title}"
+            [name.contains(" of 20"), name.contains("UTC")],
+            [has_day, has_time],
+            "{name}"
         );
-        assert_eq!(
-            Names::of(&group.state).introduced(&terms(scope)),
-            "",
-            "JSON has no names"
-        );
+        let for_json = Names::of(&group.state).label(&terms(scope));
+        assert_eq!(for_json.title(), None);
     }
+}
+
+#[test]
+fn a_long_title_is_whole_in_a_sentence_and_left_out_of_a_cell() {
+    for (length, is_in_cell) in [(32, true), (33, false)] {
+        let mut group = TestGroup::of(&[1]);
+        let title = "x".repeat(length);
+        pass(&mut group, terms("artifact=1"), &title);
+        assert!(label(&group, "artifact=1").to_string().contains(&title));
+
+        let names = Names::of(&group.state).for_terminal();
+        let mut table = VersionTable::new(&names);
+        table.add(&versions(&group).rows[0], Text::new());
+        assert_eq!(table.text().plain().contains("xxx"), is_in_cell);
+    }
+}
+
+#[test]
+fn a_title_names_files_only_once_its_vote_has_passed() {
+    let mut group = TestGroup::of(&[1]);
+    pass(&mut group, terms("env=prod artifact=1"), "Chat 1");
+    let new = Action::AuthorizeModel(terms("env=prod artifact=2"));
+    let vote = propose_as(&mut group, new, "Chat 1", "");
+    let shown = |group: &TestGroup| {
+        let names = Names::of(&group.state).for_people();
+        let effect = Effect::of(&group.state, &names, group.proposal(vote));
+        effect.version.unwrap().to_string()
+    };
+
+    let files = &digest("2")[..8];
+    assert_eq!(
+        shown(&group),
+        format!("new files {files} (env=prod), proposed as \"Chat 1\"")
+    );
+    approve(&mut group, &[0], vote);
+    assert!(
+        shown(&group).starts_with("\"Chat 1\" of "),
+        "{}",
+        shown(&group)
+    );
+}
+
+#[test]
+fn a_search_finds_a_revocation_by_whatever_is_pasted_from_its_label() {
+    let mut group = TestGroup::of(&[1]);
+    let grant = pass(&mut group, terms("env=prod artifact=1"), "Chat Sparrow");
+    let other = pass(&mut group, terms("env=prod artifact=2"), "Chat Heron");
+    let revocations = [grant, other].map(|id| revoke(&mut group, id).to_string());
+
+    let whole = digest("1");
+    let short = &whole[..8];
+    for query in [
+        "Chat Sparrow".to_owned(),
+        "“Chat Sparrow”".to_owned(),
+        label(&group, "env=prod artifact=1").to_string(),
+        format!("env=prod, files {short},"),
+        format!("sha256:{whole}"),
+    ] {
+        let found = search(&settled(&group), &query, LinkStyle::Paths);
+        let are_found = revocations
+            .each_ref()
+            .map(|id| found.iter().any(|it| it.link.contains(id)));
+        assert_eq!(are_found, [true, false], "{query}");
+    }
+}
+
+#[test]
+fn a_system_names_the_limits_within_which_no_version_is_approved() {
+    let mut group = TestGroup::of(&[1]);
+    pass(&mut group, lasting(10, "env=prod artifact=1"), "Chat 1");
+    pass(&mut group, lasting(10, "env=test artifact=1"), "Chat 1");
+    pass(&mut group, lasting(90, "env=test artifact=2"), "Chat 2");
+    assert_eq!(versions(&group).lost_limits(&group.state), []);
+    group.wait_days(11);
+    assert_eq!(
+        versions(&group).lost_limits(&group.state),
+        [terms("env=prod").scope]
+    );
 }
 
 #[test]

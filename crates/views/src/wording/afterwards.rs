@@ -7,7 +7,7 @@ use super::names::Names;
 use super::terms::{Detail, named_effect_of};
 use super::words::{self, allows_any_tool};
 use crate::layout;
-use crate::model::versions::{Position, Version};
+use crate::model::versions::Position;
 use althing::plan::dormant::is_dormant;
 use althing::plan::{Consequences, GrantChange, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
@@ -152,19 +152,16 @@ fn extent(
     terms: &GrantTerms,
     id: Option<ProposalId>,
 ) -> String {
-    let mut text =
-        if names.is_for_terminal() && is_own(action, terms) && !terms.scope.is_unrestricted() {
-            layout::scope(&terms.scope)
-        } else {
-            changes::grant_name(names, kind, terms, id)
-        };
-    text += &names.version_tag(terms);
-    if names.is_for_people()
-        && Version::of(&terms.scope).has_files()
-        && names.version_index().introduction(terms).is_none()
-    {
-        text += " (new)";
-    }
+    let label = names.label(terms);
+    let mut text = if label.is_empty() || !names.is_for_people() {
+        changes::grant_name(names, kind, terms, id)
+    } else if !names.is_for_terminal() {
+        label.after(&changes::holder_name(names, kind, terms, id))
+    } else if is_own(action, terms) {
+        label.to_string()
+    } else {
+        names.terminal_grant(terms)
+    };
     if allows_any_tool(kind, terms) {
         text += ", any tool";
     }

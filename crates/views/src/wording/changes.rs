@@ -69,21 +69,31 @@ pub(super) fn grant_name(
     if names.is_for_terminal() {
         return layout::grant(names.state(), terms);
     }
+    let system = holder_name(names, kind, terms, id);
+    match terms.scope.is_unrestricted() {
+        true => system,
+        false => format!("{system} {}", words::limits(&terms.scope)),
+    }
+}
+
+/// The use or the system that a grant is for.
+pub(super) fn holder_name(
+    names: &Names<'_>,
+    kind: GrantKind,
+    terms: &GrantTerms,
+    id: Option<GrantId>,
+) -> String {
     let subject = &terms.subject;
     let own = id.or(terms.replaces.first().copied()).filter(|id| {
         names
             .use_of_grant(*id)
             .is_some_and(|own| own.subject == *subject)
     });
-    let system = match own {
+    match own {
         Some(grant) => names.grant(grant),
         None if names.is_unambiguous(kind, subject) => names.system(subject.as_str()),
         // The terms alone don't say whether this is a different use, so don't give it an existing use's name.
         None => short_name(subject.as_str()).to_owned(),
-    };
-    match terms.scope.is_unrestricted() {
-        true => system,
-        false => format!("{system} {}", words::limits(&terms.scope)),
     }
 }
 
@@ -391,11 +401,7 @@ fn add_interruption(
         return;
     }
 
-    let place = if old.terms.scope.is_unrestricted() {
-        String::new()
-    } else {
-        format!(" {limits}")
-    };
+    let version = names.label(&old.terms).after(&system);
     let gap = match new.after.first() {
         Some(first) if first.from > at => {
             format!(
@@ -411,7 +417,7 @@ fn add_interruption(
         "To avoid an outage there"
     };
     let text = format!(
-        "{system} stops {when} wherever it runs{place}.{gap} {reason}, don't replace that {noun}."
+        "{version} stops {when}, wherever it runs.{gap} {reason}, don't replace that {noun}."
     );
     list.add_outage(id, text);
 }
@@ -500,11 +506,9 @@ fn overlap(
         return None;
     }
 
-    let id = old.grant?;
     Some(format!(
-        "Unless this one replaces it, {} {} stays in force.",
-        names.grant_that_holds(id),
-        names.extent(id, &old.terms.scope)
+        "Unless this one replaces it, {} stays in force.",
+        names.the_grant(old.grant?)
     ))
 }
 

@@ -103,11 +103,9 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
         };
     }
     match past.and_then(|past| revoked_version(state, past)) {
-        Some((id, grant)) if names.is_for_people() => {
-            format!(
-                "On {when}, the group revoked {system} {}",
-                names.extent(id, &grant.terms.scope)
-            )
+        Some((_, grant)) if names.is_for_people() => {
+            let version = names.label(&grant.terms).after(&system);
+            format!("On {when}, the group revoked {version}")
         }
         _ => format!(
             "The group revoked {} of {system} on {when}",

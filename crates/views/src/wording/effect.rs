@@ -3,6 +3,7 @@
 //! The verb and the term are computed from the signed action. Nothing that a proposer types can take their place.
 
 use super::names::{Names, PersonName, shows_identifier};
+use super::version_label::VersionLabel;
 use super::versions::revoked_version;
 use super::{shared_model, words};
 use crate::layout::duration;
@@ -16,6 +17,7 @@ use crate::model::standing::{KINDS, covers, end_through_parent};
 use crate::model::subjects::subject_for;
 use crate::model::switch_off::is_in_use;
 use crate::model::system_uses::{Use, was_live};
+use crate::model::versions::Version;
 use crate::text::plural;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
@@ -119,9 +121,15 @@ pub struct Sentence {
 pub struct Effect {
     pub verb: Verb,
     pub label: Label,
-    /// For a list: "for 1 year, environment=prod".
+    /// For a list: "for 1 year, environment=prod". A version's label has its limits instead.
     pub term: String,
-    /// For a ballot: the term with every limit.
+    /// The version that it approves or revokes, if the grant states one.
+    pub version: Option<VersionLabel>,
+    /// The other versions of the same use that it ends.
+    pub ends: Vec<(GrantId, VersionLabel)>,
+    /// For a ballot that lists the terms of a version: how long it may run. It starts with a word such as "For".
+    pub period: Option<Sentence>,
+    /// For a ballot: the term with every limit. In a revocation, the version follows it.
     pub sentence: Sentence,
     /// The consequences for other uses and approvals. Voters must see these.
     pub notes: Vec<String>,
@@ -168,11 +176,22 @@ impl Effect {
         }
     }
 
+    /// The term with the version, for text.
+    pub fn term_with_version(&self) -> String {
+        match &self.version {
+            Some(version) => format!("{}, {version}", self.term),
+            None => self.term.clone(),
+        }
+    }
+
     fn new(verb: Verb, label: Label) -> Self {
         Self {
             verb,
             label,
             term: String::new(),
+            version: None,
+            ends: Vec::new(),
+            period: None,
             sentence: Sentence::default(),
             notes: Vec::new(),
             facts: SystemFacts::default(),
@@ -266,29 +285,123 @@ impl Effect {
         effect.facts.update(SystemFacts::of(parameters));
         effect.facts.conditions = conditions_with(state, names, action, parameters, Some(vote));
         let is_conditional = has_conditions(&effect.facts.conditions);
-        (effect.term, effect.sentence) =
-            term_of_approval(names, vote, verb, kind, terms, is_conditional);
+        effect.add_terms(names, vote, kind, terms, is_conditional);
 
         if is_in_use(parameters) {
-            effect.sentence.end += match vote.ended {
+            effect.append(match vote.ended {
                 Some(_) => " It was already in use.",
                 None => " It is already in use.",
-            };
+            });
         }
         if let Action::Delegation { parent, .. } = action {
             effect.note(format!("It acts for {}.", names.grant(*parent)));
         }
         // The verb alone is clear only if the proposal replaces a single approval of the same use and files.
         let is_own = |id| own.as_ref().is_some_and(|own| own.grants.contains(id));
-        if words::needs_replaced_limits(state, terms) || !terms.replaces.iter().all(is_own) {
+        let are_own = terms.replaces.iter().all(is_own);
+        let needs_labels = words::needs_replaced_limits(state, terms);
+        let ends = terms
+            .replaces
+            .iter()
+            .filter_map(|id| Some((*id, names.label(&state.grants.get(*id)?.terms))));
+        let ends = Vec::from_iter(ends);
+        if needs_labels
+            && are_own
+            && effect.version.is_some()
+            && ends.iter().all(|(_, label)| !label.is_empty())
+        {
+            effect.ends = ends;
+        } else if needs_labels || !are_own {
             effect.note(words::replacements(state, names, terms, false));
         } else if verb == Verb::Renew {
             let old = terms.replaces.first().and_then(|id| state.grants.get(*id));
             if let Some(end) = old.and_then(|old| old.expires_at) {
-                effect.sentence.end += &format!(" The earlier end is {}.", words::moment(end));
+                effect.append(&format!(" The earlier end is {}.", words::moment(end)));
             }
         }
         effect
+    }
+
+    /// Adds a remark to the sentence and to the period.
+    fn append(&mut self, remark: &str) {
+        self.sentence.end += remark;
+        if let Some(period) = &mut self.period {
+            period.end += remark;
+        }
+    }
+
+    /// Words an approval's terms for a list, and in full for a ballot.
+    fn add_terms(
+        &mut self,
+        names: &Names<'_>,
+        vote: &ProposalState,
+        kind: GrantKind,
+        terms: &GrantTerms,
+        is_conditional: bool,
+    ) {
+        let (mut term, period) = period_of(names, vote, terms);
+        let label = names.label(terms);
+        let mut extent = String::from(if is_conditional || !label.is_empty() {
+            ", only "
+        } else {
+            ", "
+        });
+        extent += &words::labelled_extent(&label, is_conditional);
+
+        let mut provisos = String::new();
+        if is_conditional && !label.is_empty() {
+            provisos += &format!(", {}", words::UNDER_CONDITIONS);
+        }
+        if let Some(age) = terms.fresh_within {
+            provisos += &format!(", if it is checked at least every {}", duration(age));
+        }
+
+        if Version::of(&terms.scope).is_stated() {
+            self.version = Some(label.proposed_as(vote.content.title.as_str()));
+        } else {
+            term += &words::appended_limits(&terms.scope);
+        }
+
+        let does = if kind == GrantKind::Model {
+            "run"
+        } else {
+            "act"
+        };
+        self.sentence = Sentence {
+            start: format!("May {does} {} ", period.start),
+            stressed: period.stressed.clone(),
+            end: format!("{}{extent}{provisos}.", period.end),
+        };
+        if self.verb.keeps_terms() {
+            self.term = term + ", as before";
+            self.sentence.start = format!(
+                "Only the facts change. As before, it may {does} {} ",
+                period.start
+            );
+            let own = names
+                .use_of_vote(vote)
+                .map(|own| own.grants)
+                .unwrap_or_default();
+            let is_other = |id: &GrantId| {
+                !terms.replaces.contains(id) && was_live(names.state(), *id, Some(vote))
+            };
+            if names.is_for_people() && own.iter().any(is_other) {
+                self.append(" Its other approvals stay as they are.");
+            }
+            return;
+        }
+
+        if is_conditional {
+            term += ", with conditions";
+        }
+        self.term = term;
+        if self.version.is_some() {
+            self.period = Some(Sentence {
+                start: words::capitalized(&period.start),
+                stressed: period.stressed,
+                end: format!("{}{provisos}.", period.end),
+            });
+        }
     }
 
     fn of_revocation(
@@ -304,15 +417,14 @@ impl Effect {
         };
 
         if let Some((_, grant)) = revoked_version(state, &vote.content.action) {
-            let limits = words::appended_limits(&grant.terms.scope);
-            effect.term = format!("one version{limits}{}", names.version_tag(&grant.terms));
+            effect.term = "one version".to_owned();
+            effect.version = Some(names.label(&grant.terms));
             let verb = if vote.status == ProposalStatus::Passed {
                 "has lost"
             } else {
                 "loses"
             };
             effect.sentence.stressed = format!("One version {verb} its approval:");
-            effect.sentence.end = format!(" {}.", names.scope(&grant.terms));
             return effect;
         }
 
@@ -411,15 +523,8 @@ fn ends_earlier(state: &State, vote: &ProposalState, terms: &GrantTerms) -> bool
     replaced.all(|old| old.expires_at.is_none_or(|old_end| end < old_end))
 }
 
-/// The short term and the full sentence.
-fn term_of_approval(
-    names: &Names<'_>,
-    vote: &ProposalState,
-    verb: Verb,
-    kind: GrantKind,
-    terms: &GrantTerms,
-    is_conditional: bool,
-) -> (String, Sentence) {
+/// How long an approval lasts: in a few words, and in full after a preposition.
+fn period_of(names: &Names<'_>, vote: &ProposalState, terms: &GrantTerms) -> (String, Sentence) {
     let parent_end = end_through_parent(names.state(), &vote.content.action, Some(vote));
     let end = parent_end.map(|(_, end)| end).or(terms.expires_at);
     let (mut term, link, stressed, mut rest) = match (end, terms.duration_seconds) {
@@ -450,51 +555,12 @@ fn term_of_approval(
         term += &format!(", from {}", words::day(start));
         rest += &format!(", but not before {}", words::moment(start));
     }
-    let is_limited = !terms.scope.is_unrestricted();
-    rest += if is_limited || is_conditional {
-        ", only "
-    } else {
-        ", "
-    };
-    rest += &words::extent(&terms.scope, is_conditional);
-    rest += &names.introduced_earlier(terms, Some(vote));
-    if is_limited && is_conditional {
-        rest += &format!(", {}", words::UNDER_CONDITIONS);
-    }
-    if let Some(age) = terms.fresh_within {
-        rest += &format!(", if it is checked at least every {}", duration(age));
-    }
-
-    let does = if kind == GrantKind::Model {
-        "run"
-    } else {
-        "act"
-    };
-    let mut start = format!("May {does} {link} ");
-    term += &words::appended_limits(&terms.scope);
-    term += &names.version_tag(terms);
-    if verb.keeps_terms() {
-        term += ", as before";
-        start = format!("Only the facts change. As before, it may {does} {link} ");
-        let own = names
-            .use_of_vote(vote)
-            .map(|own| own.grants)
-            .unwrap_or_default();
-        let is_other =
-            |id: &GrantId| !terms.replaces.contains(id) && was_live(names.state(), *id, Some(vote));
-        if names.is_for_people() && own.iter().any(is_other) {
-            rest += ". Its other approvals stay as they are";
-        }
-    } else if is_conditional {
-        term += ", with conditions";
-    }
-
-    let sentence = Sentence {
-        start,
+    let period = Sentence {
+        start: link.to_owned(),
         stressed,
-        end: rest + ".",
+        end: rest,
     };
-    (term, sentence)
+    (term, period)
 }
 
 /// Like [`duration`], but writes multiples of 365 days as years.

@@ -80,14 +80,11 @@ pub(crate) fn other_switch_offs(
         })
         .filter_map(|record| {
             let id = record.grant()?;
-            let mut name = names.grant(id);
             // An operator has dismissed one version's outage, and another version may be running.
-            if record.decision().is_none() {
-                name += &format!(
-                    " {}",
-                    names.extent(id, &names.state().grants.get(id)?.terms.scope)
-                );
-            }
+            let name = match record.decision() {
+                Some(_) => names.grant(id),
+                None => names.labelled(id),
+            };
             Some(switched_off(names, &name, record))
         })
         .collect()

@@ -114,7 +114,7 @@ pub fn changes(
     let new = model.digest.short();
     let old = found.digest.short();
     let name = match state.grants.get(found.grant) {
-        Some(grant) if names.is_for_people() => names.version_tag(&grant.terms),
+        Some(grant) if names.is_for_people() => names.label(&grant.terms).name_in_brackets(),
         _ => format!(" (grant {})", found.grant.short()),
     };
     Some(match lists(&found, "removed").as_str() {

@@ -22,10 +22,7 @@ pub fn deed(names: &Names<'_>, stop: &Action) -> String {
         };
     }
     match stop.revokes().and_then(|(_, terms)| terms.grant_id) {
-        Some(id) => format!(
-            "revoke {} of {name} permanently",
-            names.grant_in_sentence(id)
-        ),
+        Some(id) => format!("revoke {} permanently", names.grant_of(id, &name)),
         None => format!("revoke {name} permanently"),
     }
 }

@@ -7,8 +7,10 @@ use super::effect::{Verb, verb_of_approval};
 pub use super::endings::unenforced;
 use super::mail_subjects;
 use super::names::Names;
+use super::version_label::VersionLabel;
 use super::versions::revoked_version;
 use super::words::{self, moment};
+use crate::SettledState;
 use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
 use crate::model::defeat::correction;
@@ -23,7 +25,6 @@ use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use crate::model::versions::Version;
 use crate::text::plural;
-use crate::{SettledState, layout};
 use althing::authorization::VoteBrief;
 use althing::guards::gives_way;
 use althing::plan::renewal::last_renewal;
@@ -101,7 +102,7 @@ impl<'a> Ownership<'a> {
         let grant = self.state.grants.get(id)?;
         Version::of(&grant.terms.scope)
             .is_stated()
-            .then(|| self.version(grant))
+            .then(|| self.label(grant).to_string())
     }
 
     /// Where the approval from `vote` stands, or else the whole use.
@@ -264,8 +265,8 @@ impl<'a> Ownership<'a> {
     }
 
     fn terms(&self, owned: &Use, grant: &Grant) -> String {
-        let mut text = words::extent(&grant.terms.scope, has_conditions(&owned.facts.conditions))
-            + &self.introduced(grant);
+        let mut text =
+            words::labelled_extent(&self.label(grant), has_conditions(&owned.facts.conditions));
         text.extend(
             grant
                 .terms
@@ -278,19 +279,14 @@ impl<'a> Ownership<'a> {
         }
     }
 
-    /// The name of a grant's version, unless that comes from another use's proposal.
-    fn introduced(&self, grant: &Grant) -> String {
+    /// A grant's label. An owner must not read a title that comes from another use's proposal.
+    fn label(&self, grant: &Grant) -> VersionLabel {
+        let label = self.names.label(&grant.terms);
         let introduction = self.names.version_index().introduction(&grant.terms);
         match introduction.zip(self.owned.as_ref()) {
-            Some((vote, owned)) if owned.grants.contains(&vote.id) => {
-                self.names.introduced(&grant.terms)
-            }
-            _ => String::new(),
+            Some((vote, owned)) if owned.grants.contains(&vote.id) => label,
+            _ => label.without_name(),
         }
-    }
-
-    fn version(&self, grant: &Grant) -> String {
-        layout::scope(&grant.terms.scope) + &self.introduced(grant)
     }
 
     fn decision(&self, vote: &ProposalState) -> String {
@@ -518,7 +514,7 @@ impl<'a> Ownership<'a> {
             if !approvals.any(|other| other.terms.scope == revoked.terms.scope) {
                 text += &format!(
                     " That concerns only this version: {}. {SWITCH_OFF}",
-                    self.version(revoked)
+                    self.label(revoked)
                 );
                 return OwnerNews {
                     headline: format!("One version of {} must stop", self.name),

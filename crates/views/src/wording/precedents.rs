@@ -56,11 +56,14 @@ pub(super) fn has_run_out(state: &State, freeze: &ProposalState) -> bool {
     }
 }
 
-/// Whether `terms` only renew a live grant, which an earlier revocation has therefore left alone.
+/// Whether `terms` only renew a grant, live or expired, that an earlier revocation has left alone.
 fn is_renewal_of_another(state: &State, terms: &GrantTerms, earlier: &Action) -> bool {
     let is_renewed = |id: &GrantId| {
-        let old = state.grants.get(*id);
-        old.is_some_and(|old| old.terms.scope == terms.scope) && stood(state, *id, None)
+        state.grants.get(*id).is_some_and(|old| {
+            let is_left =
+                stood(state, *id, None) || (old.parent.is_none() && state.grants.stands(*id));
+            old.terms.scope == terms.scope && is_left
+        })
     };
     earlier.revokes().is_some() && terms.replaces.iter().any(is_renewed)
 }

@@ -38,7 +38,7 @@ pub fn remarks(names: &Names<'_>, refusal: &Refusal) -> Vec<String> {
         // The grant may have been for another version than the refused one.
         let what = terms
             .grant_id
-            .map_or_else(|| "it".to_owned(), |id| names.grant_in_sentence(id));
+            .map_or_else(|| "it".to_owned(), |id| names.the_grant(id));
         remarks.push(format!(
             "The group revoked {what} on {}.",
             names.moment(end.at)

@@ -70,12 +70,9 @@ pub(super) fn expired(names: &Names<'_>, found: &Consequences) -> Option<String>
         return None;
     }
 
-    let mut name = names.grant(id);
-    if !old.terms.scope.is_unrestricted() {
-        name += &format!(" ({})", names.scope(&old.terms));
-    }
     Some(format!(
-        "{name} expired on {}, and may not run until this passes.",
+        "{} expired on {}, and may not run until this passes.",
+        names.labelled(id),
         names.day(end)
     ))
 }

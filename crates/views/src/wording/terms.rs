@@ -54,7 +54,12 @@ fn described(
             detail == Detail::Full && vote.is_some_and(|vote| comes_with_conditions(state, vote));
         parts.extend(limits(kind, terms, detail, is_conditional));
         let mut text = parts.join(", ");
-        text.extend(names.map(|names| names.introduced_earlier(terms, vote)));
+        // The title of the vote that introduces the files is shown anyway, on a line of its own.
+        if let Some(names) = names
+            && names.version_index().introduction(terms).map(|it| it.id) != vote.map(|it| it.id)
+        {
+            text += &names.label(terms).name_in_brackets();
+        }
         return format!(
             "Allow {text}, {}.{}",
             period(state, action, terms, vote).join(", "),
@@ -225,11 +230,8 @@ fn relatives(
             && Version::of(&old.terms.scope).has_files()
             && old.terms.scope.artifact_digests() != terms.scope.artifact_digests()
         {
-            text += &format!(
-                ", files {}{}",
-                layout::files(&old.terms.scope),
-                names.version_tag(&old.terms)
-            );
+            let name = names.label(&old.terms).name_in_brackets();
+            text += &format!(", files {}{name}", layout::files(&old.terms.scope));
         }
         text += ".";
     }
@@ -262,7 +264,7 @@ fn revocation(
     what.extend(
         names
             .zip(grant)
-            .map(|(names, grant)| names.introduced(&grant.terms)),
+            .map(|(names, grant)| names.label(&grant.terms).name_in_brackets()),
     );
 
     if detail == Detail::Brief && names.is_some_and(|names| !names.needs_id(id)) {

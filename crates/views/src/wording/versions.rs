@@ -43,11 +43,7 @@ fn overlaps(
         if needs_files || !other.overlaps(scope) {
             continue;
         }
-        let mut way = format!(
-            "under the {} that holds {}",
-            names.grant_noun(),
-            names.extent(id, other)
-        );
+        let mut way = format!("under {}", names.the_grant(id));
         if Version::of(scope).has_files() && !Version::of(other).has_files() {
             way += ", if its program states no files";
         }

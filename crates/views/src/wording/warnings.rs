@@ -105,8 +105,8 @@ pub(super) fn opposed(names: &Names<'_>, decision: &ProposalState) -> String {
         (Action::LiftFreeze { target }, _) => {
             format!("lifted the freeze on {}", names.target(target))
         }
-        (_, Some(grant)) => format!("chose to revoke only {}", names.grant_in_sentence(grant)),
-        (_, None) => format!("passed {}", names.grant_in_sentence(decision.id)),
+        (_, Some(grant)) => format!("chose to revoke only {}", names.the_grant(grant)),
+        (_, None) => format!("passed {}", names.the_grant(decision.id)),
     };
     let at = decision
         .ended
@@ -165,11 +165,7 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
         is_wider && (terms.replaces.contains(id) || old.is_within(&terms.scope))
     });
     let (id, old) = narrower.last()?;
-    let mut warning = format!(
-        "This allows more than {} only {}.",
-        names.grant_that_holds(id),
-        names.extent(id, old)
-    );
+    let mut warning = format!("This allows more than {}.", names.the_grant(id));
 
     // A changed limit is deliberate, and may well come from a renewal. Only one that is left out needs advice.
     let is_stated = |key| terms.scope.dimensions().any(|(stated, _)| stated == key);

@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::members;
 use super::names::Names;
+use super::version_label::VersionLabel;
 use super::{policy, shared_model};
 use crate::layout::{self, duration};
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
@@ -136,6 +137,9 @@ pub fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
 
 /// Whether a proposal's whole title is one that Althing suggests, and so explains nothing.
 pub(crate) fn has_suggested_title(names: &Names<'_>, proposal: &Proposal) -> bool {
+    if proposal.title.as_str() == proposal.action.kind().name() {
+        return true;
+    }
     let subject = proposal.action.subject().unwrap_or_default();
     title_of(names, proposal)
         .strip_suffix(&names.system(&subject))
@@ -186,8 +190,7 @@ fn described(
         let parent_end = end_through_parent(state, action, vote);
         let name = names.action(action, parameters, vote);
         let conditions = conditions_with(state, names, action, parameters, vote);
-        let extent = extent(&terms.scope, has_conditions(&conditions))
-            + &names.introduced_earlier(terms, vote);
+        let extent = labelled_extent(&names.label(terms), has_conditions(&conditions));
         let mut text = granted(&name, kind, terms, &extent, parent_end.map(|(_, end)| end));
         if let Action::Delegation { parent, .. } = action {
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
@@ -270,10 +273,11 @@ pub(super) fn replacements(
             continue;
         };
 
-        let mut name = names.grant(*id);
-        if needs_replaced_limits(state, terms) {
-            name += &format!(" that holds {}", names.extent(*id, &old.terms.scope));
-        }
+        let name = if needs_replaced_limits(state, terms) {
+            names.labelled(*id)
+        } else {
+            names.grant(*id)
+        };
 
         text += &match old.expires_at {
             Some(end) if is_renewal => format!(
@@ -319,16 +323,15 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
     };
 
     match state.grants.get(id) {
-        Some(grant) if names.uses(kind, &terms.subject).are_several() => format!(
-            "{} loses the approval that holds {}. The other uses of {name} are not revoked.",
-            names.grant(id),
-            names.extent(id, &grant.terms.scope)
+        Some(_) if names.uses(kind, &terms.subject).are_several() => format!(
+            "{} loses its approval. The other uses of {name} are not revoked.",
+            names.labelled(id)
         ),
         Some(grant) if names.is_for_people() && Version::of(&grant.terms.scope).is_stated() => {
             format!(
                 "One version of {} loses its approval: {}.",
                 names.grant(id),
-                names.scope(&grant.terms)
+                names.label(&grant.terms)
             )
         }
         Some(grant) => format!(
@@ -390,6 +393,15 @@ pub(crate) fn extent(scope: &Scope, has_conditions: bool) -> String {
         UNDER_CONDITIONS.to_owned()
     } else {
         limits(scope)
+    }
+}
+
+/// Like [`extent`], with the version's name.
+pub(crate) fn labelled_extent(label: &VersionLabel, has_conditions: bool) -> String {
+    if has_conditions && label.is_empty() {
+        UNDER_CONDITIONS.to_owned()
+    } else {
+        label.extent()
     }
 }
 

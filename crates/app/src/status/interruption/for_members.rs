@@ -19,7 +19,7 @@ impl Interruption {
             Cause::Grant(ended) => {
                 let mut text = format!(
                     "{} {} on {}.",
-                    self.approval(state, "ran"),
+                    self.approval(),
                     how_it_ended(ended),
                     moment(ended.at)
                 );
@@ -27,7 +27,7 @@ impl Interruption {
                     && let Some(terms) = self.allowed_version(state)
                     && Version::of(&terms.scope).is_stated()
                 {
-                    text += &format!(" Its operator can switch to {}.", names.scope(terms));
+                    text += &format!(" Its operator can switch to {}.", names.label(terms));
                 }
                 text
             }
@@ -43,16 +43,22 @@ impl Interruption {
 
     pub fn ending_for_members(&self, state: &SettledState<'_>, names: &Names<'_>) -> Notice {
         let name = names.grant(self.grant);
-        let approval = self.approval(state, if self.is_running { "runs" } else { "last ran" });
+        let approval = self.approval();
+        let runs = if self.is_running {
+            "It runs here.".to_owned()
+        } else {
+            format!("It last ran here on {}.", day(self.last_seen))
+        };
         let at = moment(self.at);
 
         let headline = match self.cause {
+            _ if self.has_successor => format!("{name} loses a version that no longer runs here"),
             Cause::Vote(_) => format!("An open vote would stop {name}"),
             _ => format!("{name} stops on {}", day(self.at)),
         };
         let detail = match self.cause {
-            Cause::Vote(_) => format!("{approval} would be replaced."),
-            Cause::Grant(_) => format!("{approval} expires on {at}."),
+            Cause::Vote(_) => format!("{runs} {approval} would be replaced."),
+            Cause::Grant(_) => format!("{runs} {approval} expires on {at}."),
             Cause::Token(_) => {
                 format!("Its access to this server ends on {at}. An operator has to extend that.")
             }
@@ -61,14 +67,11 @@ impl Interruption {
     }
 
     /// The approval whose end is the cause, as the subject of a sentence.
-    fn approval(&self, state: &SettledState<'_>, runs: &str) -> String {
-        let grant = state.grants.get(self.grant);
-        if self.ended_grant() != self.grant {
-            "The approval that it is delegated from".to_owned()
-        } else if grant.is_some_and(|grant| Version::of(&grant.terms.scope).is_stated()) {
-            format!("The approval of the version that {runs} here")
+    fn approval(&self) -> &'static str {
+        if self.ended_grant() == self.grant {
+            "Its approval"
         } else {
-            "Its approval".to_owned()
+            "The approval that it is delegated from"
         }
     }
 

@@ -31,6 +31,7 @@ const NO_GRANT: &str = "`althing grants` lists them; `althing propose authorize-
 #[derive(Debug, Args)]
 pub struct RenewalArgs {
     /// The model or agent, or the id of a grant.
+    #[arg(value_parser = crate::resolve::shown_name)]
     subject: SubjectName,
     /// The grant to renew, if the subject has several: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
@@ -93,9 +94,9 @@ impl RenewalArgs {
         }
         let (id, action) = renewal
             .resolve(state)
-            .map_err(|error| explain(error, &renewal, state))?;
+            .map_err(|error| explain(error, &renewal, state, session))?;
         if grant.is_none() && renewal.changes.is_unrestricted() {
-            warn_of_other_outages(id, &renewal.subject, session);
+            warn_of_other_outages(id, &renewal.subject, state, session);
         }
 
         let title = match &self.title {
@@ -176,36 +177,49 @@ impl RenewalArgs {
     }
 }
 
-/// A name means the live grant, but after an expiry people mean the version that is down.
-fn warn_of_other_outages(renewed: GrantId, subject: &Subject, session: &CliSession) {
+/// The subject's expired grants whose work is down here.
+fn down_here(subject: &Subject, session: &CliSession) -> Vec<GrantId> {
     // An installation that can't answer checks can still propose.
-    let Ok(node) = session.node() else {
-        return;
+    let (Ok(node), Ok(authorizer)) = (session.node(), session.authorizer()) else {
+        return Vec::new();
     };
-    let Ok(authorizer) = node.authorizer() else {
-        return;
-    };
-    let state = authorizer.state();
-    let Some(grant) = state.grants.get(renewed) else {
-        return;
-    };
+    let situation = Situation::now(node, &authorizer);
+    let mut grants = Vec::new();
+    for outage in situation.outages(Access::Own) {
+        let standing = authorizer
+            .standings()
+            .grant(outage.grant, situation.state.at);
+        let is_expired =
+            standing.is_some_and(|it| it.is_over()) && situation.state.grants.stands(outage.grant);
+        if outage.subject == *subject && is_expired && !grants.contains(&outage.grant) {
+            grants.push(outage.grant);
+        }
+    }
+    grants
+}
 
+/// A name means the live grant, but after an expiry people mean the version that is down.
+fn warn_of_other_outages(renewed: GrantId, subject: &Subject, state: &State, session: &CliSession) {
     let names = Names::of(state).for_terminal();
-    for row in Situation::now(node, &authorizer)
-        .versions(grant.kind, subject, Access::Own)
-        .rows
-    {
-        if row.is_down() && !row.is_live() && row.id != renewed && state.grants.stands(row.id) {
+    for id in down_here(subject, session) {
+        if id != renewed
+            && let Some(grant) = state.grants.get(id)
+        {
             session.warn(&format!(
                 "this does not renew what is down here, {}. For that: althing propose renew {}",
-                names.scope(&row.grant.terms),
-                layout::id(state, row.id)
+                names.terminal_grant(&grant.terms),
+                layout::id(state, id)
             ));
         }
     }
 }
 
-fn explain(error: RenewalError, renewal: &Renewal, state: &State) -> CliError {
+fn explain(
+    error: RenewalError,
+    renewal: &Renewal,
+    state: &State,
+    session: &CliSession,
+) -> CliError {
     let name = layout::name(state, &renewal.subject);
     match error {
         RenewalError::Scope(error) => CliError::usage("proposal.scope", error.to_string()),
@@ -225,7 +239,12 @@ fn explain(error: RenewalError, renewal: &Renewal, state: &State) -> CliError {
             )
             .hint(hint)
         }
-        RenewalError::SeveralGrants(ids) => several_grants(&name, &ids, state),
+        RenewalError::SeveralGrants(mut ids) => {
+            let mut down = down_here(&renewal.subject, session);
+            down.retain(|id| !ids.contains(id));
+            ids.extend(down);
+            several_grants(&name, &ids, state)
+        }
     }
 }
 

@@ -159,6 +159,7 @@ impl DelegationArgs {
 #[derive(Debug, Args)]
 pub struct RevocationArgs {
     /// The model or agent: a name such as gpt-4o, a DID or a URN.
+    #[arg(value_parser = crate::resolve::shown_name)]
     subject: SubjectName,
     /// Revoke only this grant: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
@@ -186,9 +187,7 @@ fn freeze_target(text: &str, state: &State) -> Result<FreezeTarget, CliError> {
     if text == "*" {
         return Ok(FreezeTarget::Everything);
     }
-    let resolved = text
-        .parse()
-        .and_then(|name: SubjectName| name.resolve(state));
+    let resolved = crate::resolve::shown_name(text).and_then(|name| name.resolve(state));
     let (_, subject) =
         resolved.map_err(|error| name_error(error).hint("write '*' for everything"))?;
     Ok(FreezeTarget::Subject(subject))

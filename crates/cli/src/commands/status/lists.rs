@@ -118,7 +118,7 @@ fn add_end(table: &mut Table, situation: &Situation<'_>, notice: &Notice) {
     table.row([
         dim(&layout::id(state, id)),
         when,
-        layout::grant(state, &grant.terms) + &names.version_tag(&grant.terms),
+        names.terminal_grant(&grant.terms),
     ]);
 
     if let Some(found) = names.use_of_grant(id)

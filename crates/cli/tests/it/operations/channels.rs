@@ -67,11 +67,16 @@ fn has_for_programs(text: &str, warning: &str) -> bool {
     if let Some((decision, _)) = warning.split_once(", the group revoked") {
         return text.contains(decision.trim_start_matches("On "));
     }
-    let start = warning.split(", introduced").next().unwrap();
-    let mut parts = start
-        .split(" that holds")
-        .flat_map(|part| part.split("one approval (").take(1));
-    parts.all(|part| text.contains(part))
+    // Compare the words around each label, and the limits and digests inside it.
+    let mut parts = Vec::new();
+    for outside_title in warning.split('"').step_by(2) {
+        parts.extend(outside_title.split(['(', ')']).map(str::trim));
+    }
+    parts.iter().all(|part| {
+        let part = part.split(" of 20").next().unwrap();
+        let words = part.split_whitespace().filter(|word| !["of", "as", "for"].contains(word));
+        words.map(|word| word.trim_matches([',', '.', ':'])).all(|word| text.contains(word))
+    })
 }
 
 /// Compares all channels, and returns the names of the cases that occurred.

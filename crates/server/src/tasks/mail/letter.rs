@@ -3,14 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing_views::text::escaped_lines;
+use althing_views::wording::headline::Headline;
 use althing_views::wording::owners::OwnerNews;
-use althing_views::wording::words::shortened;
 
 /// The maximum number of items under one heading. The rest are on the *Today* page.
 const MOST: usize = 20;
-/// The maximum number of headlines in a subject line, and the maximum length of each.
-const IN_SUBJECT: usize = 3;
-const HEADLINE_CHARS: usize = 120;
 
 /// An item's priority, which determines its position in a letter and how the subject line mentions it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,22 +40,11 @@ pub(super) struct Letter {
     /// Where each of an owner's items is, by its key and headline.
     positions: BTreeMap<(String, String), (usize, usize)>,
     /// Each ordinary item's system and news.
-    headlines: Vec<String>,
+    headlines: Vec<Headline>,
     /// The headlines of reviews. After an import, many fall due on one day, so the subject line only counts them.
-    reviews: Vec<String>,
-    /// The urgent headlines. If there are any, the subject line shows only these.
-    alarms: Vec<String>,
-}
-
-fn summary(headlines: &[String]) -> String {
-    let mut seen = BTreeSet::new();
-    let distinct = Vec::from_iter(headlines.iter().filter(|line| seen.insert(*line)));
-    let named = distinct.iter().take(IN_SUBJECT);
-    let mut parts = Vec::from_iter(named.map(|line| shortened(line, HEADLINE_CHARS)));
-    if distinct.len() > IN_SUBJECT {
-        parts.push(format!("and {} more", distinct.len() - IN_SUBJECT));
-    }
-    parts.join("; ")
+    reviews: Vec<Headline>,
+    /// The urgent headlines. If there are any, the subject line names the first of them.
+    alarms: Vec<Headline>,
 }
 
 impl Letter {
@@ -120,10 +106,13 @@ impl Letter {
         &mut self,
         rank: Rank,
         heading: &'static str,
-        headline: String,
+        headline: impl Into<Headline>,
         text: String,
     ) -> (usize, usize) {
+        let headline = headline.into();
         match rank {
+            Rank::Urgent if self.alarms.contains(&headline) => {}
+            Rank::Ordinary if self.headlines.contains(&headline) => {}
             Rank::Urgent => self.alarms.push(headline),
             Rank::Ordinary => self.headlines.push(headline),
             Rank::Review => self.reviews.push(headline),
@@ -148,17 +137,19 @@ impl Letter {
         !self.alarms.is_empty()
     }
 
+    /// Names the most urgent item, and counts the rest.
     pub(super) fn subject(&self, group: &str) -> String {
-        if self.is_urgent() {
-            return format!("URGENT: {} ({group})", summary(&self.alarms));
-        }
-        let mut headlines = self.headlines.clone();
+        let mut all = [self.alarms.as_slice(), self.headlines.as_slice()].concat();
         match &self.reviews[..] {
-            [] => {}
-            [one] => headlines.push(one.clone()),
-            all => headlines.push(format!("{} reviews are due", all.len())),
+            [_, _, ..] if all.is_empty() => {
+                all.push(format!("{} reviews are due", self.reviews.len()).into())
+            }
+            reviews => all.extend_from_slice(reviews),
         }
-        format!("{group}: {}", summary(&headlines))
+        match all.split_first() {
+            Some((first, others)) => first.subject(group, self.is_urgent(), others.len()),
+            None => group.to_owned(),
+        }
     }
 
     /// The input for the Message-ID. It stays the same for a retry, even after a restart. It changes when the letter

@@ -18,6 +18,7 @@ use althing_views::pages::board::switch_off;
 use althing_views::pages::card::Card;
 use althing_views::status::StatusItem;
 use althing_views::text::escaped;
+use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
 use althing_views::wording::words::{day, moment};
 use althing_views::wording::{mail_subjects, owners};
@@ -139,7 +140,7 @@ impl News<'_> {
             {
                 let sentence = alert.sentence(self.state, self.names, None);
                 let text = escaped(&sentence) + "\n" + &self.link("", "/");
-                let headline = alert.headline(self.state).unwrap_or(sentence);
+                let headline = alert.headline(self.names).unwrap_or(sentence.into());
                 let rank = Rank::of(item.urgency == Urgency::Alarm, false);
                 letter.add(rank, Section::Attention.heading(), headline, text);
             }
@@ -152,22 +153,10 @@ impl News<'_> {
             if !letter.note(notice.key.clone()) {
                 continue;
             }
-            if let Some(grant) = self.state.grants.get(notice.proposal_id)
-                && !grant.terms.scope.is_unrestricted()
-            {
-                notice.detail = format!(
-                    "It ran with {}. {}",
-                    self.names.scope(&grant.terms),
-                    notice.detail
-                );
-            }
-            let text = self.describe(&notice);
-            letter.add(
-                Rank::Urgent,
-                Section::Attention.heading(),
-                notice.headline,
-                text,
-            );
+            notice.headline = format!("{} is down", self.names.labelled(work.grant));
+            let headline = work.outage_subject(self.names);
+            let heading = Section::Attention.heading();
+            letter.add(Rank::Urgent, heading, headline, self.describe(&notice));
         }
     }
 
@@ -184,7 +173,7 @@ impl News<'_> {
                 letter.add(
                     Rank::Ordinary,
                     "Prepared for a member to sign",
-                    format!("Ready to sign: {}", draft.title),
+                    format!("Ready to sign: “{}”", draft.title),
                     escaped(&line) + "\n" + &self.link("", &path),
                 );
             }
@@ -234,27 +223,24 @@ impl News<'_> {
         };
         for notice in new {
             letter.note(key(notice));
-            if let Some(grant) = self.state.grants.get(notice.proposal_id) {
-                let name = self.names.grant(notice.proposal_id);
-                let extent = self.names.extent(notice.proposal_id, &grant.terms.scope);
-                let sentence = format!(
-                    "On {}, {name} loses its approval {extent}. Renew it only if it still runs elsewhere.",
-                    moment(notice.at)
-                );
-                let mut text = escaped(&sentence) + "\n" + &self.link("", &notice.link());
-                if recipient.gets_alerts {
-                    text += &format!("althing propose renew {}\n", notice.proposal_id.short());
-                }
-                let headline = "unused versions expire".to_owned();
-                letter.add(rank, Section::OtherVersions.heading(), headline, text);
+            let sentence = format!(
+                "On {}, {} loses its approval. Renew it only if it still runs somewhere.",
+                moment(notice.at),
+                self.names.labelled(notice.proposal_id)
+            );
+            let mut text = escaped(&sentence) + "\n" + &self.link("", &notice.link());
+            if recipient.gets_alerts {
+                text += &format!("althing propose renew {}\n", notice.proposal_id.short());
             }
+            let headline = "other versions expire".to_owned();
+            letter.add(rank, Section::OtherVersions.heading(), headline, text);
         }
     }
 
     /// An urgent notice in a subject line.
-    fn alarm(&self, notice: &Notice) -> String {
+    fn alarm(&self, notice: &Notice) -> Headline {
         let Some(vote) = self.state.proposals.get(notice.proposal_id) else {
-            return notice.headline.clone();
+            return notice.headline.clone().into();
         };
         let name = match &notice.subject {
             Some(_) => self.names.vote(vote),
@@ -262,15 +248,13 @@ impl News<'_> {
         };
         let action = &vote.content.action;
         match notice.topic {
-            Topic::FreezeEnding => format!("the freeze of {name} ends soon"),
+            Topic::FreezeEnding => format!("the freeze of {name} ends soon").into(),
             Topic::Vote | Topic::Reminder if action.kind() == ProposalKind::EmergencyFreeze => {
-                format!("vote on freezing {name}")
+                format!("vote on freezing {name}").into()
             }
-            Topic::Vote | Topic::Reminder => {
-                let limits = mail_subjects::limits(self.names, action);
-                format!("vote on revoking {name}{limits}")
-            }
-            _ => notice.headline.clone(),
+            Topic::Vote | Topic::Reminder => Headline::from(format!("vote on revoking {name}"))
+                .with_version(mail_subjects::version(self.names, action)),
+            _ => notice.headline.clone().into(),
         }
     }
 

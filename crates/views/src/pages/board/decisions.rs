@@ -9,7 +9,7 @@ use crate::pages::lists::ListPage;
 use crate::pages::tally::Tally;
 use crate::pages::{LinkStyle, effect, links, parts};
 use crate::proposals::ProposalSummary;
-use crate::text::{distance, escaped, plural};
+use crate::text::{distance, plural};
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::{thresholds, words};
@@ -132,8 +132,8 @@ impl Decisions<'_> {
             tr {
                 td { (effect::verb(effect.verb, outcome)) }
                 th scope="row" { (effect::name(&effect.label, Some(&LinkStyle::Paths.proposal(proposal.id)))) }
-                td.term { (escaped(&effect.term)) }
-                td.said { q { (parts::said(&title)) } }
+                td.term { (effect::term(&effect)) }
+                td.said { @if effect::needs_title(&effect, proposal.content.title.as_str()) { q { (parts::said(&title)) } } }
                 td.votes.soft.extra {
                     (tally.bar(Some(needed)))
                     (tally.approve) span.unseen { " for" } "–" (tally.reject) span.unseen { " against" }

@@ -2,9 +2,9 @@
 
 use maud::{Markup, html};
 
-use crate::layout;
 use crate::model::notices::Notice;
 use crate::model::sections::Urgency;
+use crate::pages::effect;
 use crate::pages::icons::Icon;
 use crate::pages::parts::said;
 use crate::text::escaped;
@@ -16,8 +16,7 @@ pub fn row(names: &Names<'_>, notice: &Notice, more: &Markup) -> Markup {
         return Markup::default();
     };
     let is_down = notice.urgency == Urgency::Alarm;
-    let limits = layout::limits(&grant.terms.scope);
-    let files = layout::files(&grant.terms.scope);
+    let label = names.label(&grant.terms);
 
     html! {
         div.row.interruption {
@@ -28,10 +27,9 @@ pub fn row(names: &Names<'_>, notice: &Notice, more: &Markup) -> Markup {
                     a.name href=(notice.link()) {
                         @if is_down { strong { (said(&notice.headline)) } } @else { (said(&notice.headline)) }
                     }
-                    @if !limits.is_empty() { " " span { "with " (said(&limits)) } }
+                    @if !label.is_empty() { " " (effect::label(&label)) }
                 }
                 p { (escaped(&notice.detail)) }
-                @if !files.is_empty() { small { "files " (files) (said(&names.introduced(&grant.terms))) } }
                 (more)
             }
             @for remedy in &notice.remedies {

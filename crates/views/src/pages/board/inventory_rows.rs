@@ -124,7 +124,9 @@ fn end(state: &State, system: &System<'_>) -> Markup {
     let here = system
         .ends_here
         .and_then(|(at, id)| Some((at, state.grants.get(id)?.terms.scope.clone())));
-    let Some((at, scope)) = here.or_else(|| system.first_end(state)) else {
+    // This installation may run only staging, while production ends first.
+    let ends = here.into_iter().chain(system.first_end(state));
+    let Some((at, scope)) = ends.min_by_key(|(at, _)| *at) else {
         return html! { (last_end(state, system)) };
     };
     let is_only_grant = system.grants.len() == 1 && system.ends_here.is_none();

@@ -355,7 +355,7 @@ impl RecentStop<'_> {
             .get(self.proposal)
             .and_then(|vote| revoked_version(state, &vote.content.action))
         {
-            Some((_, grant)) => format!("one version ({})", names.scope(&grant.terms)),
+            Some((_, grant)) => format!("one version, {},", names.label(&grant.terms)),
             None => "it".to_owned(),
         }
     }

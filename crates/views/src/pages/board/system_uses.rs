@@ -99,7 +99,7 @@ pub(super) fn team_link(names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
                         "The approval that its team may renew"
                         select name="grant" {
                             @for row in rows.iter().take(SHOWN) {
-                                option value=(row.id) { (escaped(&version_first(names, &row.grant.terms))) }
+                                option value=(row.id) { (escaped(&choice(names, &row.grant.terms))) }
                             }
                         }
                     }
@@ -112,14 +112,12 @@ pub(super) fn team_link(names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
     }
 }
 
-/// A closed menu shows only the start of its choice.
-fn version_first(names: &Names<'_>, terms: &GrantTerms) -> String {
-    let text = format!(
-        "{} {}",
-        names.version_tag(terms),
-        words::limits(&terms.scope)
-    );
-    words::capitalized(text.trim_start())
+fn choice(names: &Names<'_>, terms: &GrantTerms) -> String {
+    let label = names.label(terms);
+    if label.is_empty() {
+        return "Everywhere".to_owned();
+    }
+    label.to_string()
 }
 
 /// The approvals that have not ended, each with what can be proposed about it.

@@ -120,7 +120,7 @@ impl<'a> VersionList<'a> {
         html! {
             div.cards.versions #versions {
                 p.heads aria-hidden="true" {
-                    span { "Introduced as" } " " span { "Approval" } @if has_activity { " " span { "On this server" } }
+                    span { "Version" } " " span { "Approval" } @if has_activity { " " span { "On this server" } }
                 }
                 ol {
                     @for lines in lines.chunk_by(share_a_name) {
@@ -165,7 +165,7 @@ impl<'a> VersionList<'a> {
                 Version::Files(_) => {
                     h4 {
                         @if introduction.is_some() { a.name href=(link) { (title) } }
-                        @else { a.soft href=(link) { (said(&self.names.proposer(vote.id, vote.content.proposer))) ": " (title) } }
+                        @else { a.soft href=(link) { "New files, proposed as " (title) } }
                     }
                     small { "files " (layout::files(scope)) " · " (parts::utc(vote.opened_at)) }
                 }
@@ -299,7 +299,7 @@ impl<'a> VersionList<'a> {
 
     /// A screen reader lists links without their rows, so each names its version.
     fn link(&self, label: &str, target: &str, terms: &GrantTerms) -> Markup {
-        html! { a.link href=(target) { (label) span.unseen { " " (escaped(&self.names.scope(terms))) } } }
+        html! { a.link href=(target) { (label) span.unseen { " " (escaped(&self.names.label(terms).to_string())) } } }
     }
 
     /// Why a row was revoked.

@@ -62,6 +62,7 @@ impl Card {
                     None => p.when.soon[self.is_closing()] { strong { (self.closes()) } small { (parts::utc(summary.deadline)) } },
                 }
 
+                (self.versions())
                 (self.fact_lines())
                 @for note in &self.outline.notes { p { (escaped(note)) } }
                 @for sentence in self.consequences() { p.notice.open.consequence { (escaped(sentence)) } }
@@ -70,6 +71,21 @@ impl Card {
                 @if let Some(cause) = self.cause_of_stop() { p.soft { (parts::prose(&cause)) } }
                 (self.objections())
                 (more)
+            }
+        }
+    }
+
+    /// The version that a row is about, and those that end without a warning of their own.
+    fn versions(&self) -> Markup {
+        let has_warning = |id| self.warnings.iter().any(|it| it.grant == Some(id));
+        html! {
+            @if let Some(version) = &self.outline.version {
+                div.releases {
+                    p { (effect::label(version)) }
+                    @for (id, version) in &self.outline.ends {
+                        @if !has_warning(*id) { p { "Ends " (effect::label(version)) } }
+                    }
+                }
             }
         }
     }
@@ -89,6 +105,7 @@ impl Card {
             li {
                 (self.verb())
                 p { (effect::name(&self.outline.label, Some(&self.link))) }
+                @if let Some(version) = &self.outline.version { p.releases { (effect::label(version)) } }
                 p.spread {
                     small { (escaped(&words::capitalized(&self.outline.term))) }
                     small { span { (words::capitalized(self.outcome().name())) } @if let Some(end) = ended_at { " " (parts::day(end)) } }
@@ -118,11 +135,17 @@ impl Card {
                     }
                 }
                 (heading)
-                p.term {
-                    // On its own, the term of a proposal that has not passed would read as a fact.
-                    @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
-                    (effect::sentence(&self.outline))
-                    @for note in &self.outline.notes { " " (escaped(note)) }
+                @match (outcome, effect::terms(&self.outline)) {
+                    (Outcome::Open | Outcome::Passed, Some(terms)) => {
+                        (terms)
+                        @for note in &self.outline.notes { p { (escaped(note)) } }
+                    },
+                    _ => p.term {
+                        // On its own, the term of a proposal that has not passed would read as a fact.
+                        @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
+                        (effect::sentence(&self.outline))
+                        @for note in &self.outline.notes { " " (escaped(note)) }
+                    },
                 }
                 @if let Some(conditions) = self.conditions() { p.conditions { (parts::prose(&shortened(&conditions, BRIEF_CHARS))) } }
                 @if !facts.is_empty() {

@@ -6,6 +6,7 @@
 use super::Names;
 use crate::layout;
 use crate::model::conditions::is_conditional;
+use crate::wording::version_label::VersionName;
 use crate::wording::warnings::has_replicas;
 use crate::wording::words;
 use althing::{GrantId, GrantTerms, Scope, Timestamp};
@@ -102,22 +103,20 @@ impl Names<'_> {
         }
     }
 
-    /// As [`words::limits`] for a grant's scope, with its version's name, and never "everywhere" if its use has
-    /// conditions.
+    /// A grant's [label after "may run"](crate::wording::version_label::VersionLabel::extent), but never "everywhere" if its use has conditions.
     pub fn extent(&self, id: GrantId, scope: &Scope) -> String {
-        let is_conditional = scope.is_unrestricted() && is_conditional(self, id);
-        let mut text = words::extent(scope, is_conditional);
-        text.extend(
-            self.state
-                .grants
-                .get(id)
-                .map(|grant| self.introduced(&grant.terms)),
-        );
-        text
+        match self.state.grants.get(id) {
+            Some(grant) if !scope.is_unrestricted() => self.label(&grant.terms).extent(),
+            _ => words::extent(scope, scope.is_unrestricted() && is_conditional(self, id)),
+        }
     }
 
     /// A grant as a terminal writes it in a sentence.
     pub fn terminal_grant(&self, terms: &GrantTerms) -> String {
-        layout::grant(self.state, terms) + &self.introduced(terms)
+        let label = self.label(terms);
+        if label.name == VersionName::None {
+            return layout::grant(self.state, terms);
+        }
+        label.after(&layout::name(self.state, &terms.subject))
     }
 }

@@ -1,26 +1,19 @@
-//! The names of versions. A title is a member's text, so it is always quoted, and never replaces a digest.
+//! Finds the name for a version's label, and refers to grants by their labels.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
 use super::{Names, appearance};
-use crate::layout;
 use crate::model::standing::stood;
 use crate::model::versions::{Version, VersionIndex, Versions};
-use crate::wording::reasons::in_quotes;
+use crate::text::date;
+use crate::wording::version_label::{VersionLabel, VersionName};
 use althing::authorization::Standings;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, GrantKind, GrantTerms, ProposalId, Subject, Timestamp};
 
-/// The proposals that have introduced a system's current versions, by the [`appearance`] of their titles.
-pub(super) type Titles = BTreeMap<String, BTreeSet<ProposalId>>;
-
-/// What tells a version's files from the others.
-enum Name {
-    Title(String),
-    Time(String),
-    Both { title: String, time: String },
-}
+/// When the proposals that have introduced a system's current versions were made, by the [`appearance`] of their titles.
+pub(super) type Titles = BTreeMap<String, BTreeMap<ProposalId, Timestamp>>;
 
 fn look_of_title(vote: &ProposalState) -> String {
     appearance(vote.content.title.as_str())
@@ -48,37 +41,17 @@ impl<'a> Names<'a> {
         )
     }
 
-    /// What follows a scope in a sentence: `, introduced as "Chat 2"`. A bare title could misstate the limits.
-    pub fn introduced(&self, terms: &GrantTerms) -> String {
-        match self.version_name(terms) {
-            Some(Name::Title(title)) => format!(", introduced as {title}"),
-            Some(Name::Time(time)) => format!(", introduced on {time}"),
-            Some(Name::Both { title, time }) => format!(", introduced as {title} on {time}"),
-            None => String::new(),
-        }
+    /// The label of the version that some terms allow.
+    pub fn label(&self, terms: &GrantTerms) -> VersionLabel {
+        VersionLabel::new(self.version_name(terms), &terms.scope)
     }
 
-    /// As [`introduced`](Self::introduced), unless `vote` itself introduces the version, since its title is shown anyway.
-    pub(crate) fn introduced_earlier(
-        &self,
-        terms: &GrantTerms,
-        vote: Option<&ProposalState>,
-    ) -> String {
-        if !self.is_for_people
-            || self.versions.introduction(terms).map(|it| it.id) == vote.map(|it| it.id)
-        {
-            return String::new();
-        }
-        self.introduced(terms)
-    }
-
-    /// What follows a digest in a row: ` "Chat 2"`.
-    pub fn version_tag(&self, terms: &GrantTerms) -> String {
-        match self.version_name(terms) {
-            Some(Name::Title(title)) => format!(" {title}"),
-            Some(Name::Time(time)) => format!(" (added {time})"),
-            Some(Name::Both { title, time }) => format!(" {title} (added {time})"),
-            None => String::new(),
+    /// A grant's system or use, with the label of its version.
+    pub fn labelled(&self, id: GrantId) -> String {
+        let name = self.grant(id);
+        match self.state.grants.get(id) {
+            Some(grant) => self.label(&grant.terms).after(&name),
+            None => name,
         }
     }
 
@@ -98,60 +71,59 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// The words before a grant's [extent](Self::extent): "the grant that holds".
-    pub(crate) fn grant_that_holds(&self, id: GrantId) -> String {
-        let noun = self.grant_noun();
-        if self.needs_id(id) {
-            format!("the {noun} {}, which holds", id.short())
-        } else {
-            format!("the {noun} that holds")
+    /// One grant of a system that the text has named: `the grant of "Chat 2" (…)` or `the grant for environment=prod`.
+    pub(crate) fn the_grant(&self, id: GrantId) -> String {
+        let mut text = format!("the {}", self.grant_noun());
+        let label = self.state.grants.get(id).map(|it| self.label(&it.terms));
+        let label = label.filter(|label| !label.is_empty());
+        if self.needs_id(id) || label.is_none() {
+            text += &format!(" {}", id.short());
+        }
+        match label {
+            Some(label) if label.title().is_some() => format!("{text} of {label}"),
+            Some(label) => format!("{text} for {label}"),
+            None => text,
         }
     }
 
-    /// A grant by its version, or else by its id.
-    pub(crate) fn grant_in_sentence(&self, id: GrantId) -> String {
-        let noun = self.grant_noun();
+    /// One grant of `system`: by its version, or else by its id.
+    pub(crate) fn grant_of(&self, id: GrantId, system: &str) -> String {
         match self.state.grants.get(id) {
             Some(grant) if Version::of(&grant.terms.scope).is_stated() && !self.needs_id(id) => {
-                format!("one {noun} ({})", self.scope(&grant.terms))
+                self.label(&grant.terms).after(system)
             }
-            _ => format!("{noun} {}", id.short()),
+            _ => format!("{} {} of {system}", self.grant_noun(), id.short()),
         }
     }
 
-    /// `environment=prod, files 2fca07bd, introduced as "Chat 2"`.
-    pub fn scope(&self, terms: &GrantTerms) -> String {
-        layout::scope(&terms.scope) + &self.introduced(terms)
-    }
-
-    /// `None` without files, because a `version=` names itself.
-    fn version_name(&self, terms: &GrantTerms) -> Option<Name> {
+    /// A grant without files has no name, because a `version=` names itself.
+    fn version_name(&self, terms: &GrantTerms) -> VersionName {
         if !self.is_for_people || !Version::of(&terms.scope).has_files() {
-            return None;
+            return VersionName::None;
         }
-        let introduction = self.versions.introduction(terms)?;
-        let title = introduction.content.title.as_str();
-        let time = self.moment(introduction.opened_at);
-        let is_shared = self.has_namesake(&terms.subject, introduction);
+        let Some(introduction) = self.versions.introduction(terms) else {
+            return VersionName::New { proposed_as: None };
+        };
 
-        if !self.is_for_terminal {
-            let title = in_quotes(title);
-            return Some(if is_shared {
-                Name::Both { title, time }
-            } else {
-                Name::Title(title)
-            });
-        }
-        // A title is never cut, because "Fix for the Chat 2…" would then name version 3.
-        let title = layout::quoted(title);
-        Some(if is_shared || !layout::stays_whole(&title) {
-            Name::Time(time)
+        let at = introduction.opened_at;
+        let namesakes = self.namesakes(&terms.subject, introduction);
+        let date = if namesakes.is_empty() {
+            None
+        } else if namesakes.iter().any(|other| date(*other) == date(at)) {
+            Some(self.moment(at))
+        } else if self.is_for_terminal {
+            Some(date(at))
         } else {
-            Name::Title(title)
-        })
+            Some(self.day(at))
+        };
+        VersionName::Passed {
+            title: introduction.content.title.to_string(),
+            date,
+        }
     }
 
-    fn has_namesake(&self, subject: &Subject, introduction: &ProposalState) -> bool {
+    /// When the other current versions with the same title were proposed.
+    fn namesakes(&self, subject: &Subject, introduction: &ProposalState) -> Vec<Timestamp> {
         let mut known = self
             .version_titles
             .lock()
@@ -162,12 +134,16 @@ impl<'a> Names<'a> {
                 titles
                     .entry(look_of_title(other))
                     .or_default()
-                    .insert(other.id);
+                    .insert(other.id, other.opened_at);
             }
             titles
         });
 
-        let alike = titles.get(&look_of_title(introduction));
-        alike.is_some_and(|alike| alike.iter().any(|id| *id != introduction.id))
+        let alike = titles
+            .get(&look_of_title(introduction))
+            .into_iter()
+            .flatten();
+        let others = alike.filter(|(id, _)| **id != introduction.id);
+        others.map(|(_, at)| *at).collect()
     }
 }

@@ -173,7 +173,7 @@ impl WordedPlan {
                     return Some("That is permanent, and this does not approve it.".to_owned());
                 }
                 let what = match action.revokes()?.1.grant_id {
-                    Some(grant) => names.grant_in_sentence(grant),
+                    Some(grant) => names.the_grant(grant),
                     None => "all its grants".to_owned(),
                 };
                 format!("{opening} would revoke {what}. This does not approve that.")

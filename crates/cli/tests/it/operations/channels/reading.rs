@@ -59,7 +59,7 @@ fn kind_under(heading: &str) -> Option<Kind> {
         }
         "Still open after a lift" => Some(Kind::Leftover),
         "Expiring soon" | "Expired" | "To prepare" => Some(Kind::End),
-        "Other versions, not seen running here" => Some(Kind::SpareEnd),
+        "Other versions" => Some(Kind::SpareEnd),
         "Needs attention"
         | "Frozen"
         | "Revoked"
@@ -206,6 +206,8 @@ impl Reader {
         for part in select(page.root_element(), ".today > div > *") {
             if let [heading] = &texts(part, ":scope > h3")[..] {
                 kind = kind_under(heading);
+            } else if part.attr("id") == Some("other-versions") {
+                kind = Some(Kind::SpareEnd);
             }
             for row in select(part, "article.decision, li.row") {
                 if let Some(kind) = kind {
