@@ -62,6 +62,7 @@ STORY_COMMANDS = f"""served() {{
 }}
 page() {{ served page "$@"; }}
 emails() {{ served emails "$@"; }}
+browser() {{ env -u LD_PRELOAD '{sys.executable}' -B '{ROOT}/tests/manual/browser.py' "$@"; }}
 await() {{
     for _ in {{1..{TIMEOUT_SECONDS * 5}}}; do
         eval "$1" >/dev/null 2>&1 && return

@@ -1,7 +1,7 @@
 """Prints what the server shows a member, for the stories in tests/screens.
 
     page PATH [--as MEMBER]    the text of a web page
-    emails [--as MEMBER]       what the board's address has not been sent yet
+    emails [--as MEMBER]       what the board's address and subscribers have not been sent yet
 
 Each call starts a server on the story's ledger, and stops it again.
 """
@@ -26,19 +26,22 @@ from support.waiting import wait_until
 TIMEOUT_SECONDS = 60
 ON_CLOCK = os.environ | {"LD_PRELOAD": os.environ["STORY_PRELOAD"]}
 MAIL_LOG = Path("althing-ledger/mail.json")
+BOARD_ADDRESS = "board@example.org"
 OUTDATED_KEY = "story:outdated"
 NOTHING_TO_ANCHOR = re.compile(r"\[records\.(none|size)\]")
 # It depends on the machine that plays the story.
 DISK_WARNING = "the server's disk is almost full"
 
 
-@contextmanager
-def server(directory, member, *options):
-    """Yields the process and the address of a server that signs for `member`."""
-    # A server anchors the records soon after it starts, which would race with the reader.
+def anchor_records():
+    """A server anchors the records soon after it starts, which would race with the reader."""
     anchor = processes.attempt("althing", "records", "anchor", "--as", "mira", env=ON_CLOCK)
     assert anchor.returncode == 0 or NOTHING_TO_ANCHOR.search(anchor.stderr), anchor.stderr
 
+
+@contextmanager
+def server(directory, member, *options):
+    """Yields the process and the address of a server that signs for `member`."""
     command = ["althing", "--json", "serve", "--listen", "127.0.0.1:0", "--sign-as", member, *options]
     report, log = directory / "report", directory / "log"
     with report.open("w") as stdout, log.open("w") as stderr:
@@ -92,25 +95,34 @@ def emails(directory, member):
     if MAIL_LOG.exists():
         MAIL_LOG.write_text(json.dumps([*json.loads(MAIL_LOG.read_text()), OUTDATED_KEY]))
     # Links need `--url`, but then the group would expect a server there, and every later `status` would miss it.
-    options = ["--mail", "board@example.org", "--sendmail", sendmail]
+    options = ["--mail", BOARD_ADDRESS, "--sendmail", sendmail]
     with server(directory, member, *options) as (process, _):
         wait_for(lambda: MAIL_LOG.exists() and OUTDATED_KEY not in MAIL_LOG.read_text(), "a round of mail", process)
 
     sent = [email.message_from_bytes(it.read_bytes(), policy=email.policy.default) for it in directory.glob("*.eml")]
     sent = [it for it in sent if DISK_WARNING not in it["subject"]]
-    texts = [f"Subject: {it['subject']}\n\n{it.get_content().strip()}" for it in sent]
-    print("\n\n".join(sorted(texts)) or "No email.")
+    print("\n\n".join(sorted(map(email_text, sent))) or "No email.")
+
+
+def email_text(message):
+    text = f"Subject: {message['subject']}\n\n{message.get_content().strip()}"
+    if message["to"] == BOARD_ADDRESS:
+        return text
+    return f"To: {message['to']}\n{text}"
 
 
 def main():
     reader = argparse.ArgumentParser(add_help=False)
     reader.add_argument("--as", dest="member", default="priya")
+    reader.add_argument("--no-anchor", action="store_true", help="for a story that shows no entry numbers")
     parser = argparse.ArgumentParser()
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("page", parents=[reader]).add_argument("path")
     commands.add_parser("emails", parents=[reader])
     arguments = parser.parse_args()
 
+    if not arguments.no_anchor:
+        anchor_records()
     with tempfile.TemporaryDirectory() as directory:
         if arguments.command == "page":
             page(Path(directory), arguments.member, arguments.path)

@@ -39,6 +39,7 @@ class Screens(unittest.TestCase):
         self.assertEqual([plan for plan in found if not re.match(result, plan.split("\n\n")[-1])], [])
 
     def test_no_page_shows_a_command(self):
-        pages = [output for story in STORIES for command, output in screens(story) if command.startswith("page ")]
+        shows_page = re.compile(r"page |browser \w+ open ")
+        pages = [output for story in STORIES for command, output in screens(story) if shows_page.match(command)]
         self.assertGreater(len(pages), 20)
         self.assertEqual([page for page in pages if "althing " in page], [])
