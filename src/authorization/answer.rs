@@ -1,5 +1,6 @@
 //! An authorization question and its three outcomes: allowed, denied or unavailable.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use serde::ser::{Serialize, SerializeStruct as _, Serializer};
@@ -74,9 +75,37 @@ pub struct Answer {
     pub(super) at: Timestamp,
     pub(super) host_age: Option<Seconds>,
     pub(super) is_overridden: bool,
+    pub(super) question: QuestionHash,
+}
+
+/// Tells a caller's mix-up of two questions. It is no defence against a caller who means to lie.
+#[derive(Debug, Clone, Copy, Eq)]
+pub(super) struct QuestionHash(u64);
+
+impl QuestionHash {
+    pub(super) fn of(subject: &Subject, context: &Context) -> Self {
+        let mut hasher = DefaultHasher::new();
+        subject.hash(&mut hasher);
+        for key in context.keys() {
+            (key.as_str(), context.get(key)).hash(&mut hasher);
+        }
+        Self(hasher.finish())
+    }
+}
+
+/// Answers that say the same are equal, whatever was asked.
+impl PartialEq for QuestionHash {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl Answer {
+    /// Returns whether this answers the question of a model's use in this context.
+    pub(crate) fn is_about_model(&self, subject: &Subject, context: &Context) -> bool {
+        self.kind == GrantKind::Model && self.question.0 == QuestionHash::of(subject, context).0
+    }
+
     /// Returns whether the subject may act.
     #[must_use]
     pub const fn is_allowed(&self) -> bool {

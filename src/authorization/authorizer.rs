@@ -216,6 +216,7 @@ impl Authorizer {
             at: time.latest,
             host_age,
             is_overridden,
+            question: super::answer::QuestionHash::of(question.subject, question.context),
         })
     }
 

@@ -46,8 +46,8 @@ pub use import::repeats::Route;
 pub use import::report::{CallGroup, LogReport, LogWarning};
 #[doc(hidden)]
 pub use import::times::Offsets;
-pub use predictions::Prediction;
 pub use predictions::log::{PredictionLog, RecordedPrediction};
+pub use predictions::{AnswerMismatch, Prediction};
 pub use privacy::persons::{forget, pseudonym};
 pub use privacy::sealing::{OpenedRecord, RecordKey};
 pub use store::completeness::Completeness;

@@ -6,7 +6,7 @@ mod batch;
 pub(crate) mod log;
 mod retries;
 
-use crate::authorization::Authorizer;
+use crate::authorization::{Answer, Authorizer};
 use crate::records::import::row::Doubt;
 use crate::records::store::marks::{self, Marks};
 use crate::records::usage::judgement::{Judgement, Ruling};
@@ -31,7 +31,17 @@ pub struct Prediction {
     request: Option<Label>,
     person: Option<Label>,
     time: Option<Timestamp>,
+    answer: Option<Answer>,
     earlier: Option<(Timestamp, Option<GrantId>)>,
+}
+
+/// An answer is about another subject or context than the prediction that it was given to.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error(
+    "the answer is not about the model {subject} in this prediction's context; call with_context first, with the context of the check"
+)]
+pub struct AnswerMismatch {
+    subject: Subject,
 }
 
 impl Prediction {
@@ -48,6 +58,7 @@ impl Prediction {
             request: None,
             person: None,
             time: None,
+            answer: None,
             earlier: None,
         }
     }
@@ -59,7 +70,26 @@ impl Prediction {
         Self { context, ..self }
     }
 
-    /// Sets when the call was made. Pass the time of the [answer](crate::authorization::Answer::at) that allowed it.
+    /// Stores the time, the ledger entry and the verdict of the check that the call relied on. Set the context first.
+    ///
+    /// A stop is dated a little before anyone can see it, so only the answer shows that a call obeyed.
+    ///
+    /// # Errors
+    /// [`AnswerMismatch`] if the check was for another subject or context. It may have stated the version, or not.
+    pub fn with_answer(self, answer: &Answer) -> Result<Self, AnswerMismatch> {
+        if !self.is_answered_by(answer) {
+            return Err(AnswerMismatch {
+                subject: self.subject,
+            });
+        }
+        Ok(Self {
+            time: Some(answer.at()),
+            answer: Some(answer.clone()),
+            ..self
+        })
+    }
+
+    /// Sets when a call was made that has no [answer](Self::with_answer).
     ///
     /// The call is then judged as of that time, and is not linked to a person who has been forgotten since. Without a
     /// time, it counts as made when it is written. The record is never dated later than that.
@@ -103,7 +133,33 @@ impl Prediction {
         context
     }
 
+    fn is_answered_by(&self, answer: &Answer) -> bool {
+        answer.is_about_model(&self.subject, &self.context)
+            || answer.is_about_model(&self.subject, &self.judged_context())
+    }
+
+    /// The answer, unless the context or the time was changed afterwards, or it comes from another ledger.
+    fn valid_answer(&self, authorizer: &Authorizer) -> Option<&Answer> {
+        let answer = self.answer.as_ref()?;
+        let grants = &authorizer.state().grants;
+        let is_known = answer.entry() <= authorizer.view().head.seq
+            && answer
+                .verdict()
+                .grant
+                .is_none_or(|id| grants.get(id).is_some());
+        let is_valid = is_known && self.time == Some(answer.at()) && self.is_answered_by(answer);
+        is_valid.then_some(answer)
+    }
+
     fn judge(&self, context: &Context, authorizer: &Authorizer) -> Ruling {
+        let stated = self.context.named(VERSION);
+        let has_conflict = stated.is_some_and(|stated| stated != self.version.as_str());
+        let marks = Marks::default().with(RecordMark::Conflict, has_conflict);
+        let conflict = has_conflict.then_some(Doubt::Grant);
+        if let Some(answer) = self.valid_answer(authorizer) {
+            return Ruling::of_answer(answer, marks, answer.at()..answer.at()).with_doubt(conflict);
+        }
+
         // An answer is never dated before the last entry, which may come from a slightly faster clock. By our own
         // clock, that date would mean "now", and a revocation that followed the answer would count against it.
         let authorizer = if self.time > Some(authorizer.now()) {
@@ -114,9 +170,6 @@ impl Prediction {
         let now = authorizer.now();
         let at = self.time.map_or(now, |time| time.min(now));
 
-        let stated = self.context.named(VERSION);
-        let has_conflict = stated.is_some_and(|stated| stated != self.version.as_str());
-        let marks = Marks::default().with(RecordMark::Conflict, has_conflict);
         let kind = RecordKind::Prediction;
         let ruling =
             Judgement::authorize(authorizer, kind, Some(&self.subject), context, at, marks);
@@ -125,6 +178,6 @@ impl Prediction {
         if ruling.unavailable.is_some() && is_late(at, now) {
             return ruling.with_doubt(Some(Doubt::Subject));
         }
-        ruling.with_doubt(has_conflict.then_some(Doubt::Grant))
+        ruling.with_doubt(conflict)
     }
 }

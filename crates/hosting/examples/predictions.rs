@@ -74,7 +74,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Checks before the model answers, and describes the answer with the context and the time of that check.
+/// Checks before the model answers, and describes the answer with the context and the result of that check.
 fn predict(node: &Node, request: &str, pulse: u32) -> Result<Prediction> {
     let mut context = Context::default();
     context.set("environment", "prod")?;
@@ -92,7 +92,7 @@ fn predict(node: &Node, request: &str, pulse: u32) -> Result<Prediction> {
     };
     let prediction = Prediction::new(MODEL.parse()?, VERSION.parse()?, input, output.into())
         .with_context(context)
-        .with_time(answer.at())
+        .with_answer(&answer)?
         .with_request(Some(request.parse()?));
     Ok(prediction)
 }

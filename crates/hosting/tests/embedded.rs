@@ -16,6 +16,8 @@ mod clocks;
 mod events;
 #[path = "embedded/example.rs"]
 mod example;
+#[path = "embedded/predictions.rs"]
+mod predictions;
 #[path = "../examples/nodes/service.rs"]
 mod service;
 #[path = "embedded/shared_store.rs"]

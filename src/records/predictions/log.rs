@@ -82,7 +82,7 @@ impl PredictionLog {
         self.book.tip().head.seq
     }
 
-    /// Records predictions, each with the ledger's verdict as of [its time](Prediction::with_time), or else as of now.
+    /// Records predictions, each with the verdict of [its answer](Prediction::with_answer), or else the ledger's.
     pub fn append(
         &mut self,
         predictions: &[Prediction],

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use crate::authorization::{Authorizer, LocalDenial, Question, RevokedAgents, Unavailable};
+use crate::authorization::{Answer, Authorizer, LocalDenial, Question, RevokedAgents, Unavailable};
 use crate::records::import::row::Doubt;
 use crate::records::store::marks::Marks;
 use crate::records::{RecordKind, RecordMark, StoredRecord};
@@ -37,6 +37,23 @@ pub(crate) struct Ruling {
 }
 
 impl Ruling {
+    /// The ruling that an answer gives, with the marks that follow from it.
+    pub(crate) fn of_answer(answer: &Answer, marks: Marks, period: Range<Timestamp>) -> Self {
+        let is_blocked = answer.local_denial() == Some(LocalDenial::Blocked);
+        Self {
+            judgement: Judgement {
+                entry: answer.entry(),
+                grant: answer.verdict().grant,
+                reason: answer.verdict().reason,
+            },
+            marks: marks
+                .with(RecordMark::Blocked, is_blocked)
+                .with(RecordMark::Overridden, answer.is_overridden()),
+            unavailable: None,
+            period,
+        }
+    }
+
     /// Marks the call as unjudged if the doubt could change its verdict. Released readers don't know that mark, so the
     /// stored reason is never `granted`.
     pub(crate) fn with_doubt(mut self, doubt: Option<Doubt>) -> Self {
@@ -161,16 +178,7 @@ impl Judgement {
         };
 
         match question.map(|question| authorizer.authorize_at(question, at)) {
-            Some(Ok(answer)) => {
-                ruling.judgement.grant = answer.verdict().grant;
-                ruling.judgement.reason = answer.verdict().reason;
-                ruling.marks = marks
-                    .with(
-                        RecordMark::Blocked,
-                        answer.local_denial() == Some(LocalDenial::Blocked),
-                    )
-                    .with(RecordMark::Overridden, answer.is_overridden());
-            }
+            Some(Ok(answer)) => return Ruling::of_answer(&answer, marks, ruling.period),
             Some(Err(cause)) => {
                 ruling.judgement.reason = CheckReason::Frozen;
                 ruling.marks = marks.with(RecordMark::Unavailable, true);

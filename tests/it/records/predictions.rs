@@ -1,9 +1,9 @@
 //! Retries, times and erasures of predictions.
 
-use althing::authorization::Question;
+use althing::authorization::{Answer, Question};
 use althing::records::{
     Prediction, PredictionLog, RecordDeletion, RecordLog, RecordQuery, RecordsError, forget,
-    pseudonym,
+    pseudonym, verify,
 };
 use althing::testing::{TestGroup, actions};
 use althing::{Command, Context, Decision, Digest, GrantKind, Seconds};
@@ -204,4 +204,88 @@ fn an_erasure_or_a_search_needs_a_directory_with_a_ledger_or_records() {
         assert_eq!(forget(&dir, "ana", WAIT).is_ok(), expected, "{name}");
         assert_eq!(dir.join("records").exists(), expected, "{name}");
     }
+}
+
+fn answer_of(machine: &Machine, model: &str, context: &Context) -> Answer {
+    let model = actions::model(model);
+    let authorizer = machine.ledger.authorizer().unwrap();
+    authorizer
+        .authorize(Question::new(GrantKind::Model, &model, context))
+        .unwrap()
+}
+
+fn counts(machine: &Machine) -> (u64, u64) {
+    let authorizer = machine.ledger.authorizer().unwrap();
+    let counts = verify(machine.path(), authorizer.state()).unwrap().counts;
+    (counts.denied, counts.recalled)
+}
+
+#[test]
+fn a_call_that_obeyed_its_answer_is_no_violation_although_the_stop_is_dated_earlier() {
+    let mut group = TestGroup::of(&[1]);
+    group.pass(&[0], actions::authorize("triage"));
+    let revocation = group.propose(0, actions::revoke("triage"));
+    let machine = Machine::of(&group);
+    let ballot = group.ballot(0, revocation, Decision::Approve);
+    let later = group.now.saturating_add(Seconds::new(1).unwrap());
+
+    // The check comes after the stop's date, but before the stop can be read.
+    *machine.clock.lock().unwrap() = later;
+    let allowed = answer_of(&machine, "triage", &context("env", "prod"));
+    *machine.clock.lock().unwrap() = group.now;
+    machine.ledger.submit(Command::Vote(ballot)).unwrap();
+    *machine.clock.lock().unwrap() = later;
+    let denied = answer_of(&machine, "triage", &context("env", "prod"));
+
+    let mut log = PredictionLog::of(&machine.ledger).unwrap();
+    let obedient = original().with_answer(&allowed).unwrap();
+    assert!(
+        log.append(&[obedient], &machine.ledger).unwrap()[0]
+            .grant
+            .is_some()
+    );
+    assert_eq!(counts(&machine), (0, 1));
+
+    let disobedient = original().with_answer(&denied).unwrap();
+    assert!(
+        log.append(&[disobedient], &machine.ledger).unwrap()[0]
+            .grant
+            .is_none()
+    );
+    assert_eq!(counts(&machine), (1, 1));
+}
+
+#[test]
+fn an_answer_counts_only_for_its_own_question_and_ledger() {
+    let mut group = TestGroup::of(&[1]);
+    let unapproved = Machine::of(&group);
+    group.pass(&[0], actions::authorize("triage"));
+    let machine = Machine::of(&group);
+
+    let mut with_version = context("env", "prod");
+    with_version.set("version", "1").unwrap();
+    for (model, context, is_accepted) in [
+        ("triage", context("env", "prod"), true),
+        ("triage", with_version, true),
+        ("triage", context("env", "test"), false),
+        ("dosage", context("env", "prod"), false),
+    ] {
+        let answer = answer_of(&machine, model, &context);
+        assert_eq!(
+            original().with_answer(&answer).is_ok(),
+            is_accepted,
+            "{model} {context:?}"
+        );
+    }
+
+    let foreign = answer_of(&machine, "triage", &context("env", "prod"));
+    assert!(foreign.is_allowed());
+    let batch = [original().with_answer(&foreign).unwrap()];
+    let mut log = PredictionLog::of(&unapproved.ledger).unwrap();
+    assert!(
+        log.append(&batch, &unapproved.ledger).unwrap()[0]
+            .grant
+            .is_none()
+    );
+    assert_eq!(counts(&unapproved), (1, 0));
 }
