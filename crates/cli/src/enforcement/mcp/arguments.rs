@@ -7,12 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::value::RawValue;
 
-use super::catalog::{ArgumentPath, Declared};
+use super::catalog::{ANY_KEY, ArgumentPath, Declared};
 use super::message::{Object, folded, scalar};
 use super::places::Place;
+use super::questions::Answers;
 use super::reading::{Reading, has_fields_beside, is_json, items, read};
 use crate::error::CliError;
 use althing::{Context, Scope};
+use althing_hosting::internal::Lease;
 
 /// The placeholder for an amount that the call leaves to the server. Like any non-number, it exceeds every limit.
 const OMITTED: &str = "(omitted)";
@@ -24,10 +26,7 @@ pub struct Mappings(Vec<(String, String)>);
 #[derive(Default)]
 pub struct Input<'a> {
     pub arguments: Option<&'a RawValue>,
-    /// The answers to the server's questions, which can state an amount too.
-    pub answers: Option<&'a RawValue>,
-    /// The fields of those questions that the answers omit.
-    pub unanswered: Vec<String>,
+    pub answers: Answers<'a>,
     /// `None` if the server has not listed the tool.
     pub declared: Option<Declared>,
 }
@@ -139,7 +138,14 @@ impl Mappings {
                 values, omitted, ..
             } = self.read_limited(input, limit)?;
             let is_stated = !values.is_empty() || states(base, limit);
-            if let Some(omission) = omission(input, limit, omitted, is_stated)? {
+            let unanswered = self.unanswered(input, |key| is_for(limit, key));
+            let unanswered =
+                unanswered.or_else(|| input.answers.omitted.iter().find(|it| is_for(limit, it)));
+            let omission = match unanswered {
+                Some(field) => Some(format!("State {field} in the answer.")),
+                None => omission(input, limit, omitted, is_stated)?,
+            };
+            if let Some(omission) = omission {
                 set(key, OMITTED)?;
                 advice.limit = Some(omission);
             } else if let Some(value) = largest(values) {
@@ -158,7 +164,24 @@ impl Mappings {
         input: &Input<'_>,
         key: &str,
     ) -> Result<(), String> {
-        let reading = self.read_mapped(input, input.declared.as_ref(), |mapped| mapped == key)?;
+        let is_wanted = |mapped: &str| mapped == key;
+        let unanswered = self.unanswered(input, is_wanted);
+        let answered = self.answered(input, is_wanted);
+        // The key is set already if the answers belong to a call that has been judged.
+        let was_set = context.keys().any(|it| it.as_str() == key);
+        if was_set && unanswered.is_none() && answered.as_ref().is_ok_and(BTreeSet::is_empty) {
+            return Ok(());
+        }
+        if was_set {
+            *context = without(context, key);
+        }
+        if let Some(field) = unanswered {
+            return Err(format!("state {field} in the answer"));
+        }
+
+        let mut reading = self.read_mapped(input, input.declared.as_ref(), is_wanted)?;
+        reading.values.extend(answered?);
+        reading.is_used |= was_set;
         if reading.values.len() > 1 {
             return Err("the call has several values for it".to_owned());
         }
@@ -179,6 +202,41 @@ impl Mappings {
             return Err("the server has not listed this tool's arguments".to_owned());
         }
         context.set(key, value).map_err(|error| error.to_string())
+    }
+
+    /// Whether a form's field stands for a wanted key. Forms are flat, so it has the last name of the key's path.
+    fn is_form_field(&self, field: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
+        let field = folded(field);
+        let mut wanted = self.0.iter().filter(|(key, _)| is_wanted(key));
+        wanted.any(|(_, path)| {
+            let last = path.rsplit('.').find(|name| *name != ANY_KEY);
+            folded(path) == field || last.is_some_and(|name| folded(name) == field)
+        })
+    }
+
+    /// The values that the answers give to the wanted keys.
+    fn answered(
+        &self,
+        input: &Input<'_>,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<BTreeSet<String>, String> {
+        let mut values = BTreeSet::new();
+        for (field, value) in input.answers.forms.iter().flat_map(Object::fields) {
+            if self.is_form_field(field, &is_wanted) {
+                values.insert(scalar(field, value)?);
+            }
+        }
+        Ok(values)
+    }
+
+    /// A field for a wanted key that the answers leave to the server.
+    fn unanswered<'a>(
+        &self,
+        input: &'a Input<'_>,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Option<&'a String> {
+        let mut omitted = input.answers.omitted.iter();
+        omitted.find(|field| self.is_form_field(field, &is_wanted))
     }
 
     /// Returns whether the call has an argument that is not mapped, which the server could use in place of one that is.
@@ -282,11 +340,18 @@ impl Mappings {
                 all.omitted = all.omitted.or(input.read(&place)?.omitted);
             }
         }
-        if let Some(answers) = input.answers {
+        if let Some(answers) = input.answers.whole {
             collect_named(answers, limit, &mut all.values)?;
         }
+        all.values.extend(self.answered(input, is_wanted)?);
         Ok(all)
     }
+}
+
+fn without(context: &Context, key: &str) -> Context {
+    let mut pairs = Lease::pairs(context);
+    pairs.remove(key);
+    Lease::context_from(&pairs)
 }
 
 /// Returns whether `place` is in a free-form object to which the call gives no mapped value. One is enough, because the
@@ -324,10 +389,14 @@ fn omission(
     omitted: Option<String>,
     is_stated: bool,
 ) -> Result<Option<String>, String> {
-    if let Some(field) = input.unanswered.iter().find(|field| is_for(limit, field)) {
-        return Ok(Some(format!("State {field} in the answer.")));
-    }
     if !is_stated && input.plausible_listing()?.is_none() {
+        if let (Some(_), Some(arguments)) = (&input.declared, input.arguments) {
+            let arguments = Object::parse(arguments.get())?;
+            let names = Vec::from_iter(arguments.fields().map(|(name, _)| name)).join(", ");
+            return Ok(Some(format!(
+                "The server lists this tool without arguments, so the limit can't be checked for a call that has some. Leave out {names}."
+            )));
+        }
         let name = limited(limit);
         return Ok(Some(format!(
             "The server does not list this tool with a schema that can be read, so a call must state {name}."

@@ -12,6 +12,16 @@ use althing::Digest;
 /// server's request.
 type Name = (Option<Digest>, String);
 
+/// The client's answers to the server's questions, which can state a limited or mapped value too.
+#[derive(Default)]
+pub struct Answers<'a> {
+    pub whole: Option<&'a RawValue>,
+    /// The contents of the forms that were filled in.
+    pub forms: Vec<Object<'a>>,
+    /// The form fields that the answers omit, and so leave to the server.
+    pub omitted: Vec<String>,
+}
+
 #[derive(Default)]
 pub struct Questions(VecDeque<(Name, Vec<String>)>);
 
@@ -28,22 +38,42 @@ impl Questions {
         self.add((None, key(id)), request);
     }
 
-    /// The form fields that `inputResponses` omits, and so leaves to the server.
-    pub fn omitted_in(&self, call: Digest, answers: Option<&RawValue>) -> Vec<String> {
-        let answers = answers.and_then(|answers| Object::parse(answers.get()).ok());
-        let omitted = answers
-            .iter()
-            .flat_map(Object::fields)
-            .map(|(key, answer)| {
-                let answer = Object::parse(answer.get()).unwrap_or_default();
-                self.omitted(&(Some(call), key.to_owned()), &answer)
-            });
-        omitted.flatten().collect()
+    /// Reads a request's `inputResponses`.
+    pub fn answers_in<'a>(
+        &self,
+        call: Digest,
+        whole: Option<&'a RawValue>,
+    ) -> Result<Answers<'a>, String> {
+        let mut answers = Answers {
+            whole,
+            ..Answers::default()
+        };
+        let by_key = whole.and_then(|whole| Object::parse(whole.get()).ok());
+        for (key, answer) in by_key.iter().flat_map(Object::fields) {
+            let answer = Object::parse(answer.get()).unwrap_or_default();
+            answers
+                .omitted
+                .extend(self.omitted(&(Some(call), key.to_owned()), &answer));
+            // A sampled message has `content` too, but that is no form.
+            let is_sampled = answer.exact("role").is_some() && answer.exact("action").is_none();
+            if !is_sampled {
+                answers.forms.push(answer.object("content")?);
+            }
+        }
+        Ok(answers)
     }
 
-    /// The form fields that the client's response to the server's request `id` omits.
-    pub fn omitted_by(&self, id: &RawValue, answer: &Object<'_>) -> Vec<String> {
-        self.omitted(&(None, key(id)), answer)
+    /// Reads the client's response to the server's request `id`.
+    pub fn answers_by<'a>(
+        &self,
+        id: &RawValue,
+        answer: &Object<'a>,
+    ) -> Result<Answers<'a>, String> {
+        Ok(Answers {
+            whole: answer.get("content")?,
+            forms: vec![answer.object("content")?],
+            omitted: self.omitted(&(None, key(id)), answer),
+        })
     }
 
     fn add(&mut self, name: Name, request: &Object<'_>) {

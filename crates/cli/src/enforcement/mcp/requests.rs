@@ -13,6 +13,7 @@ use super::calls::Call;
 use super::catalog::Declared;
 use super::guard::{Guard, failed, lock};
 use super::message::{Object, check_keys, single_line};
+use super::questions::Answers;
 use super::reply::Refusal;
 use althing::storage::stalls;
 use althing::{Context, Digest};
@@ -150,17 +151,17 @@ impl Requests {
             return Ok(());
         }
 
-        let answers = result.get("content")?;
-        let unanswered = lock(&self.guard.questions).omitted_by(id, &result);
-        let (calls, mut with_amount) = (lock(&self.guard.calls).in_progress(), None);
+        let (calls, mut changed) = (lock(&self.guard.calls).in_progress(), None);
         for call in calls {
-            let context = self.judge_answers(&call.context, answers, unanswered.clone())?;
+            let answers = lock(&self.guard.questions).answers_by(id, &result)?;
+            let context = self.judge_answers(&call.context, answers)?;
             if context != call.context {
-                with_amount = Some(Call { context, ..call });
+                changed = Some(Call { context, ..call });
             }
         }
 
-        with_amount.map_or(Ok(()), |call| {
+        let answers = result.get("content")?;
+        changed.map_or(Ok(()), |call| {
             self.record(&call, answers).map_err(Refusal::Denied)
         })
     }
@@ -173,8 +174,7 @@ impl Requests {
         let answers = params.get("inputResponses")?;
         let input = Input {
             arguments,
-            answers,
-            unanswered: lock(&self.guard.questions).omitted_in(identity(params)?, answers),
+            answers: lock(&self.guard.questions).answers_in(identity(params)?, answers)?,
             declared: None,
         };
 
@@ -192,7 +192,7 @@ impl Requests {
 
     fn call_method(&self, method: &str, message: &Object<'_>) -> Result<Call, Refusal> {
         let base = self.guard.context_for(method).map_err(Refusal::Denied)?;
-        let context = self.judge_answers(&base, None, Vec::new())?;
+        let context = self.judge_answers(&base, Answers::default())?;
         // An unknown method may take an array.
         let params = message.object("params").unwrap_or_default();
         let (call, is_retry) = self.identify(method, context, &params)?;
@@ -222,15 +222,15 @@ impl Requests {
         };
 
         let answers = message.object("params")?.get("inputResponses")?;
-        let unanswered = lock(&self.guard.questions).omitted_in(origin.identity, answers);
+        let read = lock(&self.guard.questions).answers_in(origin.identity, answers)?;
         let call = Call {
             method: method.to_owned(),
-            context: self.judge_answers(&origin.context, answers, unanswered)?,
+            context: self.judge_answers(&origin.context, read)?,
             identity: origin.identity,
             takes_tool_result: false,
         };
 
-        // The answers state an amount that the original call's record lacks, so record the call again.
+        // The answers state a value that the original call's record lacks, so record the call again.
         if call.context != origin.context {
             self.record(&call, answers).map_err(Refusal::Denied)?;
         }
@@ -249,15 +249,9 @@ impl Requests {
         Ok(())
     }
 
-    fn judge_answers(
-        &self,
-        base: &Context,
-        answers: Option<&RawValue>,
-        unanswered: Vec<String>,
-    ) -> Result<Context, Refusal> {
+    fn judge_answers(&self, base: &Context, answers: Answers<'_>) -> Result<Context, Refusal> {
         let input = Input {
             answers,
-            unanswered,
             ..Input::default()
         };
         let judged = self.guard.judge(base, input, || Some(Declared::default()));

@@ -112,13 +112,16 @@ fn messages_that_a_server_could_read_differently_are_not_forwarded() {
     assert_eq!(mcp.send(&nested).line(), nested.replace('\r', " "));
 }
 
-/// Lists the tools in `tools.json` over two pages. Answers other requests with the messages in their `_meta`.
+/// Lists the tools in `tools.json` over two pages. Answers other requests with the messages in their `_meta`, and
+/// reports each response that it gets.
 const SERVER: &str = r#"
 import json, sys
 for line in sys.stdin:
     request = json.loads(line)
-    params = request["params"]
-    if "id" not in request:
+    params = request.get("params")
+    if "method" not in request:
+        messages = [{"method": "notifications/message", "params": request}]
+    elif "id" not in request:
         messages = []
     elif request["method"] == "tasks/cancel":
         messages = [{"id": request["id"], "result": {"taskId": params["taskId"], "status": "cancelled"}}]
@@ -151,6 +154,10 @@ fn connect(group: &Group, options: &str) -> Running {
         {"name": "anything", "inputSchema": {"type": "object"}},
         {"name": "usual", "inputSchema": {"properties": {"order": {"default": {"amount": 5000}}}}},
     ]);
+    connect_to(group, options, &tools)
+}
+
+fn connect_to(group: &Group, options: &str, tools: &Value) -> Running {
     group.0.file("tools.json", tools.to_string());
     group.0.file("server.py", SERVER);
     group.start(&format!("mcp booker {options} -- python3 server.py"))
@@ -628,6 +635,72 @@ fn an_answer_must_state_a_limited_field_that_the_server_asked_for() {
         let received = mcp.send(&response.to_string()).json();
         assert_eq!(received == response, *is_forwarded, "{answer}");
     }
+}
+
+#[test]
+fn an_answer_is_read_by_the_last_name_of_a_mapped_path() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100 --scope env=test");
+    let maps = "--map amount=order.total --map env=order.stage";
+    let fields = json!({"properties": {"total": {}, "stage": {}}});
+    let tools = json!([{"name": "pay", "inputSchema": {"properties": {"order": fields}}}]);
+    let request =
+        json!({"id": "q", "method": "elicitation/create", "params": {"requestedSchema": fields}});
+    let call = json!({"name": "pay", "arguments": {"order": {"total": 80, "stage": "test"}}});
+    let answers = [
+        (json!({"total": 90, "stage": "test"}), true),
+        (json!({"total": 900, "stage": "test"}), false),
+        (json!({"total": 80, "stage": "prod"}), false),
+        (json!({"total": 80}), false),
+        (json!({"stage": "test"}), false),
+    ];
+
+    let mcp = &mut connect_to(&group, maps, &tools);
+    let question = json!({"id": 1, "result": {"resultType": "input_required", "inputRequests": {"q": request}}});
+    let done = json!({"id": 1, "result": {}});
+    assert_eq!(
+        ask(mcp, 1, "tools/call", call.clone(), &[&question]),
+        question
+    );
+    for (content, is_forwarded) in &answers {
+        let mut retry = call.clone();
+        retry["inputResponses"] = json!({"q": {"action": "accept", "content": content}});
+        let response = ask(mcp, 1, "tools/call", retry, &[&done]);
+        assert_eq!(response == done, *is_forwarded, "{content}: {response}");
+    }
+
+    // Before 2026-07-28, the server asks with a request of its own while the call is in progress.
+    assert_eq!(ask(mcp, 2, "tools/call", call, &[&request]), request);
+    for (content, is_forwarded) in &answers {
+        let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
+        let received = mcp.send(&answer.to_string()).json();
+        assert_eq!(
+            received["params"] == answer,
+            *is_forwarded,
+            "{content}: {received}"
+        );
+    }
+}
+
+#[test]
+fn a_denial_names_the_stray_argument_of_a_tool_without_arguments() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let schema = json!({"type": "object", "properties": {}, "additionalProperties": false});
+    let mcp = &mut connect_to(
+        &group,
+        "",
+        &json!([{"name": "whoami", "inputSchema": schema}]),
+    );
+
+    let done = json!({"id": 1, "result": {}});
+    let call = json!({"name": "whoami", "arguments": {"toolCallId": "call_1"}});
+    let denial = ask(mcp, 1, "tools/call", call.clone(), &[&done]).to_string();
+    assert!(
+        denial.contains("toolCallId") && !denial.contains("must state"),
+        "{denial}"
+    );
+
+    group.decide("authorize-agent booker --scope tool=whoami");
+    assert_eq!(ask(mcp, 1, "tools/call", call, &[&done]), done);
 }
 
 #[test]
