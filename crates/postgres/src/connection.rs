@@ -27,6 +27,20 @@ use super::failure::{Cause, ServerError};
 /// How long to wait for a graceful shutdown of the connection.
 const GOODBYE: Duration = Duration::from_millis(100);
 
+/// Turns on synchronous commits, because a server may be configured to acknowledge a commit before it is durable. A
+/// warning is the only sign that a commit stopped waiting for its standbys.
+const INSIST_ON_DURABILITY: &str = "SET client_min_messages = warning;
+    SELECT set_config('synchronous_commit', 'on', false)
+    WHERE current_setting('synchronous_commit') IN ('off', 'local')";
+
+/// Has the server end the session about 20 s after this machine vanishes, which releases the write lock. Keepalives
+/// notice an idle session, and the timeout one with an unacknowledged reply. Stricter settings stay.
+const NOTICE_A_VANISHED_CLIENT: &str = "SELECT set_config(name, most::text, false)
+    FROM pg_settings
+    JOIN (VALUES ('tcp_keepalives_idle', 10), ('tcp_keepalives_interval', 5), ('tcp_user_timeout', 20000))
+        AS wanted (name, most) USING (name)
+    WHERE CASE WHEN vartype = 'integer' THEN setting::bigint NOT BETWEEN 1 AND most END";
+
 /// A session with a server that accepts writes.
 pub(super) struct Connection {
     // Dropped before the driver, which then closes the session.
@@ -226,7 +240,9 @@ where
         }
     });
 
-    insist_on_durability(&client).await?;
+    client
+        .batch_execute(&[INSIST_ON_DURABILITY, NOTICE_A_VANISHED_CLIENT].join(";"))
+        .await?;
     Ok((client, task))
 }
 
@@ -237,13 +253,4 @@ fn is_abandoned_standby_wait(notice: &DbError) -> bool {
         Some(routine) => routine.starts_with("SyncRep"),
         None => *notice.code() == SqlState::WARNING,
     }
-}
-
-/// Turns on synchronous commits, because a server may be configured to acknowledge a commit before it is durable.
-async fn insist_on_durability(client: &Client) -> Result<(), Error> {
-    // A warning is the only sign that a commit stopped waiting for its standbys.
-    let settings = "SET client_min_messages = warning;
-                    SELECT set_config('synchronous_commit', 'on', false)
-                    WHERE current_setting('synchronous_commit') IN ('off', 'local')";
-    client.batch_execute(settings).await
 }

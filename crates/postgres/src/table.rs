@@ -3,6 +3,7 @@
 use std::fmt;
 use std::io;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -59,6 +60,8 @@ pub struct PostgresTable {
     is_interactive: bool,
     is_urgent: bool,
     tell: Option<Tell>,
+    /// True once any connection has succeeded. Until then, the timeout for the first connection applies.
+    has_served: AtomicBool,
     slot: Mutex<Slot>,
     /// Connected only while `slot` is busy. A thread that locks both locks this one first.
     spare: Mutex<Slot>,
@@ -74,8 +77,6 @@ type LockSlot = fn(&PostgresTable) -> MutexGuard<'_, Slot>;
 #[derive(Default)]
 struct Slot {
     connection: Option<Connection>,
-    /// True once any connection has succeeded. Until then, the timeout for the first connection applies.
-    has_served: bool,
     /// The position in the URL of the server to try first.
     next_server: usize,
     /// True if the current outage has been announced.
@@ -103,6 +104,7 @@ impl PostgresTable {
             is_interactive: false,
             is_urgent: false,
             tell: None,
+            has_served: AtomicBool::new(false),
             slot: Mutex::default(),
             spare: Mutex::default(),
         }
@@ -190,6 +192,15 @@ impl PostgresTable {
         slot
     }
 
+    fn connection<'a>(&self, slot: &'a mut Slot) -> Result<&'a mut Connection, ServerError> {
+        let connection = match slot.connection.take() {
+            Some(connection) => connection,
+            None => Connection::open(&self.address, slot.next_server)?,
+        };
+        self.has_served.store(true, Ordering::SeqCst);
+        Ok(slot.connection.insert(connection))
+    }
+
     /// Makes a request that is safe to repeat.
     fn ask<T>(
         &self,
@@ -254,7 +265,7 @@ impl PostgresTable {
 
         loop {
             let was_connected = slot.connection.is_some();
-            let answer = slot.connection(&self.address).and_then(|connection| {
+            let answer = self.connection(&mut slot).and_then(|connection| {
                 ask(connection).inspect_err(|error| was_sent |= error.cause == Cause::NoAnswer)
             });
             let error = match answer {
@@ -265,9 +276,10 @@ impl PostgresTable {
                 Err(error) => error,
             };
 
+            let has_served = self.has_served.load(Ordering::SeqCst);
             // A server that is being replaced may fail a login in other ways too, for example because it is full.
             let may_be_replaced =
-                slot.has_served && slot.connection.is_none() && error.cause == Cause::Other;
+                has_served && slot.connection.is_none() && error.cause == Cause::Other;
             if !error.cause.may_pass() && !may_be_replaced {
                 return Err(Unanswered { error, was_sent });
             }
@@ -278,7 +290,7 @@ impl PostgresTable {
                 continue;
             }
 
-            let time = match slot.has_served {
+            let time = match has_served {
                 true => patience,
                 false => self.first,
             };
@@ -365,15 +377,6 @@ struct Unanswered {
 }
 
 impl Slot {
-    fn connection(&mut self, address: &DatabaseAddress) -> Result<&mut Connection, ServerError> {
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => Connection::open(address, self.next_server)?,
-        };
-        self.has_served = true;
-        Ok(self.connection.insert(connection))
-    }
-
     /// Ends a connection that has failed. Its server is tried last next time, because it may be frozen.
     fn disconnect(&mut self) {
         if let Some(connection) = self.connection.take() {
@@ -514,7 +517,7 @@ impl Upstream for PostgresTable {
     ) -> Result<Head, FillError> {
         // This is not retried, because `before_commit` may have moved the source.
         let mut slot = self.lock();
-        let filled = slot.connection(&self.address).and_then(|connection| {
+        let filled = self.connection(&mut slot).and_then(|connection| {
             let schema = &self.address.schema;
             moves::fill(
                 connection,

@@ -174,3 +174,39 @@ fn reads_use_a_second_connection_only_while_a_commit_waits_for_a_standby() {
     assert_eq!(rows(), 1);
     eventually(|| cluster.sessions("true") == 1);
 }
+
+#[test]
+fn a_writer_has_the_server_notice_if_it_vanishes() {
+    let cluster = server::start();
+    let head = *copy(&cluster).head();
+    cluster.sql("ALTER ROLE althing SET tcp_keepalives_interval = 2");
+    cluster.sql(
+        "ALTER TABLE althing.batches ADD CHECK (
+             current_setting('tcp_keepalives_idle') = '10'
+             AND current_setting('tcp_keepalives_interval') = '2'
+             AND current_setting('tcp_user_timeout') = '20000'
+         ) NOT VALID",
+    );
+    table(&cluster.url()).append(&batch(&head, 1)).unwrap();
+}
+
+#[test]
+fn the_spare_connection_waits_for_a_server_as_the_first_does() {
+    let cluster = server::start();
+    let head = *copy(&cluster).head();
+    let (tell, told) = std::sync::mpsc::channel();
+    let table = PostgresTable::new(cluster.url().parse().unwrap());
+    let table = table.telling(move |_| tell.send(()).unwrap());
+    table.check().unwrap();
+
+    cluster.stop(0);
+    thread::scope(|scope| {
+        let first = scope.spawn(|| table.check());
+        told.recv().unwrap();
+        let spare = scope.spawn(|| table.rows_from(&head, &mut |_| Ok(())));
+        while told.recv_timeout(Duration::from_millis(50)).is_err() && !spare.is_finished() {}
+        cluster.restart(0);
+        first.join().unwrap().unwrap();
+        spare.join().unwrap().unwrap();
+    });
+}
