@@ -4,6 +4,7 @@ mod expiry;
 mod log;
 mod obstacle;
 mod waiting;
+mod written_files;
 
 use std::ffi::OsString;
 use std::process::Stdio;
@@ -413,6 +414,9 @@ impl Wrapper<'_> {
         let is_denied = matches!(ending, Ending::Denied(_));
         lease::end(self.authority, lease, &ending.cause(), is_denied);
 
+        if let (Some(folder), Some(artifact)) = (&args.artifact, &self.artifact) {
+            written_files::warn(folder, artifact);
+        }
         self.conclude(ending, is_terminated)
     }
 

@@ -150,3 +150,29 @@ fn a_folder_with_python_code_starts_twice_and_its_bytecode_still_counts() {
         "{denied:?}"
     );
 }
+
+#[test]
+fn a_command_that_writes_into_its_folder_is_warned_of_when_it_ends() {
+    let group = approved(&MODEL);
+    for (file, is_named) in [("elsewhere.blob", false), ("model/compiled.blob", true)] {
+        let ran = group.run(&format!("run triage --artifact model -- touch {file}"));
+        assert_eq!(ran.stderr.contains(".blob"), is_named, "{ran:?}");
+        ran.exits(0);
+    }
+}
+
+#[test]
+fn a_wrapper_says_that_its_grant_was_replaced_and_not_that_its_files_changed() {
+    let group = approved(&MODEL);
+    write_folder(&group.0, "next", &[("weights", "2")]);
+    group.decide("authorize-model triage --artifact next --replaces triage");
+
+    let wrapper = group.start("run triage --artifact model --resume -- true");
+    let mut log = wrapper.stderr.recv_timeout(TIMEOUT).unwrap();
+    wrapper.signal(rustix::process::Signal::TERM);
+    log.extend(wrapper.stderr.iter());
+    assert!(
+        log.contains("was replaced") && !log.contains("changed"),
+        "{log}"
+    );
+}
