@@ -39,7 +39,7 @@ use std::ops::ControlFlow;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
-use clap::error::ErrorKind;
+use clap::error::{ContextValue, ErrorKind};
 
 use althing_views::layout::{self, Text};
 use args::{CliArgs, CliCommand};
@@ -92,6 +92,22 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
     exit.into()
 }
 
+/// The first paragraph of a usage error, on one line.
+fn problem_of(usage: &clap::Error) -> String {
+    let one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    let mut text = usage.to_string();
+    // A blank line in what the user typed must not end the paragraph.
+    for (_, value) in usage.context() {
+        if let ContextValue::String(typed) = value
+            && typed.contains("\n\n")
+        {
+            text = text.replace(&format!("'{typed}'"), &format!("'{}'", one_line(typed)));
+        }
+    }
+    let problem = one_line(text.split("\n\n").next().unwrap_or_default());
+    problem.trim_start_matches("error: ").to_owned()
+}
+
 /// Help and version go to standard output and succeed, everything else is a usage error.
 fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
     if !usage.use_stderr() {
@@ -110,10 +126,7 @@ fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
         return ExitReason::Usage.into();
     }
 
-    let text = usage.to_string();
-    let problem = text.split("\n\n").next().unwrap_or_default();
-    let problem = Vec::from_iter(problem.split_whitespace()).join(" ");
-    let failure = CliError::usage("usage", problem.trim_start_matches("error: "));
+    let failure = CliError::usage("usage", problem_of(usage));
     let hint = guesses::hint(line, usage);
 
     // The arguments did not parse, but a program that passed `--json` still expects JSON.

@@ -401,3 +401,25 @@ fn a_founding_that_was_edited_counts_only_the_signatures_made_since() {
         "Hospitals"
     );
 }
+
+#[test]
+fn a_usage_error_keeps_its_cause_after_a_value_with_a_blank_line() {
+    let place = Place::founded();
+    let mut command = place.command("propose authorize-model triage --as ada --json --title");
+    let output = command.arg("Retrain\n\nOn new data").output().unwrap();
+    let answer = crate::harness::ran("propose", output).exits(2).json();
+    let message = answer["error"]["message"].as_str().unwrap();
+    assert!(message.contains("On new data' for '--title"), "{message}");
+}
+
+#[test]
+fn a_name_is_accepted_as_tables_show_it() {
+    let place = Place::founded();
+    place.pass("authorize-model g%c3%b6r%c3%bcnt%c3%bc");
+    assert!(place.ok("grants").stdout.contains("(görüntü)"));
+    place.ok("check görüntü");
+    for member in ["ada", "bea"] {
+        place.run(&format!("stop görüntü --reason Faulty --as {member}"));
+    }
+    assert_eq!(place.run("check görüntü --json").json()["reason"], "frozen");
+}
