@@ -316,13 +316,13 @@ impl<'a> Scanner<'a> {
 /// has an escaped quote every few bytes.
 #[inline(always)]
 fn plain_run(text: &[u8]) -> usize {
-    const BACKSLASHES: u8x16 = u8x16::new([b'\\'; 16]);
-    const QUOTES: u8x16 = u8x16::new([b'"'; 16]);
-    const CONTROL_BITS: u8x16 = u8x16::new([0x1f; 16]);
+    const BACKSLASHES: u8x16 = u8x16::splat(b'\\');
+    const QUOTES: u8x16 = u8x16::splat(b'"');
+    const CONTROL_BITS: u8x16 = u8x16::splat(0x1f);
 
     let (mut at, mut carried) = (0, 0);
     for block in text.as_chunks().0 {
-        let block = u8x16::new(*block);
+        let block = u8x16::from(*block);
         // One bit for each byte.
         let equal = |other: u8x16| block.simd_eq(other).to_bitmask();
         let escaped = equal(BACKSLASHES) << 1 | carried;
