@@ -6,11 +6,12 @@ use super::facts::SystemFacts;
 use super::outcome::Outcome;
 use super::review::last_failure;
 pub use super::standing::Status;
-use super::standing::end_of;
+use super::standing::{end_of, ending};
 use super::subjects::slug;
 pub use super::subjects::{short_name, system_kind};
 use super::switch_off::StoppedUse;
 use super::system_uses::UseIndex;
+use super::versions::lost_limits;
 use crate::settled::former_names::FormerNames;
 use crate::text::date;
 use althing::authorization::{Authorizer, GrantStanding};
@@ -54,6 +55,8 @@ pub struct System<'a> {
     pub proposed: SystemFacts,
     /// The grants that have not ended, and what the authorizer says about each.
     pub grants: Vec<(GrantId, Status)>,
+    /// The grants that have ended, each with the time.
+    pub ended: Vec<(Timestamp, GrantId)>,
     /// The latest proposal that passed.
     pub decision: Option<&'a ProposalState>,
     /// The day of its subject's last recorded call.
@@ -78,6 +81,7 @@ impl<'a> System<'a> {
             approved: SystemFacts::default(),
             proposed: SystemFacts::default(),
             grants: Vec::new(),
+            ended: Vec::new(),
             decision: None,
             last_use: None,
             is_one_of_several: false,
@@ -154,8 +158,14 @@ impl<'a> System<'a> {
             .filter_map(|(id, _)| state.grants.get(*id))
     }
 
-    /// The limits within which the use is the first to lose its approval in every version, and when.
-    pub(crate) fn first_end(&self, state: &State) -> Option<(Timestamp, Scope)> {
+    /// The limits within which the use is the first to lose its approval in every version, and when. That may be past.
+    pub(crate) fn first_end(&self, state: &State, now: Timestamp) -> Option<(Timestamp, Scope)> {
+        let live = Vec::from_iter(self.live(state));
+        let lost = lost_limits(state, &live, self.ended.iter().copied(), now);
+        if let Some(latest) = lost.into_iter().max_by_key(|(at, _)| *at) {
+            return Some(latest);
+        }
+
         let mut terms = Vec::from_iter(self.live(state).map(|grant| Term::of(state, grant)));
         terms.sort_by_key(|term| term.start);
 
@@ -200,6 +210,8 @@ impl<'a> System<'a> {
         let status = Status::from(standing);
         if !standing.is_over() {
             self.grants.push((vote.id, status));
+        } else if let Some(at) = ending(standing).and_then(|end| end.since) {
+            self.ended.push((at, vote.id));
         }
         let live = self.grants.iter().map(|(_, status)| *status);
         self.status = live.min().unwrap_or(status);

@@ -9,6 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 pub use self::index::{Position, Version, VersionIndex};
+use super::notices::NEWS;
 use super::standing::{Status, ending};
 use super::subjects::system_kind;
 use super::system_uses::{Use, Uses};
@@ -176,28 +177,15 @@ impl<'a> Versions<'a> {
         self.rows.iter().take_while(|row| row.is_live())
     }
 
-    /// The limits within which every version has expired or been revoked, while the system is approved elsewhere.
-    pub(crate) fn lost_limits(&self, state: &State) -> Vec<Scope> {
-        let mut approved = Vec::new();
-        let mut lost = Vec::new();
-        for row in &self.rows {
-            let limits = row.grant.terms.scope.without_version();
-            let is_replaced = row
-                .ended_by(state)
-                .is_some_and(|vote| !vote.content.action.is_stop());
-            if row.is_live() {
-                if !approved.contains(&limits) {
-                    approved.push(limits);
-                }
-            } else if !is_replaced
-                && !approved.is_empty()
-                && !approved.iter().any(|other| other.overlaps(&limits))
-                && !lost.contains(&limits)
-            {
-                lost.push(limits);
-            }
-        }
-        lost
+    /// The [`lost_limits`] of its rows.
+    pub(crate) fn lost_limits(&self, state: &SettledState<'_>) -> Vec<Scope> {
+        let live = Vec::from_iter(self.live().map(|row| row.grant));
+        let ended = self
+            .rows
+            .iter()
+            .filter_map(|row| Some((row.ended_at()?, row.id)));
+        let lost = lost_limits(state, &live, ended, state.at);
+        lost.into_iter().map(|(_, limits)| limits).collect()
     }
 
     /// The index of each grant's row.
@@ -249,6 +237,34 @@ impl<'a> Versions<'a> {
         }
         indexes
     }
+}
+
+/// The limits within which the last version has recently expired or been revoked, and when, while the `live` grants go
+/// on elsewhere. Without these, an approval for staging would hide that production has none.
+pub(crate) fn lost_limits(
+    state: &State,
+    live: &[&Grant],
+    ended: impl Iterator<Item = (Timestamp, GrantId)>,
+    now: Timestamp,
+) -> Vec<(Timestamp, Scope)> {
+    let mut lost = Vec::<(Timestamp, Scope)>::new();
+    for (at, id) in ended.filter(|(at, _)| now < at.saturating_add(NEWS)) {
+        let Some(grant) = state.grants.get(id) else {
+            continue;
+        };
+        let limits = grant.terms.scope.without_version();
+        // A replacement with other limits is deliberate, and has a row of its own.
+        let is_replaced = grant.ended.is_some() && state.grants.revoked_by(id).is_none();
+        let is_approved = |other: &&Grant| other.terms.scope.without_version().overlaps(&limits);
+        if is_replaced || live.is_empty() || live.iter().any(is_approved) {
+            continue;
+        }
+        match lost.iter_mut().find(|(_, known)| *known == limits) {
+            Some((last, _)) => *last = at.max(*last),
+            None => lost.push((at, limits)),
+        }
+    }
+    lost
 }
 
 /// The open votes that would add, replace or revoke one of a system's rows, and can still pass.

@@ -211,7 +211,7 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
             "The model 分診 may run",
             "2031-01-01",
             "member-2, member-3",
-            "分診 stops at the deciding vote",
+            "分診 (files one) stops at the deciding vote",
         ] {
             assert!(text.contains(expected) && !text.contains('%'), "{text}");
         }

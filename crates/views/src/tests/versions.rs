@@ -237,10 +237,10 @@ fn a_system_names_the_limits_within_which_no_version_is_approved() {
     pass(&mut group, lasting(10, "env=prod artifact=1"), "Chat 1");
     pass(&mut group, lasting(10, "env=test artifact=1"), "Chat 1");
     pass(&mut group, lasting(90, "env=test artifact=2"), "Chat 2");
-    assert_eq!(versions(&group).lost_limits(&group.state), []);
+    assert_eq!(versions(&group).lost_limits(&settled(&group)), []);
     group.wait_days(11);
     assert_eq!(
-        versions(&group).lost_limits(&group.state),
+        versions(&group).lost_limits(&settled(&group)),
         [terms("env=prod").scope]
     );
 }

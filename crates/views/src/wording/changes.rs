@@ -4,8 +4,8 @@ use serde_json::{Map, Value};
 
 use super::names::Names;
 use super::reasons::in_quotes;
-use super::versions::revoked_grant;
-use super::warnings::{Concern, Warnings};
+use super::versions::{revoked_grant, revoked_version};
+use super::warnings::{Concern, Warnings, has_replicas};
 use super::words::{self, listed};
 use crate::layout::{self, duration};
 use crate::model::inventory::short_name;
@@ -343,6 +343,37 @@ pub(super) fn add_interruptions(list: &mut Warnings, names: &Names<'_>, found: &
     };
     for old in &found.changes {
         add_interruption(list, names, new, old, found);
+    }
+}
+
+/// Warns a group with several servers that a revoked version stops at all of them. "Nobody uses it" is easily said, and
+/// no server can check that.
+pub(super) fn add_revoked_version(
+    list: &mut Warnings,
+    names: &Names<'_>,
+    action: &Action,
+    found: &Consequences,
+) {
+    let state = names.state();
+    let Some((id, grant)) = revoked_version(state, action) else {
+        return;
+    };
+    let at = found.decided_at;
+    let stops = found.changes.iter().any(|old| {
+        old.grant == Some(id)
+            && !found
+                .unchanged
+                .iter()
+                .any(|other| takes_over(other, old, at))
+    });
+    if stops && has_replicas(state) {
+        let version = names
+            .label(&grant.terms)
+            .after(&names.system(grant.terms.subject.as_str()));
+        let text = format!(
+            "{version} stops at the deciding vote, wherever it runs. Each member sees only what it runs itself."
+        );
+        list.add_outage(id, text);
     }
 }
 

@@ -24,6 +24,8 @@ use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalStatus, State, Subject};
 
+const NO_END: &str = "no end date";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verb {
     Approve,
@@ -316,7 +318,8 @@ impl Effect {
         } else if verb == Verb::Renew {
             let old = terms.replaces.first().and_then(|id| state.grants.get(*id));
             if let Some(end) = old.and_then(|old| old.expires_at) {
-                effect.append(&format!(" The earlier end is {}.", words::moment(end)));
+                let is = if end <= vote.opened_at { "was" } else { "is" };
+                effect.append(&format!(" The earlier end {is} {}.", words::moment(end)));
             }
         }
         effect
@@ -397,7 +400,11 @@ impl Effect {
         self.term = term;
         if self.version.is_some() {
             self.period = Some(Sentence {
-                start: words::capitalized(&period.start),
+                start: if period.stressed == NO_END {
+                    "Term".to_owned()
+                } else {
+                    words::capitalized(&period.start)
+                },
                 stressed: period.stressed,
                 end: format!("{}{provisos}.", period.end),
             });
@@ -540,12 +547,7 @@ fn period_of(names: &Names<'_>, vote: &ProposalState, terms: &GrantTerms) -> (St
             length(seconds),
             " from the decision".to_owned(),
         ),
-        (None, None) => (
-            "no end date".to_owned(),
-            "with",
-            "no end date".to_owned(),
-            String::new(),
-        ),
+        (None, None) => (NO_END.to_owned(), "with", NO_END.to_owned(), String::new()),
     };
 
     if parent_end.is_some() {

@@ -6,7 +6,7 @@ use crate::model::stopped_work::{LostGrant, Miss, StoppedWork};
 use althing::plan::stale::is_for_one_grant;
 use althing::{Action, GrantId};
 
-pub(crate) const MISSED: &str = "This vote stops nothing that runs here.";
+pub(crate) const MISSED: &str = "This vote stops nothing that runs here";
 
 /// How many grants get a warning of their own. A freeze of everything can stop hundreds.
 const SHOWN: usize = 5;
@@ -33,12 +33,12 @@ pub fn warnings(names: &Names<'_>, action: &Action, work: &StoppedWork) -> Warni
     }
     if let Some(miss) = work.miss {
         let cause = match miss {
-            Miss::OtherVersion => "That is another version.".to_owned(),
-            Miss::OtherGrant => format!("That goes on under another {}.", names.grant_noun()),
+            Miss::OtherVersion => "which is another version".to_owned(),
+            Miss::OtherGrant => format!("which goes on under another {}", names.grant_noun()),
         };
         list.add(
             Concern::NotInEffect,
-            [format!("{MISSED} {cause}{}", elsewhere(names))],
+            [format!("{MISSED}, {cause}.{}", elsewhere(names))],
         );
     }
     list

@@ -139,6 +139,7 @@ impl Team {
                     .map(|(name, value)| (name, value.unwrap())),
             )
             .env("PATH", path)
+            .env("TITLE", format!("Fracture build {version}"))
             .env("ALTHING_URL", self.group.url("host"))
             .env("ALTHING_TOKEN", &self.token)
             .output();

@@ -74,8 +74,12 @@ fn has_for_programs(text: &str, warning: &str) -> bool {
     }
     parts.iter().all(|part| {
         let part = part.split(" of 20").next().unwrap();
-        let words = part.split_whitespace().filter(|word| !["of", "as", "for"].contains(word));
-        words.map(|word| word.trim_matches([',', '.', ':'])).all(|word| text.contains(word))
+        let words = part
+            .split_whitespace()
+            .filter(|word| !["of", "as", "for"].contains(word));
+        words
+            .map(|word| word.trim_matches([',', '.', ':']))
+            .all(|word| text.contains(word))
     })
 }
 

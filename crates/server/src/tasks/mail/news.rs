@@ -69,6 +69,12 @@ impl News<'_> {
 
         let mut letter = Letter::after(sent.cloned().unwrap_or_default());
         letter.keys = known(self.state, &notices, sent);
+        // The subject line names the first item, and work that stops here matters most.
+        if recipient.gets_alerts {
+            self.add_alerts(&mut letter);
+        } else {
+            self.add_outages(&mut letter);
+        }
         let mut shown = BTreeSet::new();
         for notice in unsent(&notices, sent) {
             // One item serves for each topic and proposal. For example, a vote's text lists all of its objections.
@@ -78,11 +84,6 @@ impl News<'_> {
         }
 
         self.add_unenforced(&mut letter);
-        if recipient.gets_alerts {
-            self.add_alerts(&mut letter);
-        } else {
-            self.add_outages(&mut letter);
-        }
         if recipient.gets_drafts {
             self.add_drafts(&mut letter);
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 
 use super::inventory_rows::{self, COLUMNS, Group};
+use crate::SettledState;
 use crate::model::inventory::{MAY_BE_RUNNING, ReviewProblem, Status, System, system_kind};
 use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
@@ -12,7 +13,6 @@ use crate::pages::table::status_words;
 use crate::pages::{links, parts};
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
-use althing::State;
 
 /// The maximum number of values that a filter offers.
 const OPTIONS: usize = 50;
@@ -172,7 +172,7 @@ impl Selection {
 }
 
 pub struct Inventory<'a> {
-    pub state: &'a State,
+    pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
     pub selection: &'a Selection,
     /// See [`Selection::filters`].

@@ -2,7 +2,6 @@
 
 use maud::{Markup, html};
 
-use crate::layout;
 use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
@@ -13,6 +12,7 @@ use crate::pages::{LinkStyle, effect, links, table};
 use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words::{self, capitalized, shortened};
+use crate::{SettledState, layout};
 use althing::authorization::Standings;
 use althing::{State, Subject, Timestamp};
 
@@ -61,7 +61,7 @@ impl Group {
     }
 }
 
-pub(super) fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
+pub(super) fn row(state: &SettledState<'_>, names: &Names<'_>, system: &System<'_>) -> Markup {
     let label = Label::of_use(names, system.kind, system.id, system.name());
     // A name from an imported log may not be a valid subject, in which case it has no page.
     let link = system.id.parse::<Subject>().ok().map(|_| link(system));
@@ -120,20 +120,23 @@ fn limits(state: &State, system: &System<'_>) -> String {
 }
 
 /// When the use stops or has stopped. If other approvals go on, it says which limits the date is for.
-fn end(state: &State, system: &System<'_>) -> Markup {
+fn end(state: &SettledState<'_>, system: &System<'_>) -> Markup {
     let here = system
         .ends_here
         .and_then(|(at, id)| Some((at, state.grants.get(id)?.terms.scope.clone())));
     // This installation may run only staging, while production ends first.
-    let ends = here.into_iter().chain(system.first_end(state));
+    let ends = here.into_iter().chain(system.first_end(state, state.at));
     let Some((at, scope)) = ends.min_by_key(|(at, _)| *at) else {
         return html! { (last_end(state, system)) };
     };
-    let is_only_grant = system.grants.len() == 1 && system.ends_here.is_none();
-    let has_others = system.live(state).any(|other| other.terms.scope != scope);
+    let has_others = match Vec::from_iter(system.live(state))[..] {
+        [] => false,
+        [only] => only.terms.scope != scope && only.terms.scope.without_version() != scope,
+        ref several => several.iter().any(|other| other.terms.scope != scope),
+    };
     html! {
         (words::day(at))
-        @if has_others && !is_only_grant && !scope.is_unrestricted() {
+        @if has_others && !scope.is_unrestricted() {
             " " small { (said(&shortened(&words::limits(&scope), CELL_CHARS))) }
         }
     }

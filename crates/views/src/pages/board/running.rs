@@ -59,7 +59,7 @@ pub fn missed(names: &Names<'_>, miss: Miss) -> Markup {
         Miss::OtherVersion => "Another version is running here",
         Miss::OtherGrant => "It runs here under another approval",
     };
-    let text = html! { (stopped_work::MISSED) (stopped_work::elsewhere(names)) };
+    let text = html! { (stopped_work::MISSED) "." (stopped_work::elsewhere(names)) };
     html! { div.cards #running { (parts::state("over", Icon::Running, heading, &text)) } }
 }
 

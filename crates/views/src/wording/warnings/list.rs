@@ -161,6 +161,7 @@ impl Warnings {
 
         list.add(Concern::NotInEffect, renewals::expired(names, found));
         changes::add_interruptions(&mut list, names, found);
+        changes::add_revoked_version(&mut list, names, action, found);
         list.add(Concern::Reach, super::reach(state, names, action, now));
         let surprises = changes::warnings(state, names, action, parameters, found);
         list.add(Concern::Consequence, surprises);
