@@ -16,6 +16,7 @@ pub(crate) mod marks;
 mod naming;
 pub(crate) mod proof;
 pub(crate) mod restores;
+mod resuming;
 pub(crate) mod retraction;
 pub(crate) mod search;
 pub(crate) mod settings;

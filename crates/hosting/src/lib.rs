@@ -73,8 +73,8 @@ pub mod internal {
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{
-        AbandonedDatabase, AnchorProgress, Attendant, EarlierAttempt, HostAbsence, NextAnchor,
-        StopSummary,
+        AbandonedDatabase, AnchorOccasion, AnchorProgress, Attendant, EarlierAttempt, HostAbsence,
+        NextAnchor, StopSummary,
     };
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{

@@ -157,7 +157,7 @@ pub use actions::{
     AlsoSigned, Committed, EarlierAttempt, OtherStop, Plans, StopOutcome, StopRequest, StopSummary,
     Submission,
 };
-pub use anchors::{AnchorProgress, NextAnchor};
+pub use anchors::{AnchorOccasion, AnchorProgress, NextAnchor};
 pub use attendant::Attendant;
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, note_move_to_database, set_original};

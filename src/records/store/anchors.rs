@@ -13,12 +13,14 @@ use super::disk;
 use super::search::has_any;
 use crate::chain::line::Line;
 use crate::chain::lines::LineReader;
-use crate::records::{RecordsError, VerifiedRecords};
+use crate::records::{RecordAudit, RecordsError};
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
 use crate::side_files::RESTORE;
 use crate::storage::LedgerReader;
 use crate::values::digest::Digest;
+use crate::values::merkle::{MerkleAccumulator, peak_sizes};
+use crate::values::time::Timestamp;
 
 pub(crate) const FILE: &str = "anchor.json";
 const OPERATION: &str = "records_anchored";
@@ -34,6 +36,12 @@ pub(crate) struct AnchorMemory {
     /// The number of old records that a deletion record was found to account for.
     #[serde(default)]
     pruned: u64,
+    /// The Merkle peaks under the anchored root and under the newest one. Earlier releases drop this field and the next.
+    #[serde(default)]
+    peaks: BTreeMap<Digest, Vec<Digest>>,
+    /// The date of the first anchor that was extended without a full pass, unless there has been one since.
+    #[serde(default)]
+    resumed_since: Option<Timestamp>,
 }
 
 impl AnchorMemory {
@@ -76,6 +84,17 @@ impl AnchorMemory {
         self.last_hashes.get(&anchor.root).copied()
     }
 
+    /// Returns the tree of the records that `anchor` covers, if the remembered peaks hash to its root.
+    pub(crate) fn tree_of(&self, anchor: &RecordsAnchor) -> Option<MerkleAccumulator> {
+        let peaks = self.peaks.get(&anchor.root)?.iter().copied();
+        let tree = MerkleAccumulator::from_peaks(peaks.zip(peak_sizes(anchor.size)));
+        (tree.size() == anchor.size && tree.root() == anchor.root).then_some(tree)
+    }
+
+    pub(crate) const fn resumed_since(&self) -> Option<Timestamp> {
+        self.resumed_since
+    }
+
     pub(crate) const fn pruned(&self) -> u64 {
         self.pruned
     }
@@ -90,27 +109,50 @@ impl AnchorMemory {
         let _ = disk::save(&records_dir(ledger).join(FILE), self);
     }
 
-    /// Remembers a successful verification, unless the directory is read-only.
-    pub(crate) fn update(self, ledger: &Path, state: &State, verified: &VerifiedRecords) {
+    /// Remembers a successful full pass, unless the directory is read-only.
+    pub(crate) fn update(self, ledger: &Path, state: &State, audit: &RecordAudit) {
+        let verified = &audit.verified;
         let mut next = self.clone();
         next.anchor = self
             .latest(state, &verified.anchors)
             .cloned()
             .or(next.anchor);
-        if !next.roots.contains(&verified.tree.root) {
-            next.roots.insert(0, verified.tree.root);
-            next.roots.truncate(MAX_ROOTS);
-        }
-
-        let anchored = next.anchor.as_ref().map(|anchor| anchor.root);
-        next.last_hashes
-            .insert(verified.tree.root, verified.head.hash);
-        next.last_hashes
-            .retain(|root, _| next.roots.contains(root) || anchored == Some(*root));
+        next.add_root(&audit.merkle, verified.head.hash);
         next.pruned = verified.deleted;
+        next.resumed_since = None;
         if next != self {
             next.save(ledger);
         }
+    }
+
+    /// Remembers that `tree` extends `anchor`, and that the records under the anchor were not read again.
+    pub(crate) fn remember_resumed(
+        ledger: &Path,
+        anchor: &RecordsAnchor,
+        tree: &MerkleAccumulator,
+        last_hash: Digest,
+    ) {
+        let mut memory = Self::load(ledger);
+        memory.anchor = Some(anchor.clone());
+        memory.add_root(tree, last_hash);
+        memory.resumed_since.get_or_insert(anchor.anchored_at);
+        memory.save(ledger);
+    }
+
+    fn add_root(&mut self, tree: &MerkleAccumulator, last_hash: Digest) {
+        let newest = tree.root();
+        if !self.roots.contains(&newest) {
+            self.roots.insert(0, newest);
+            self.roots.truncate(MAX_ROOTS);
+        }
+
+        let anchored = self.anchor.as_ref().map(|anchor| anchor.root);
+        self.last_hashes.insert(newest, last_hash);
+        self.last_hashes
+            .retain(|root, _| self.roots.contains(root) || anchored == Some(*root));
+        self.peaks.retain(|root, _| anchored == Some(*root));
+        self.peaks
+            .insert(newest, tree.peaks().map(|(peak, _)| peak).collect());
     }
 }
 

@@ -207,7 +207,7 @@ impl RecordLog {
         audit.completeness.lost = restores.lost();
         audit.restores = restores.0;
 
-        memory.update(&self.ledger, state, &audit.verified);
+        memory.update(&self.ledger, state, &audit);
         Ok(audit)
     }
 

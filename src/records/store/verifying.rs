@@ -76,6 +76,8 @@ pub struct RecordAudit {
     pub completeness: Completeness,
     /// The member whose anchor the records match.
     pub member: Option<NodeId>,
+    /// The tree over all records, from which the next anchor can resume.
+    pub(crate) merkle: MerkleAccumulator,
 }
 
 /// The numbers of records that need attention.
@@ -165,6 +167,7 @@ pub(crate) fn verify_chain(
         restores: Vec::new(),
         completeness: Completeness::new(joined.chain.head().seq, tip.head.seq, joined.omissions),
         member: None,
+        merkle: joined.merkle,
     })
 }
 

@@ -41,14 +41,16 @@ impl Node {
         let mut next = NextAnchor::of(self, Some(name))?;
         // A program that doesn't follow the host would never send a kept anchor.
         if let Some(kept) = next.kept.take() {
-            if next.deliver(Command::AnchorRecords(kept), false)? == AnchorProgress::Kept {
+            if next.deliver(Command::AnchorRecords(kept), AnchorOccasion::Routine)?
+                == AnchorProgress::Kept
+            {
                 return Ok(());
             }
             next = NextAnchor::of(self, Some(name))?;
         }
 
         let is_renamed = next.log.name(&*self.ledger().state()?)? != next.name;
-        next.submit(false)?;
+        next.submit(AnchorOccasion::Routine)?;
         if is_renamed {
             // The command and the server go by the saved name.
             next.log.set_name(name.clone(), LockTimeout::default())?;
@@ -109,6 +111,17 @@ pub enum AnchorProgress {
     Recorded,
     /// An anchor waits in the outbox.
     Kept,
+}
+
+/// Why the records are anchored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AnchorOccasion {
+    /// The schedule or a caller asks for it. Only this occasion verifies the anchored records again.
+    Routine,
+    /// This installation has confirmed a stop.
+    Stop,
+    /// The server is closing, and gates deny until it is back.
+    Shutdown,
 }
 
 /// The steps to a log's next anchor. The server adds a schedule to them, and the command line a question.
@@ -237,11 +250,15 @@ impl<'a> NextAnchor<'a> {
         Ok(Command::AnchorRecords(signed))
     }
 
-    /// Verifies, signs and submits, unless there is nothing new. `is_shutdown` is for a closing server.
-    pub fn submit(&self, is_shutdown: bool) -> Result<AnchorProgress, NodeError> {
+    /// Verifies, signs and submits, unless there is nothing new.
+    pub fn submit(&self, occasion: AnchorOccasion) -> Result<AnchorProgress, NodeError> {
         let state = self.node.ledger().state()?;
         let anchored = self.last.as_ref().map_or(0, |last| last.size);
-        let tree = match self.verify(&state) {
+        let resumed = match &self.last {
+            Some(last) if occasion != AnchorOccasion::Routine => self.log.verify_after(last),
+            _ => None,
+        };
+        let tree = match resumed.map_or_else(|| self.verify(&state), Ok) {
             Ok(tree) if tree.size > anchored => tree,
             Ok(_) => return Ok(AnchorProgress::NotNeeded),
             Err(VerifyLogError::Records(RecordsError::None(_))) if anchored == 0 => {
@@ -265,11 +282,17 @@ impl<'a> NextAnchor<'a> {
             Some(EarlierAttempt::Kept(kept)) => *kept,
             _ => self.sign(tree, &state, now)?,
         };
-        self.deliver(anchor, is_shutdown)
+        self.deliver(anchor, occasion)
     }
 
-    fn deliver(&self, anchor: Command, is_shutdown: bool) -> Result<AnchorProgress, NodeError> {
-        if is_shutdown && Replication::of(self.node).keep_for_next_start(&anchor)? {
+    fn deliver(
+        &self,
+        anchor: Command,
+        occasion: AnchorOccasion,
+    ) -> Result<AnchorProgress, NodeError> {
+        if occasion == AnchorOccasion::Shutdown
+            && Replication::of(self.node).keep_for_next_start(&anchor)?
+        {
             return Ok(AnchorProgress::Kept);
         }
         match self.node.submit(&[anchor]) {

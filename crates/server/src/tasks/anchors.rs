@@ -13,7 +13,7 @@ use althing::Timestamp;
 use althing::records::{RecordLog, VerifyLogError};
 use althing::values::time::Seconds;
 use althing_hosting::NodeError;
-use althing_hosting::internal::{AnchorProgress, EnforcementPoints, NextAnchor};
+use althing_hosting::internal::{AnchorOccasion, AnchorProgress, EnforcementPoints, NextAnchor};
 
 /// How often the server checks whether an anchor is due, unless the anchor interval is shorter.
 const POLL: Duration = Duration::from_secs(600);
@@ -37,16 +37,23 @@ struct Facts {
     has_lost_anchor: bool,
 }
 
-fn is_due(facts: Facts) -> bool {
+/// Returns why an anchor is due, if one is.
+fn occasion(facts: Facts) -> Option<AnchorOccasion> {
     let last = facts.last_anchor;
     let has_passed = last.is_none_or(|last| last.saturating_add(facts.interval) <= facts.now);
-    // Each anchor reveals how many records there are. An operator who sets an interval of more than a day wants to
-    // reveal that rarely, so a shutdown alone then causes no anchor.
-    let is_closing = facts.is_shutdown && facts.interval <= Seconds::DAY;
-    has_passed
-        || is_closing
-        || facts.has_lost_anchor
-        || facts.last_confirmation >= facts.last_anchor
+    let is_routine = has_passed || facts.has_lost_anchor;
+    let has_stop = facts.last_confirmation >= facts.last_anchor;
+
+    if facts.is_shutdown {
+        // Each anchor reveals how many records there are. An operator who sets an interval of more than a day wants to
+        // reveal that rarely, so a shutdown alone then causes no anchor.
+        let is_due = is_routine || has_stop || facts.interval <= Seconds::DAY;
+        is_due.then_some(AnchorOccasion::Shutdown)
+    } else if is_routine {
+        Some(AnchorOccasion::Routine)
+    } else {
+        has_stop.then_some(AnchorOccasion::Stop)
+    }
 }
 
 pub(crate) async fn run(service: Arc<Service>) {
@@ -98,7 +105,14 @@ async fn anchor_if_due(
         return Ok(AnchorProgress::NotNeeded);
     }
     let service = Arc::clone(service);
-    match blocking(move || anchor_on_schedule(&service, is_shutdown)).await {
+    let work = move || {
+        let progress = anchor_on_schedule(&service, is_shutdown)?;
+        if !is_shutdown {
+            verify_if_overdue(&service)?;
+        }
+        Ok(progress)
+    };
+    match blocking(work).await {
         Ok(Ok(progress)) => Ok(progress),
         Ok(Err(NodeError::Records(error))) => Err(not_verified(error)),
         Ok(Err(error)) => Err(error.into()),
@@ -126,11 +140,12 @@ fn anchor_on_schedule(service: &Service, is_shutdown: bool) -> Result<AnchorProg
         is_shutdown,
         has_lost_anchor: next.replaces_lost,
     };
-    if !is_due(facts) || !next.is_affordable {
-        return Ok(AnchorProgress::NotNeeded);
-    }
+    let occasion = match occasion(facts) {
+        Some(occasion) if next.is_affordable => occasion,
+        _ => return Ok(AnchorProgress::NotNeeded),
+    };
 
-    let progress = next.submit(is_shutdown)?;
+    let progress = next.submit(occasion)?;
     if progress != AnchorProgress::NotNeeded {
         tracing::info!(
             records = account.records(),
@@ -138,6 +153,18 @@ fn anchor_on_schedule(service: &Service, is_shutdown: bool) -> Result<AnchorProg
         );
     }
     Ok(progress)
+}
+
+/// Every anchor postpones the routine one, so a server that restarts each day would otherwise never make a full pass.
+fn verify_if_overdue(service: &Service) -> Result<(), NodeError> {
+    let node = &service.node;
+    let Some(since) = RecordLog::at(&service.dir).resumed_since() else {
+        return Ok(());
+    };
+    if since.saturating_add(service.anchor_interval) <= node.ledger().now() {
+        NextAnchor::of(node, None)?.verify(&*node.ledger().state()?)?;
+    }
+    Ok(())
 }
 
 fn not_verified(error: VerifyLogError) -> HttpError {
@@ -158,17 +185,19 @@ mod tests {
 
     #[test]
     fn an_anchor_is_due_by_the_interval_or_a_shutdown() {
+        use AnchorOccasion::{Routine, Shutdown, Stop};
         let hour = |count: u64| Timestamp::from_micros(count * 3_600_000_000).unwrap();
 
         // Hours since the last anchor, the interval, a shutdown, a newer confirmation.
         for (hours, interval, is_shutdown, has_confirmed, expected) in [
-            (23, "1d", false, false, false),
-            (24, "1d", false, false, true),
-            (1, "1d", true, false, true),
-            (1, "1h", false, false, true),
-            (48, "30d", true, false, false),
-            (720, "30d", true, false, true),
-            (1, "30d", false, true, true),
+            (23, "1d", false, false, None),
+            (24, "1d", false, false, Some(Routine)),
+            (24, "1d", false, true, Some(Routine)),
+            (1, "1d", true, false, Some(Shutdown)),
+            (1, "1h", false, false, Some(Routine)),
+            (48, "30d", true, false, None),
+            (720, "30d", true, false, Some(Shutdown)),
+            (1, "30d", false, true, Some(Stop)),
         ] {
             let facts = Facts {
                 now: hour(10 + hours),
@@ -179,13 +208,13 @@ mod tests {
                 has_lost_anchor: false,
             };
             let case = (hours, interval, is_shutdown);
-            assert_eq!(is_due(facts), expected, "{case:?}");
+            assert_eq!(occasion(facts), expected, "{case:?}");
 
             let after_loss = Facts {
                 has_lost_anchor: true,
                 ..facts
             };
-            assert!(is_due(after_loss), "{case:?}");
+            assert!(occasion(after_loss).is_some(), "{case:?}");
         }
     }
 }

@@ -256,3 +256,66 @@ fn a_server_anchors_at_its_interval_and_at_shutdown() {
         assert_eq!(anchored(), expected, "{options}");
     }
 }
+
+#[test]
+fn a_shutdown_trusts_the_anchored_peaks_and_a_full_pass_notices_an_old_change() {
+    let place = recent_group();
+    decide(&place, "authorize-model triage");
+    let secret = token(&place, "--scope record");
+    let memory = place.path(&format!("{RECORDS}/anchor.json"));
+    let read_memory = || serde_json::from_slice::<Value>(&fs::read(&memory).unwrap()).unwrap();
+    let replace_score = |old: &str, new: &str| {
+        let text = fs::read_to_string(place.path(FIRST_FILE)).unwrap();
+        assert!(text.contains(old));
+        fs::write(place.path(FIRST_FILE), text.replacen(old, new, 1)).unwrap();
+    };
+    // Records one call, and returns how many are anchored after the shutdown.
+    let serve = |score: &str, before_shutdown: &dyn Fn()| {
+        let server = Server::start(&place, "");
+        let request = "POST /v1/records/prediction?subject=triage";
+        let body = json!({ "score": score }).to_string();
+        assert_eq!(server.request(request, &secret, &body).0, 200);
+        before_shutdown();
+        server.shut_down();
+        run_now(&place, "status --json").json()["completeness"]["anchored"].take()
+    };
+    let verify = || run_now(&place, "records verify --json").json();
+    assert_eq!(serve("first", &|| ()), 1);
+    assert_eq!(serve("second", &|| ()), 2);
+
+    // The shutdown does not read the changed record, but signs a root that only the original matches.
+    assert_eq!(serve("third", &|| replace_score("first", "FIRST")), 3);
+    assert_ne!(verify()["anchored"], 3);
+    replace_score("FIRST", "first");
+
+    // The server makes up for the full pass, even without new records.
+    assert!(read_memory()["content"]["resumed_since"].is_string());
+    let server = Server::start(&place, "--anchor-every 1s");
+    wait_until("the full pass is done", || {
+        read_memory()["content"]["resumed_since"].is_null()
+    });
+    drop(server);
+    assert_eq!(verify()["anchored"], 3);
+
+    // It notices a change to a new record itself.
+    assert_eq!(serve("fourth", &|| replace_score("fourth", "FOURTH")), 3);
+    replace_score("FOURTH", "fourth");
+
+    // Changed peaks don't match the ledger, so the shutdown makes the full pass, and notices the old record.
+    let change_peaks = || {
+        let mut changed = read_memory();
+        let trees = changed["content"]["peaks"].as_object_mut().unwrap();
+        for peaks in trees.values_mut() {
+            peaks[0] = json!(althing::Digest::ZERO);
+        }
+        fs::write(&memory, changed.to_string()).unwrap();
+    };
+    let change_both = || {
+        change_peaks();
+        replace_score("first", "FIRST");
+    };
+    assert_eq!(serve("fifth", &change_both), 3);
+    replace_score("FIRST", "first");
+    assert_eq!(serve("sixth", &change_peaks), 6);
+    assert_eq!(verify()["anchored"], 6);
+}
