@@ -215,6 +215,40 @@ fn a_writer_goes_on_when_its_last_file_was_pruned() {
     assert_eq!(machine.column("output")[1..], ["2"]);
 }
 
+/// The log is long enough to be indexed outside the write lock, and the follow-up arrives in another call's turn.
+#[test]
+fn the_first_follow_up_in_a_long_log_is_erased_with_its_request() {
+    let machine = Machine::new();
+    let log = RecordLog::at(machine.path());
+    log.set_erasable(true, WAIT).unwrap();
+    let earlier = Records::open(&machine.ledger).unwrap();
+    let request = r#"{"request":"r1","user":"anna"}"#.to_owned();
+    let lines = request + &"\n{}".repeat(10_001);
+    earlier.append(form(), lines).unwrap();
+    drop(earlier);
+
+    machine.records.append_then(form(), "{}", drop);
+    let follow_up = LogForm::new(RecordKind::FollowUp, None);
+    let outcome = r#"{"about":"r1","outcome":"recovered"}"#;
+    machine.records.append(follow_up, outcome).unwrap();
+
+    let query = RecordQuery {
+        text: Some("recovered".to_owned()),
+        ..RecordQuery::default()
+    };
+    let readable = || {
+        let mut count = 0;
+        let searched = log.search::<RecordsError>(&query, None, |_| {
+            count += 1;
+            Ok(())
+        });
+        searched.map(|()| count).unwrap()
+    };
+    assert_eq!(readable(), 1);
+    log.forget("anna", WAIT, machine.ledger.now()).unwrap();
+    assert_eq!(readable(), 0);
+}
+
 /// The form whose records are longest.
 fn longest_form() -> LogForm {
     let mut form = form();

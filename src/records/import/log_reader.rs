@@ -252,6 +252,11 @@ impl<'a> LogReader<'a> {
         })
     }
 
+    /// Returns whether a follow-up can be read without a long search for its request.
+    pub(crate) const fn is_ready_for_follow_ups(&self) -> bool {
+        !self.settings.has_erasable || !self.requests.is_far_behind(self.written)
+    }
+
     /// Adds a draft for an event. A denial's context may name a person, and no erasure would reach it.
     pub(crate) fn add_event(&mut self, event: &RecordEvent) {
         if self.settings.erasable || self.settings.has_erasable {

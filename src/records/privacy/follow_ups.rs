@@ -20,6 +20,9 @@ use crate::storage::LedgerFiles;
 /// The flag for a request that several persons share. Slots are aligned, so their lowest bit is free.
 const SHARED: u64 = 1;
 
+/// The most records that are indexed under the write lock, where other processes wait for them.
+const MOST_UNDER_LOCK: u64 = 10_000;
+
 /// The key slot of the latest erasable record with a request.
 #[derive(Clone, Copy)]
 pub(crate) struct Owner {
@@ -45,6 +48,11 @@ impl RequestIndex {
         self.drafted.clear();
     }
 
+    /// Returns whether indexing the records up to `written` would take too long under the write lock.
+    pub(crate) const fn is_far_behind(&self, written: u64) -> bool {
+        written.saturating_sub(self.indexed) > MOST_UNDER_LOCK
+    }
+
     pub(crate) fn add(&mut self, request: Option<&str>, slot: u64) {
         self.drafted
             .extend(request.map(|request| (self.slots.hasher().hash_one(request), slot)));
@@ -56,7 +64,8 @@ impl RequestIndex {
         request: &str,
     ) -> Result<Option<Owner>, RecordsError> {
         if self.indexed < self.written {
-            self.catch_up(ledger).map_err(ReadLineError::Io)?;
+            self.catch_up(ledger, self.written)
+                .map_err(ReadLineError::Io)?;
         }
         for (request, slot) in std::mem::take(&mut self.drafted) {
             self.insert(request, slot);
@@ -76,20 +85,22 @@ impl RequestIndex {
         *known = slot | u64::from(is_shared);
     }
 
-    fn catch_up(&mut self, ledger: &Path) -> std::io::Result<()> {
+    /// Indexes the records up to `written`, which must be durable. It needs no lock.
+    pub(crate) fn catch_up(&mut self, ledger: &Path, written: u64) -> std::io::Result<()> {
         let files = LedgerFiles::of_dir(&records_dir(ledger));
         let oldest = files
             .segments()?
             .first()
             .map_or(1, |segment| segment.first_seq);
-        for line in files.range(oldest.max(self.indexed + 1), self.written)? {
+        self.indexed = self.indexed.max(oldest.saturating_sub(1));
+        for line in files.range(self.indexed + 1, written)? {
             if let Some(record) = StoredRecord::unhashed(&line?)
                 && let (Some(request), Some(slot)) = (record.request, slot_of(&record))
             {
                 self.insert(self.slots.hasher().hash_one(&*unquoted(request)), slot);
             }
+            self.indexed += 1;
         }
-        self.indexed = self.written;
         Ok(())
     }
 }

@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 
 use super::book::{RecordBook, records_dir};
 use super::disk::check_reserve;
+use super::settings::Settings;
 use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
@@ -27,8 +28,8 @@ use crate::records::import::positions;
 use crate::records::import::repeats::Repeats;
 use crate::records::privacy::follow_ups::RequestIndex;
 use crate::records::{
-    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordLog, RecordedLog,
-    RecordsError,
+    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordKind, RecordLog,
+    RecordedLog, RecordsError,
 };
 use crate::storage::{AppendError, LockTimeout};
 
@@ -99,6 +100,10 @@ struct LogSubmission {
 impl LogSubmission {
     const fn has_calls(&self) -> bool {
         matches!(self.content, SubmissionContent::Lines(..))
+    }
+
+    fn has_follow_ups(&self) -> bool {
+        matches!(&self.content, SubmissionContent::Lines(options, _) if options.form.kind == RecordKind::FollowUp)
     }
 }
 
@@ -272,7 +277,7 @@ impl RecordWriter {
         let mut recent = None;
         let dir = self.ledger.dir().to_owned();
         while let Some(first) = self.next_within(Duration::MAX) {
-            match self.begin_turn(&dir, &mut book, &mut requests, &mut recent) {
+            match self.begin_turn(&dir, &first, &mut book, &mut requests, &mut recent) {
                 Ok((book, turn)) => turn.write_all(first, book),
                 Err(error) => {
                     // Fail every queued submission now, or each would wait for the same timeout in turn.
@@ -295,6 +300,7 @@ impl RecordWriter {
     fn begin_turn<'a>(
         &'a mut self,
         dir: &'a Path,
+        first: &LogSubmission,
         book: &'a mut Option<RecordBook>,
         requests: &'a mut RequestIndex,
         recent: &'a mut Option<Box<Repeats>>,
@@ -305,6 +311,18 @@ impl RecordWriter {
             unopened => unopened.insert(RecordBook::open(dir, wait)?),
         };
         book.lock()?;
+
+        // Only the lock tells which records are durable, but other processes must not wait while they are indexed.
+        let written = book.tip().head.seq;
+        if first.has_follow_ups()
+            && requests.is_far_behind(written)
+            && Settings::load(dir)?.has_erasable
+        {
+            book.release();
+            // Files may be pruned meanwhile. The follow-up reads the rest under the lock, and reports any damage.
+            let _ = requests.catch_up(dir, written);
+            book.lock()?;
+        }
 
         let turn = WriterTurn {
             reader: LogReader::open(dir, book.tip().head.seq, requests, recent)?,
@@ -362,7 +380,16 @@ impl WriterTurn<'_> {
             return None;
         }
         let first = self.writer.next_within(IDLE)?;
+        if !self.can_take(&first) {
+            self.writer.waiting.push_front(first);
+            return None;
+        }
         Some(self.batch(first))
+    }
+
+    /// Follow-ups that need a long search for their requests wait for the next turn, which prepares for them.
+    fn can_take(&self, submission: &LogSubmission) -> bool {
+        !submission.has_follow_ups() || self.reader.is_ready_for_follow_ups()
     }
 
     /// Builds a batch from `first` and as many of the waiting submissions as fit.
@@ -409,10 +436,10 @@ impl WriterTurn<'_> {
 
             asked_positions.push(it.position);
             // Events may use the disk's reserve, so they share no batch with calls.
-            let is_alike =
-                self.writer.waiting.front().map(LogSubmission::has_calls) == Some(has_calls);
+            let following = self.writer.waiting.front();
+            let fits = following.is_some_and(|it| it.has_calls() == has_calls && self.can_take(it));
             // A failure ends the batch, so that it is reported before any later submission is written.
-            if report.is_ok() && is_alike && self.reader.drafts.bytes() < FULL_BYTES {
+            if report.is_ok() && fits && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
             }
             answers.push((it.answer, report.map_err(Arc::new)));
