@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::chain::lines::{LineReader, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
 use crate::keys::MlDsaVerifier;
 use crate::ledger::{LedgerError, LedgerView};
-use crate::records::{RecordKind, RecordsError, StoredRecord};
+use crate::records::{RecordKind, RecordsError, StoredRecord, UseCounts};
 use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError};
 use crate::values::digest::Digest;
 use crate::values::merkle::{MerkleAccumulator, peak_sizes};
@@ -40,6 +40,7 @@ impl FileEnd {
 
 /// A planned deletion of old records. Only whole files are deleted, and each month has at least one file.
 pub struct RecordDeletion {
+    ledger: PathBuf,
     book: RecordBook,
     files: Vec<FileEnd>,
     /// The number of records that would be deleted.
@@ -89,6 +90,7 @@ impl RecordDeletion {
         let files = reader(ledger)?;
         let (tip, mut tree) = start_of_rest(&files)?;
         let mut found = Self {
+            ledger: ledger.to_owned(),
             book,
             files: Vec::new(),
             records: 0,
@@ -122,12 +124,19 @@ impl RecordDeletion {
         let Some(last) = self.files.last().map(|it| it.last) else {
             return Ok(());
         };
+        // The saved counts outlast the records. Pruning has to work without them, as on a full disk, so failures are
+        // ignored. The first update may take long, and so comes before the lock.
+        let mut counts = UseCounts::default();
+        let _ = counts.update(&self.ledger, now);
+
         self.book.lock()?;
         // Write small chunks, so that a deletion record is never too long to be stored whole.
         for some in self.files.chunks(32) {
             self.book
                 .write_note(RecordKind::Deletion, None, &some, now)?;
         }
+        // The counts must end at a record that stays, or they would match no log.
+        let _ = counts.update_and_save(&self.ledger, now, true);
         self.book.delete_files_before(last + 1)
     }
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
 mod cache;
+mod lasting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -28,14 +29,11 @@ use crate::values::time::{Seconds, Timestamp};
 /// The number of days that are counted, today included.
 pub const USED_DAYS: u32 = 90;
 
-/// The most segment files that are read, newest first. At 16 MiB each, that is a gigabyte.
+/// The most segment files whose calls are counted, newest first. At 16 MiB each, that is a gigabyte.
 const MOST_FILES: usize = 64;
 
 /// The most models and agents that are counted separately. All others are counted together.
 const MOST_NAMES: usize = 1_000;
-
-/// The most subjects that are remembered as connected to Althing. Any others count as not connected.
-const MOST_CONNECTED: usize = 100_000;
 
 /// The counts are saved once this many records were added.
 const SAVE_AFTER: u64 = 5_000;
@@ -62,8 +60,8 @@ pub struct DailyUses {
 
 /// All uses of the last 90 days, as far as the newest gigabyte of records goes back.
 ///
-/// [`switch_offs`](Self::switch_offs) and [`is_connected`](Self::is_connected) go back further than 90 days, because a
-/// revocation lasts longer.
+/// [`switch_offs`](Self::switch_offs) and [`is_connected`](Self::is_connected) cover the whole log, because a
+/// revocation lasts longer. Pruning changes none of the counts.
 #[derive(Debug, Clone, Default)]
 pub struct UseCounts {
     /// The uses of each model and agent.
@@ -72,6 +70,8 @@ pub struct UseCounts {
     next: u64,
     /// The value of `next` when the counts were last saved.
     saved: u64,
+    /// True once the files before the counted ones have been searched for lasting events.
+    has_older_events: bool,
     details: BTreeMap<UsedName, Details>,
     enforcement: BTreeMap<Subject, Enforcement>,
     set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
@@ -134,6 +134,16 @@ impl UseCounts {
     /// # Errors
     /// If the records can't be read.
     pub fn update(&mut self, ledger: &Path, now: Timestamp) -> io::Result<()> {
+        self.update_and_save(ledger, now, false)
+    }
+
+    /// As [`update`](Self::update). With `must_save`, it saves the counts however few records are new.
+    pub(crate) fn update_and_save(
+        &mut self,
+        ledger: &Path,
+        now: Timestamp,
+        must_save: bool,
+    ) -> io::Result<()> {
         let files = LedgerFiles::of_dir(&records_dir(ledger));
         let segments = match files.segments() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -142,18 +152,25 @@ impl UseCounts {
 
         let first_day = day_before(now, USED_DAYS - 1);
         let first = segments.first().map_or(1, |it| it.first_seq);
-        if self.next == 0
-            && let Some(saved) = cache::load(&files, first, first_day)
+        // Only the saved counts know the records that were pruned before this process had read them.
+        if self.next < first
+            && let Some(saved) = cache::load(&files, first_day)
         {
             *self = saved;
         }
 
-        let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
+        let (older, newest) = segments.split_at(segments.len().saturating_sub(MOST_FILES));
         let days = first_day..Timestamp::MAX;
         self.count_from(&files, newest, Timestamp::EARLIEST, &days)?;
         self.drop_days_before(first_day);
 
-        if self.next - self.saved > SAVE_AFTER {
+        let must_search = !self.has_older_events && !older.is_empty();
+        if must_search {
+            self.add_older_events(&files, &segments[..=older.len()])?;
+        }
+        self.has_older_events = true;
+
+        if must_save || must_search || self.next - self.saved > SAVE_AFTER {
             self.saved = self.next;
             cache::save(self, &files, first, first_day);
         }
@@ -320,6 +337,8 @@ impl UseCounts {
 
             *self = Self {
                 retractions: std::mem::take(&mut self.retractions),
+                // They can't be retracted, and their records may have been pruned.
+                switch_offs: std::mem::take(&mut self.switch_offs),
                 ..Self::default()
             };
         }
@@ -420,25 +439,10 @@ impl UseCounts {
 
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
         self.omissions.count(event);
-        if matches!(event.kind(), EventKind::Started | EventKind::Stopped) {
-            self.note_use(event.grant(), event.at());
-        }
-
+        self.add_lasting_event(event);
         // A person's statement is kept apart from the evidence of enforcement.
         if event.kind() == EventKind::SwitchedOff {
-            if let Some(grant) = event.grant() {
-                self.switch_offs
-                    .entry(grant)
-                    .or_default()
-                    .push(event.clone());
-            }
             return;
-        }
-        if let (EventKind::Started | EventKind::Stopped | EventKind::Denied, Some(subject)) =
-            (event.kind(), event.subject())
-            && self.connected.len() < MOST_CONNECTED
-        {
-            self.connected.insert(subject.clone());
         }
 
         if event.kind() == EventKind::Denied {

@@ -134,3 +134,43 @@ fn switch_offs_and_connections_are_known_after_the_counted_days() {
     assert!(counts.is_connected(&own) && !counts.is_connected(&vendors));
     assert!(counts.enforcement(&own).is_none());
 }
+
+#[test]
+fn a_switch_off_outlasts_pruning_and_a_rebuild_finds_it_in_any_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = Timestamp::parse_rfc3339("2025-01-05").unwrap();
+    let month = |count: u32| start.saturating_add(Seconds::days(31 * count));
+    let subject = actions::model("vendors");
+    let grant = "00000000-0000-8000-8000-000000000007".parse().unwrap();
+    let record = |kind, at| {
+        let event = RecordEvent::new(kind, at).with_subject(subject.clone());
+        let event = event.with_grant(grant);
+        event.record(dir.path(), WAIT, at).unwrap();
+    };
+    let now = month(70);
+    let switch_offs = |counts: &mut UseCounts| {
+        counts.update(dir.path(), now).unwrap();
+        (
+            counts.switch_offs(grant).len(),
+            counts.is_connected(&subject),
+        )
+    };
+
+    // This reader is then idle until the records have been pruned.
+    let mut idle = UseCounts::default();
+    record(EventKind::Blocked, month(0));
+    assert_eq!(switch_offs(&mut idle), (0, false));
+    record(EventKind::Denied, month(1));
+    record(EventKind::SwitchedOff, month(1));
+    for count in 2..70 {
+        record(EventKind::Blocked, month(count));
+    }
+    assert_eq!(switch_offs(&mut UseCounts::default()), (1, true));
+
+    fs::remove_file(dir.path().join("records/uses.json")).unwrap();
+    let deletion = RecordDeletion::find(dir.path(), now, now, WAIT).unwrap();
+    assert_eq!(deletion.records, 71);
+    deletion.carry_out(now).unwrap();
+    assert_eq!(switch_offs(&mut UseCounts::default()), (1, true));
+    assert_eq!(switch_offs(&mut idle), (1, true));
+}

@@ -1,6 +1,6 @@
 //! Saves the counts, so that a new process reads only the records added since.
 //!
-//! The file is an optimization: it is ignored whenever it cannot be read or does not match.
+//! The file is ignored whenever it cannot be read or does not match. A rebuild then lacks only what was pruned.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ type Days = BTreeMap<Timestamp, Reasons>;
 #[derive(Serialize, Deserialize)]
 struct Saved {
     first_day: Timestamp,
-    /// The oldest record on disk. It changes when records are pruned.
+    /// The oldest record on disk. Earlier releases ignore the file once that has changed.
     first: u64,
     last: u64,
     last_hash: Digest,
@@ -43,13 +43,13 @@ struct Saved {
     /// A file without this field is ignored too, because it has dropped the last uses after 90 days.
     first_uses: BTreeMap<GrantId, Timestamp>,
     last_uses: BTreeMap<GrantId, Timestamp>,
+    #[serde(default)]
+    has_older_events: bool,
 }
 
-pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
+pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts> {
     let saved: Saved = disk::load(&log.dir().join(FILE), REBUILT).ok()??;
-    let matches = saved.first == first
-        && saved.first_day <= first_day
-        && hash_of(log, saved.last)? == saved.last_hash;
+    let matches = saved.first_day <= first_day && hash_of(log, saved.last)? == saved.last_hash;
 
     let names = saved
         .names
@@ -75,6 +75,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
         refusals: saved.refusals,
         first_uses: saved.first_uses,
         last_uses: saved.last_uses,
+        has_older_events: saved.has_older_events,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -99,6 +100,7 @@ pub(super) fn save(
         refusals,
         first_uses,
         last_uses,
+        has_older_events,
         next,
         ..
     } = counts.clone();
@@ -127,6 +129,7 @@ pub(super) fn save(
         refusals,
         first_uses,
         last_uses,
+        has_older_events,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }
