@@ -144,7 +144,7 @@ pub const RESTORE: &str = "restore it from a backup";
 pub const REBUILT: &str = "remove it, and it will be rebuilt";
 
 const VERSION: u32 = 1;
-const MAX_BYTES: u64 = 256 << 20;
+pub(crate) const MAX_BYTES: u64 = 256 << 20;
 const MODE: u32 = 0o600;
 
 /// A file in the ledger directory.
@@ -239,7 +239,7 @@ impl SideFile {
     /// Replaces it atomically with `text`.
     pub fn write(self, dir: &Path, text: &str) -> io::Result<()> {
         let _timed = TimedWrite::begin();
-        files::replace(&self.path(dir), MODE, text.as_bytes())
+        write(&self.path(dir), MODE, text.as_bytes(), MAX_BYTES)
     }
 
     /// Parses its JSON; `None` if it doesn't exist.
@@ -265,6 +265,15 @@ pub fn read(path: &Path, most: u64, advice: &str) -> io::Result<Option<String>> 
         io::ErrorKind::InvalidData => damaged(path, advice),
         _ => files::inaccessible(path, error),
     })
+}
+
+/// Replaces a file atomically, unless it would exceed `most` bytes, which is as much as its reader takes.
+pub fn write(path: &Path, mode: u32, bytes: &[u8], most: u64) -> io::Result<()> {
+    if bytes.len() as u64 > most {
+        let message = format!("the file would exceed its limit of {most} bytes");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+    }
+    files::replace(path, mode, bytes)
 }
 
 pub(crate) fn load<T: DeserializeOwned>(

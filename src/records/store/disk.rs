@@ -31,7 +31,14 @@ pub(crate) fn load<T: DeserializeOwned>(
 /// Replaces a versioned side file atomically and durably.
 pub(crate) fn save(path: &Path, content: &impl Serialize) -> Result<(), RecordsError> {
     side_files::encode(content, Versioning::Enveloped)
-        .and_then(|text| files::replace(&in_real_dir(path), FILE_MODE, text.as_bytes()))
+        .and_then(|text| {
+            side_files::write(
+                &in_real_dir(path),
+                FILE_MODE,
+                text.as_bytes(),
+                side_files::MAX_BYTES,
+            )
+        })
         .map_err(failed(path))
 }
 

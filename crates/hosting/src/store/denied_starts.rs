@@ -56,7 +56,7 @@ fn update<T>(
     let waiting = tallies.values().map(|tally| tally.waiting.len()).sum();
 
     let result = change(tallies.entry(subject.clone()).or_default(), waiting);
-    files::replace(&path, 0o600, &serde_json::to_vec(&tallies)?)?;
+    DENIED_STARTS.store(dir, &tallies)?;
     Ok(result)
 }
 

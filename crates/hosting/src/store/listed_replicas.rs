@@ -63,7 +63,12 @@ pub(crate) fn update(
         return Ok(());
     }
     create_dir(&LEASES.path(dir))?;
-    files::replace(&path(dir, id), 0o600, &serde_json::to_vec(&replica)?)
+    side_files::write(
+        &path(dir, id),
+        0o600,
+        &serde_json::to_vec(&replica)?,
+        MAX_BYTES,
+    )
 }
 
 pub(crate) fn remove(dir: &Path, id: Uuid) -> io::Result<()> {

@@ -16,7 +16,7 @@ use althing::receipts::{
     VerifiedReceiptFile,
 };
 use althing::storage::files;
-use althing::{LedgerId, MlDsaVerifier};
+use althing::{LedgerId, MlDsaVerifier, side_files};
 use althing_views::layout::{Text, dim, escaped};
 
 /// The size limit for a remembered group's file, enough for the keys of the largest group.
@@ -155,7 +155,7 @@ fn load(file: &Path) -> Result<Option<KnownGroup>, CliError> {
 fn store(group: &KnownGroup, file: Option<PathBuf>) -> io::Result<()> {
     let file = file.ok_or_else(|| io::Error::other("there is no state directory"))?;
     files::create_state_dirs(files::parent_of(&file))?;
-    files::replace(&file, 0o600, &serde_json::to_vec(group)?)
+    side_files::write(&file, 0o600, &serde_json::to_vec(group)?, MAX_GROUP_BYTES)
 }
 
 /// Adds a hint on how to proceed, which depends on the trust anchor.
