@@ -14,7 +14,7 @@ use althing::rules::grants::CheckReason;
 use althing::storage::LockTimeout;
 use althing::{GrantId, GrantTerms, ProposalId, Scope, Seconds, State, Subject, Timestamp};
 use althing_hosting::NodeError;
-use althing_hosting::internal::{EnforcementPoints, Lease, LeaseToken, Point, Sighting};
+use althing_hosting::internal::{EnforcementPoints, LeaseToken, Point, Sighting, Work};
 use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
 use althing_views::model::versions::Version;
@@ -85,8 +85,9 @@ impl Interruption {
         }
     }
 
-    pub(super) fn with_lease(mut self, lease: &Lease) -> Self {
-        self.is_running = lease.end.is_none();
+    pub(super) fn with_lease(mut self, work: &Work) -> Self {
+        let lease = &work.lease;
+        self.is_running = lease.end.is_none() && !work.needs_operator;
         self.leases.push(lease.id);
         // A gate's lease names a client instead.
         if lease.point != Point::Gate {

@@ -143,7 +143,7 @@ impl LocalWork {
                 ending.is_last_call |= forecast.last_calls.contains(&ending.ended_grant());
                 ending.has_successor = self.has_successor(sighting, work);
                 if let Some(work) = work {
-                    ending = ending.with_lease(&work.lease);
+                    ending = ending.with_lease(work);
                 }
                 ending.add_to(&mut endings);
             }
@@ -195,12 +195,13 @@ impl LocalWork {
                 outage
             }
             source => {
-                let Work { lease, cause, .. } = self.lease_of(source)?;
-                let cause = match cause.clone()? {
+                let work = self.lease_of(source)?;
+                let lease = &work.lease;
+                let cause = match work.cause.clone()? {
                     OutageCause::Grant(ended) => Cause::Grant(ended),
                     OutageCause::Token(token) => Cause::Token(token),
                 };
-                let mut outage = since(lease.end.as_ref()?.at, cause).with_lease(lease);
+                let mut outage = since(lease.end.as_ref()?.at, cause).with_lease(work);
                 outage.may_start = lease.is_allowed(situation.authorizer);
                 outage
             }

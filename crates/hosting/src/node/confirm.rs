@@ -8,6 +8,7 @@ mod forwarding;
 mod identity;
 mod listing;
 mod machines;
+mod pruning;
 mod reinstalled;
 mod returning;
 
@@ -23,7 +24,7 @@ use uuid::Uuid;
 
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
-use crate::protocol::leases::{LeaseEnd, ListedReplica, SILENT_REPLICA, Start, Stop, Stored, Work};
+use crate::protocol::leases::{ListedReplica, SILENT_REPLICA, Start, Stop, Stored};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::store::leases::{self, MAX_LEASES};
 use crate::store::place::Lock;
@@ -34,7 +35,7 @@ use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
 use althing::storage::files;
-use althing::{Digest, NodeId, ProposalId, PublicKey, Records, Seconds, State, Timestamp};
+use althing::{Digest, NodeId, ProposalId, PublicKey, Records, State, Timestamp};
 pub use database::note_move_to_database;
 use identity::Identity;
 pub use identity::{Original, set_original};
@@ -42,10 +43,6 @@ pub use machines::OtherMachine;
 
 /// How long a command waits for another process's round.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How long an ended lease is kept in case a stop for it is still on its way, in seconds. It exceeds the clock
-/// tolerance.
-const RETENTION: u64 = 120;
 
 /// The holdings, with the directory's stamp and the stops for which they were listed.
 type CachedHoldings = (Stamp, Vec<ProposalId>, Arc<Holdings>);
@@ -113,6 +110,9 @@ struct ConfirmationProgress {
     /// The expired leases that it has sent, with the time of the expiry. A renewal or a real end has to follow them.
     #[serde(default)]
     forwarded_expired: BTreeMap<Uuid, Timestamp>,
+    /// When sending last failed, unless the server has replied since. It knows no lease that started later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cut_off_at: Option<Timestamp>,
     unrecorded: Vec<RecordEvent>,
 }
 
@@ -455,15 +455,29 @@ impl Node {
             progress.recorded.retain(|id, _| ids.contains(id));
             queue_events(&leases, progress);
 
-            let mut kept = BTreeSet::new();
-            let signed = self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut kept);
+            let mut counted = BTreeSet::new();
+            let signed =
+                self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut counted);
             let recorded = self.record_events(progress);
+            let mut unsent = BTreeSet::new();
             // A replica that has never had a lease may be an auditor's, and the member should not wait for its reports.
-            let is_forwarding = LEASES.exists(self.dir())
-                && self.forward_leases(&authorizer, &leases, &replicas, progress, &mut kept)?;
-            let is_unfinished = recorded.and(signed)?;
+            let forwarded = if LEASES.exists(self.dir()) {
+                self.forward_leases(&authorizer, &leases, &replicas, progress, &mut unsent)
+            } else {
+                Ok(false)
+            };
+
+            // After a failure to count, it is unknown which leases a stop needs.
+            let is_unfinished = signed?;
+            if recorded.is_err() {
+                // The queued events must be durable before their leases are removed.
+                CONFIRMING.store(self.dir(), progress)?;
+            }
             leases.extend(past);
-            self.prune(&authorizer, &leases, &kept)?;
+            let pruned = self.prune(&authorizer, &leases, &counted, &unsent, progress);
+
+            let is_forwarding = forwarded?;
+            recorded.and(pruned)?;
             Ok(is_unfinished || is_forwarding)
         })
     }
@@ -576,52 +590,6 @@ impl Node {
         Ok(())
     }
 
-    /// Removes the leases that ended well before the ledger was last known to be complete, except those that say what
-    /// has run here recently, or what is down.
-    fn prune(
-        &self,
-        authorizer: &Authorizer,
-        leases: &[Stored],
-        kept: &BTreeSet<Uuid>,
-    ) -> io::Result<()> {
-        let lag = authorizer.health().host_age().map_or(0, Seconds::get);
-        let retention = Seconds::new(lag.saturating_add(RETENTION)).unwrap_or(Seconds::DAY);
-        let is_old = |end: &LeaseEnd| end.at.saturating_add(retention) < authorizer.now();
-        if leases.iter().all(|stored| stored.lease.end.is_none()) {
-            return Ok(());
-        }
-
-        let evidence = Work::to_keep(leases, authorizer).into_iter();
-        let evidence = BTreeMap::from_iter(evidence.map(|found| (found.0.lease.id, found)));
-        let mut removed = Vec::new();
-        for Stored { lease, notes, .. } in leases {
-            let is_past = lease.end.as_ref().is_some_and(is_old) && !kept.contains(&lease.id);
-            match evidence.get(&lease.id) {
-                Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
-                Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
-                    leases::keep_as_past(self.dir(), &work.lease, *is_followed)?;
-                }
-                None if is_past => removed.push(lease),
-                _ => {}
-            }
-        }
-
-        // The lease that stays has to know the first use before the earlier ones go.
-        let grants = BTreeSet::from_iter(removed.iter().map(|lease| lease.grant));
-        for (work, _) in evidence
-            .values()
-            .filter(|(it, _)| grants.contains(&it.lease.grant))
-        {
-            if let Some(sighting) = &work.sighting {
-                leases::note_first_use(self.dir(), work.lease.id, sighting.since)?;
-            }
-        }
-        for lease in removed {
-            leases::remove(self.dir(), lease.id)?;
-        }
-        Ok(())
-    }
-
     /// On a host, the last entry before it began to confirm stops. `None` on a replica, where that would only say when
     /// the replica joined.
     pub(super) fn confirms_since(&self) -> Option<u64> {
@@ -652,6 +620,7 @@ impl Node {
                 forwarded: BTreeSet::new(),
                 forwarded_lost: BTreeSet::new(),
                 forwarded_expired: BTreeMap::new(),
+                cut_off_at: None,
                 unrecorded: Vec::new(),
             },
         })

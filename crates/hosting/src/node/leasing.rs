@@ -181,6 +181,16 @@ impl EnforcementPoints<'_> {
         Ok(Work::among(&stored, authorizer))
     }
 
+    /// Returns whether this installation has so many leases that it refuses new ones.
+    pub fn is_full(&self) -> Result<bool, NodeError> {
+        // Counting the names is much quicker than reading the files.
+        if leases::ids(self.node.dir())?.len() < MAX_LEASES {
+            return Ok(false);
+        }
+        let all = leases::load(self.node.dir(), self.node.ledger.now())?;
+        Ok(all.iter().filter(|stored| !stored.notes.is_past).count() >= MAX_LEASES)
+    }
+
     /// Ends the outage of a lease, because the operator no longer needs its work.
     pub fn resolve_lease(&self, id: Uuid) -> Result<(), NodeError> {
         Ok(leases::resolve(self.node.dir(), id)?)

@@ -3,6 +3,7 @@
 
 mod count;
 mod lease;
+mod merging;
 mod replica;
 mod sightings;
 mod waiting;
@@ -11,6 +12,7 @@ mod work;
 pub(crate) use count::{Start, Stop};
 pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
+pub(crate) use merging::Merger;
 pub(crate) use replica::{ListedReplica, SILENT_REPLICA};
 pub use replica::{ReplicaReport, UNLISTED};
 pub use sightings::{Runs, Seen, Sighting, Usage};

@@ -134,7 +134,7 @@ pub(crate) fn renew_together(dir: &Path, set: Uuid, now: Timestamp) -> io::Resul
     touch(&file, now)
 }
 
-fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {
+pub(crate) fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {
     let names = list(&LEASES.path(dir))?;
     Ok(names
         .iter()
@@ -152,6 +152,16 @@ pub(crate) fn clear(dir: &Path, stored: &Stored, now: Timestamp) -> io::Result<(
         notes,
     };
     write(&path(dir, stored.lease.id, "open"), &file, now)
+}
+
+/// Stores a lease that takes the place of several ended ones. It is durable before they are removed.
+pub(crate) fn store_merged(dir: &Path, lease: &Lease) -> io::Result<()> {
+    let file = LeaseFile {
+        lease: lease.clone(),
+        clock: None,
+        notes: LeaseNotes::default(),
+    };
+    write(&path(dir, lease.id, "ended"), &file, lease.known_until())
 }
 
 /// Changes a lease's file without renewing the lease.

@@ -19,15 +19,15 @@ use althing::side_files::HOST_TOKEN;
 const BATCH: usize = 100;
 
 impl Node {
-    /// Sends the leases, and a report of the stops that are known here. Returns whether another round should follow
-    /// soon.
+    /// Sends the leases, and a report of the stops that are known here. Adds the leases that the server lacked to
+    /// `unsent`, and returns whether another round should follow soon.
     pub(super) fn forward_leases(
         &self,
         authorizer: &Authorizer,
         leases: &[Stored],
         replicas: &[ListedReplica],
         progress: &mut ConfirmationProgress,
-        kept: &mut BTreeSet<Uuid>,
+        unsent: &mut BTreeSet<Uuid>,
     ) -> Result<bool, NodeError> {
         // A member's installation that lacks its new key must not have its points counted as the host's.
         let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.dir());
@@ -41,11 +41,11 @@ impl Node {
             return Ok(false);
         };
 
-        let unsent = leases
+        let changed = leases
             .iter()
             .filter(|stored| !progress.has_forwarded(stored));
-        let due: Vec<_> = unsent.flat_map(as_sent).collect();
-        kept.extend(due.iter().map(|lease| lease.id));
+        let due: Vec<_> = changed.flat_map(as_sent).collect();
+        unsent.extend(due.iter().map(|lease| lease.id));
 
         let mut stops = Stop::recent(authorizer);
         stops.retain(|stop| !replicas.iter().any(|replica| replica.is_awaited(stop)));
@@ -57,16 +57,24 @@ impl Node {
                 .collect(),
         };
 
+        let send = |batch, report| match server.hold(batch, report, self.ledger.now()) {
+            // An earlier release confirms nothing, so it needs no leases.
+            Err(error) if !error.is_unknown_route() => Err(CopyError::Host(error)),
+            _ => Ok(()),
+        };
+        // A request that fails may still have arrived, so no lease is sent until the server replies again.
+        if progress.cut_off_at.is_some() {
+            send(&[], None)?;
+            progress.cut_off_at = None;
+        }
+
         // The report goes with the last batch, because it says that the server has all leases.
         let mut batches = due.chunks(BATCH);
         let last = (batches.next_back().unwrap_or_default(), Some(&report));
         for (batch, report) in batches.map(|batch| (batch, None)).chain([last]) {
-            match server.hold(batch, report, self.ledger.now()) {
-                // An earlier release confirms nothing, so it needs no leases.
-                Err(error) if !error.is_unknown_route() => {
-                    return Err(CopyError::Host(error).into());
-                }
-                _ => {}
+            if let Err(error) = send(batch, report) {
+                progress.cut_off_at = Some(self.ledger.now());
+                return Err(error.into());
             }
         }
 
@@ -85,6 +93,13 @@ impl ConfirmationProgress {
             Some(_) => self.forwarded.contains(id),
             None => stored.is_lost && self.forwarded_lost.contains(id),
         }
+    }
+
+    /// Returns whether the server can do without an ended lease if it gets one that spans it. It needs the end of a
+    /// lease that it may hold as open, and those that go into its records.
+    pub(super) fn may_withhold(&self, lease: &Lease) -> bool {
+        let is_unknown = self.cut_off_at.is_some_and(|at| at < lease.started_at);
+        is_unknown && !(lease.is_recorded && lease.stop_event().is_some())
     }
 
     fn note_forwarded(&mut self, leases: &[Stored]) {

@@ -20,8 +20,8 @@ pub(crate) const LOST_AFTER: Duration = Duration::from_secs(20);
 pub(crate) const CLEARED: &str = RecordEvent::CLEARED;
 /// The cause of an expiry. Earlier releases know this name, and would take any other for an end that was observed.
 pub(crate) const KILLED: &str = "killed";
-/// The cause with which the Python package ends the lease of a process that has died.
-const PROCESS_ENDED: &str = "process ended";
+/// The cause with which the Python package ends the lease of a process that has died. Merged leases have it too.
+pub(super) const PROCESS_ENDED: &str = "process ended";
 
 /// The kind of enforcement point that holds a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -171,9 +171,12 @@ impl Work {
             (Some(_), Point::Run) => Seen::CutOff,
             (Some(_), _) => Seen::Refused,
         };
-        let until = match lease.end {
-            Some(_) => lease.known_until(),
-            None => now,
+        let needs_operator = stored.is_lost && lease.end.is_none() && lease.expires_at().is_none();
+        // Such a lease never ends by itself, so it must not count as work that goes on for ever.
+        let until = if lease.end.is_some() || needs_operator {
+            lease.known_until()
+        } else {
+            now
         };
         let sighting = lease.grant.and_then(|grant| {
             let mut sighting = Sighting::new(authorizer.state(), grant, until, seen)?;
@@ -183,7 +186,7 @@ impl Work {
 
         Self {
             token: stored.notes.token.clone(),
-            needs_operator: stored.is_lost && lease.end.is_none() && lease.expires_at().is_none(),
+            needs_operator,
             cause,
             sighting,
             lease,

@@ -2,7 +2,7 @@
 
 use althing::Seconds;
 use althing::authorization::Installation;
-use althing_hosting::internal::{ReplicaId, Replication};
+use althing_hosting::internal::{ReplicaId, Replication, Runs, Usage};
 
 use super::*;
 
@@ -287,4 +287,132 @@ fn a_process_that_started_after_a_freeze_was_lifted_did_not_outlast_it() {
         Vec::from_iter(outcomes),
         [Outcome::Stopped, Outcome::NothingRunning]
     );
+}
+
+impl Group {
+    /// Runs short calls one after the other, and then lets them age.
+    fn call(&mut self, machine: usize, count: usize) {
+        for _ in 0..count {
+            self.world.wait(1);
+            let lease = self.lease(machine);
+            self.world.wait(1);
+            let lease = lease.ended(self.now(), "finished", false);
+            self.at(machine, |points| points.hold(lease.clone(), None))
+                .unwrap();
+            self.processes.push(Process {
+                machine,
+                lease,
+                ended_at: Some(self.now()),
+            });
+        }
+        self.live(&[(Wait, 0)]);
+    }
+
+    fn ended_leases(&self, machine: usize) -> usize {
+        let files = fs::read_dir(LEASES.path(self.world.dir(machine))).unwrap();
+        let paths = files.map(|file| file.unwrap().path());
+        paths
+            .filter(|path| path.extension().is_some_and(|it| it == "ended"))
+            .count()
+    }
+}
+
+#[test]
+fn leases_are_merged_during_an_outage_and_a_late_stop_sees_the_last_end() {
+    for machine in [GPU, FLEET] {
+        // The server knows this job as running, and has to hear of its end.
+        let mut group = Group::after(&[(Start, machine), (Partition, machine), (Wait, 0)]);
+        let job = group.processes.pop().unwrap().lease;
+        let job = job.ended(group.now(), "exit code 0", false);
+        group.at(machine, |points| points.hold(job, None)).unwrap();
+
+        group.call(machine, 10);
+        group.live(&[(Revoke, 0)]);
+        group.call(machine, 10);
+        let expected = if machine == FLEET { 2 } else { 1 };
+        assert_eq!(group.ended_leases(machine), expected);
+
+        group.live(&[(Partition, machine), (Wait, 0)]);
+        let member = &group.confirmed(0)[0].members.0[OWNERS[machine]];
+        assert_eq!(member.outcome, Outcome::Stopped);
+        assert!(member.last_stopped_at >= group.processes[19].ended_at);
+        group.check_receipts();
+        group.recover();
+        group.tally.assert_clean();
+    }
+}
+
+#[test]
+fn a_merged_lease_does_not_claim_to_have_outlasted_a_freeze_in_one_of_its_gaps() {
+    for machine in [GPU, FLEET] {
+        let mut group = Group::after(&[(Partition, machine)]);
+        group.call(machine, 2);
+        group.live(&[(Freeze, 0), (Wait, 0), (Freeze, 0)]);
+        group.call(machine, 2);
+
+        group.live(&[(Partition, machine), (Wait, 0)]);
+        let member = &group.confirmed(0)[0].members.0[OWNERS[machine]];
+        assert_eq!((member.outlasted, member.lost), (0, 1));
+    }
+}
+
+#[test]
+fn leases_on_both_sides_of_a_known_freeze_are_not_merged() {
+    let mut group = Group::after(&[(Partition, GPU)]);
+    group.call(GPU, 2);
+    // Its peer tells it of the freeze and the lift, while the host stays silent.
+    group.live(&[(Freeze, 0), (Wait, 0), (Freeze, 0)]);
+    group.world.cut_off(GPU, false);
+    group.world.cut_off(0, true);
+    group.live(&[(Wait, 0)]);
+    group.call(GPU, 2);
+
+    group.world.cut_off(0, false);
+    group.live(&[(Wait, 0)]);
+    assert_eq!(group.outcome(GPU), Outcome::NothingRunning);
+}
+
+#[test]
+fn a_round_prunes_while_nothing_can_be_recorded_and_loses_no_event() {
+    let mut group = Group::after(&[]);
+    let records = group.world.dir(0).join("records");
+    fs::write(&records, "").unwrap();
+    let job = Lease {
+        is_recorded: true,
+        ..group.lease(0).ended(group.now(), "exit code 7", false)
+    };
+    group.at(0, |points| points.hold(job, None)).unwrap();
+
+    group.live(&[(Wait, 0)]);
+    assert!(group.at(0, |points| points.confirm()).is_err());
+    assert_eq!(group.ended_leases(0), 0);
+
+    fs::remove_file(&records).unwrap();
+    group.round();
+    let recorded = fs::read_to_string(records.join("ledger/00000000000000000001.jsonl"));
+    assert_eq!(recorded.unwrap().matches("exit code 7").count(), 1);
+}
+
+#[test]
+fn later_work_retires_a_lost_lease_without_a_term() {
+    let mut group = Group::after(&[]);
+    group.term_ms = None;
+    let state = &group.world.view(0).state;
+    let grants = state.grants.of(GrantKind::Model, &model("x"));
+    let grant = grants.into_iter().next().copied();
+    for _ in 0..2 {
+        group.world.wait(LONG);
+        let lease = Lease {
+            grant,
+            ..group.lease(0)
+        };
+        group.at(0, |points| points.hold(lease, None)).unwrap();
+    }
+
+    let authorizer = group.world.node(0).unwrap().authorizer().unwrap();
+    let work = group.at(0, |points| points.work(&authorizer)).unwrap();
+    let sightings = Vec::from_iter(work.iter().flat_map(|it| &it.sighting));
+    let runs = Runs::new(sightings.iter().copied());
+    let usages = Vec::from_iter(sightings.iter().map(|it| runs.judge(it)));
+    assert_eq!(usages, [Usage::Followed, Usage::InUse]);
 }

@@ -1,0 +1,108 @@
+//! Removes the ended leases that no stop can apply to any more, and merges those that have to wait for the host.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use uuid::Uuid;
+
+use super::ConfirmationProgress;
+use crate::node::{Node, NodeError};
+use crate::protocol::leases::{Lease, LeaseEnd, Merger, Stop, Stored, Work};
+use crate::store::leases;
+use althing::Seconds;
+use althing::authorization::Authorizer;
+
+/// How long an ended lease is kept as it is, in case a stop for it is still on its way, in seconds. It exceeds the clock
+/// tolerance.
+const RETENTION: u64 = 120;
+
+impl Node {
+    /// Removes the leases that ended well before the ledger was last known to be complete, except those that say what
+    /// has run here recently, or what is down. A stop counts those in `counted`, and a server lacks those in `unsent`.
+    pub(super) fn prune(
+        &self,
+        authorizer: &Authorizer,
+        leases: &[Stored],
+        counted: &BTreeSet<Uuid>,
+        unsent: &BTreeSet<Uuid>,
+        progress: &mut ConfirmationProgress,
+    ) -> Result<(), NodeError> {
+        if leases.iter().all(|stored| stored.lease.end.is_none()) {
+            return Ok(());
+        }
+        let lag = authorizer.health().host_age().map_or(0, Seconds::get);
+        let has_ended_for = |lease: &Lease, seconds| {
+            let time = Seconds::new(seconds).unwrap_or(Seconds::DAY);
+            let is_old = |end: &LeaseEnd| end.at.saturating_add(time) < authorizer.now();
+            lease.end.as_ref().is_some_and(is_old)
+        };
+
+        let evidence = Work::to_keep(leases, authorizer).into_iter();
+        let evidence = BTreeMap::from_iter(evidence.map(|found| (found.0.lease.id, found)));
+        let mut removed = Vec::new();
+        let mut waiting_for_host = Vec::new();
+        let mut waiting_for_server = Vec::new();
+        for stored in leases {
+            let Stored { lease, notes, .. } = stored;
+            let is_counted = counted.contains(&lease.id);
+            let is_unsent = unsent.contains(&lease.id);
+            let is_past =
+                has_ended_for(lease, lag.saturating_add(RETENTION)) && !is_counted && !is_unsent;
+            match evidence.get(&lease.id) {
+                Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
+                Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
+                    leases::keep_as_past(self.dir(), &work.lease, *is_followed)?;
+                }
+                Some(_) => {}
+                None if is_past => removed.push(lease),
+                None if is_counted || notes.is_past || !has_ended_for(lease, RETENTION) => {}
+                None if !is_unsent => waiting_for_host.push(stored),
+                None if progress.may_withhold(lease) => waiting_for_server.push(stored),
+                None => {}
+            }
+        }
+
+        let stops = Stop::recent(authorizer);
+        for merger in Merger::among(&waiting_for_host, &stops) {
+            let id = self.store_merged(&merger)?;
+            // If there is a server to send to, it has the parts already.
+            if merger
+                .parts
+                .iter()
+                .any(|part| progress.forwarded.contains(&part.id))
+            {
+                progress.forwarded.insert(id);
+            }
+            removed.extend(merger.parts);
+        }
+        for merger in Merger::among(&waiting_for_server, &stops) {
+            self.store_merged(&merger)?;
+            removed.extend(merger.parts);
+        }
+
+        // The lease that stays has to know the first use before the earlier ones go.
+        let grants = BTreeSet::from_iter(removed.iter().map(|lease| lease.grant));
+        for (work, _) in evidence
+            .values()
+            .filter(|(it, _)| grants.contains(&it.lease.grant))
+        {
+            if let Some(sighting) = &work.sighting {
+                leases::note_first_use(self.dir(), work.lease.id, sighting.since)?;
+            }
+        }
+        for lease in removed {
+            leases::remove(self.dir(), lease.id)?;
+            progress.forwarded.remove(&lease.id);
+        }
+        Ok(())
+    }
+
+    /// Returns the merged lease's id. It is new, so that no late message about a part can overwrite it.
+    fn store_merged(&self, merger: &Merger<'_>) -> io::Result<Uuid> {
+        let id = Uuid::new_v4();
+        if let Some(lease) = merger.lease(id) {
+            leases::store_merged(self.dir(), &lease)?;
+        }
+        Ok(id)
+    }
+}
