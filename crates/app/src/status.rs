@@ -106,6 +106,7 @@ pub struct OwnFacts<'a> {
     record_gaps: Vec<RecordGap>,
     /// The subjects of the leases that only an operator can end.
     lost_leases: Vec<Subject>,
+    has_too_many_leases: bool,
     has_silent_machine: bool,
     is_retired: bool,
     unretired_originals: Vec<Uuid>,
@@ -285,6 +286,7 @@ impl<'a> OwnFacts<'a> {
 
         Self {
             lost_leases,
+            has_too_many_leases: points.is_full().unwrap_or_default(),
             has_silent_machine,
             is_retired: points.stays_retired(authorizer.state()),
             unretired_originals: points.unretired_originals().unwrap_or_default(),

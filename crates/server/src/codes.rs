@@ -10,3 +10,4 @@ pub(crate) const BODY_TYPE: &str = "body.type";
 pub(crate) const LIMIT_TURN: &str = "limit.turn";
 pub(crate) const REQUEST_MALFORMED: &str = "request.malformed";
 pub(crate) const REQUEST_METHOD: &str = "request.method";
+pub(crate) const TOKEN_FULL: &str = "token.full";

@@ -255,7 +255,7 @@ impl Service {
             .map_err(|_| (&LedgerError::Abandoned).into())
     }
 
-    /// Checks that the server is healthy and, on the host, that the ledger is writable.
+    /// Checks that the server is healthy and can read its tokens and, on the host, that the ledger is writable.
     ///
     /// # Errors
     /// A [`HttpError`] that says why the server is not ready.
@@ -268,6 +268,13 @@ impl Service {
                 health.state()
             );
             return Err(HttpError::busy(problem.code(), message).hint(problem.hint()));
+        }
+
+        let tokens = self.tokens.clone();
+        if let Err(error) = blocking(move || tokens.list()).await? {
+            let message = "this server is not ready: it can't read its tokens";
+            return Err(HttpError::busy(error.code(), message)
+                .hint("run `althing token list` on the server"));
         }
 
         let mut is_writer_busy = false;

@@ -152,7 +152,10 @@ impl<'a> Agenda<'a> {
 const fn urgency(alert: Alert<'_>) -> Urgency {
     match alert {
         Alert::Notice(notice) => notice.urgency,
-        Alert::Outage(_) | Alert::RefusedToken(_) | Alert::NotSwitchedOff(_) => Urgency::Alarm,
+        Alert::Outage(_)
+        | Alert::RefusedToken(_)
+        | Alert::UnreadableTokens(_)
+        | Alert::NotSwitchedOff(_) => Urgency::Alarm,
         _ => Urgency::Task,
     }
 }

@@ -33,6 +33,7 @@ pub enum Alert<'a> {
     PendingStop(&'a PendingStop),
     /// The subjects of the processes that have gone silent.
     LostLease(&'a [Subject]),
+    TooManyLeases,
     SilentMachine,
     StillRunning(&'a ConfirmedStop),
     Unconfirmed(&'a OverdueStop),
@@ -51,6 +52,8 @@ pub enum Alert<'a> {
     Outage(&'a Interruption),
     /// Clients still send this expired token.
     RefusedToken(&'a ExpiringToken),
+    /// Why the tokens can't be read.
+    UnreadableTokens(&'a str),
     WorkEnding(&'a Interruption),
     WaitingWrapper(&'a WaitingWrapper),
     WebhookFailing(&'a StuckWebhook),
@@ -112,6 +115,8 @@ impl Status<'_> {
         // The work that runs here.
         alerts.extend(own.outages.iter().map(Alert::Outage));
         alerts.extend(self.refused_tokens().map(Alert::RefusedToken));
+        let unreadable = own.credentials.unreadable.as_deref();
+        alerts.extend(unreadable.map(Alert::UnreadableTokens));
         alerts.extend(self.held_down().map(Alert::WaitingWrapper));
         alerts.extend(own.endings.iter().map(Alert::WorkEnding));
 
@@ -121,6 +126,9 @@ impl Status<'_> {
         }
         if !own.lost_leases.is_empty() {
             alerts.push(Alert::LostLease(&own.lost_leases));
+        }
+        if own.has_too_many_leases {
+            alerts.push(Alert::TooManyLeases);
         }
         if own.has_silent_machine {
             alerts.push(Alert::SilentMachine);
@@ -206,6 +214,7 @@ impl Alert<'_> {
             Self::DroppedDecision(_) => "dropped_decision",
             Self::PendingStop(_) => "pending_stop",
             Self::LostLease(_) => "lost_lease",
+            Self::TooManyLeases => "too_many_leases",
             Self::SilentMachine => "silent_machine",
             Self::StillRunning(_) => "still_running",
             Self::Unconfirmed(_) => "unconfirmed_stop",
@@ -217,6 +226,7 @@ impl Alert<'_> {
             Self::DatabaseNotRetired(_) => "database_not_retired",
             Self::Reinstalled(_) => "reinstalled",
             Self::Outage(_) | Self::RefusedToken(_) => "outage",
+            Self::UnreadableTokens(_) => "unreadable_tokens",
             Self::WorkEnding(_) => "work_ending",
             Self::ExpiringCertificate(_) => "expiring_certificate",
             Self::WaitingWrapper(_) => "waiting_wrapper",
@@ -247,6 +257,8 @@ impl Alert<'_> {
             Self::Unhealthy(..) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
             // A retired machine starts no subject, and stops are confirmed without counting what runs on it.
             Self::Retired => true,
+            // No subject gets a new lease, or an answer for a token.
+            Self::TooManyLeases | Self::UnreadableTokens(_) => true,
             // Its machines hear of no stop.
             Self::AbandonedDatabase(_) => true,
             // No decision on any subject can be recorded.
@@ -319,6 +331,7 @@ impl Alert<'_> {
             Self::Unconfirmed(overdue) => overdue.stop.proposal.to_string(),
             Self::OriginalNotRetired(id) | Self::DatabaseNotRetired(id) => id.to_string(),
             Self::RecordGap(RecordGap::Damaged) => "damaged".to_owned(),
+            Self::TooManyLeases | Self::UnreadableTokens(_) => String::new(),
             Self::AbandonedDatabase(database) => database.name.clone(),
             Self::WebhookFailing(StuckWebhook { failure, .. })
                 if !failure.is_retried || has_lasted(failure.since, now) =>

@@ -64,7 +64,12 @@ impl Alert<'_> {
             Self::OriginalNotRetired(_) | Self::DatabaseNotRetired(_) | Self::Reinstalled(_) => {
                 "This server can't confirm a stop until an earlier installation is retired."
             }
-            Self::RefusedToken(_) => "Some programs have lost their access to this server.",
+            Self::TooManyLeases => {
+                "This server can't keep track of new work, so it confirms no stop."
+            }
+            Self::RefusedToken(_) | Self::UnreadableTokens(_) => {
+                "Some programs have lost their access to this server."
+            }
             Self::ExpiringToken(_) => {
                 "Some programs are about to lose their access to this server."
             }
@@ -126,11 +131,17 @@ impl Alert<'_> {
             Self::Outage(work) => work.outage(names),
             Self::WorkEnding(work) => work.ending(names),
             Self::RefusedToken(token) => token.refusal(),
+            Self::UnreadableTokens(problem) => {
+                format!("The tokens can't be read, so requests that need one fail: {problem}.")
+            }
             Self::ExpiringCertificate(end) => certificate_warning(end),
             Self::Unhealthy(health, absence) => unhealthy(health, absence),
             Self::Blocked(block) => blocked(block, names),
             Self::LostLease(_) => "A process has gone silent, and may still be running. \
                 `althing leases` names it."
+                .to_owned(),
+            Self::TooManyLeases => "This installation has too many leases, so it refuses new ones and confirms no stop. \
+                `althing leases` lists the open ones. Ended ones are removed once the host replies."
                 .to_owned(),
             Self::SilentMachine => "Another machine of this member has not reported on a stop, \
                 and may still run its subject. `althing leases` names it."

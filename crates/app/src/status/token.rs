@@ -14,6 +14,8 @@ pub struct Credentials {
     pub refused: Vec<ExpiringToken>,
     /// When the certificate expires, if that is soon or has passed.
     pub certificate_end: Option<Timestamp>,
+    /// Why the tokens can't be read.
+    pub unreadable: Option<String>,
 }
 
 /// A token that is in use and expires soon.

@@ -1,6 +1,7 @@
 //! `althing token`: let programs use the server.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -242,6 +243,8 @@ pub fn run(
             output.show(&report).map_err(|failure| failure.hint(hint))?;
         }
         TokenCommand::List => {
+            // The directory may be read-only, and a file that can't be read is reported below.
+            let _ = file.drop_expired();
             let view = |token| {
                 file.binding(&token)
                     .map(|binding| TokenView::of(token, &binding))
@@ -380,6 +383,9 @@ impl From<TokenError> for CliError {
         let failure = Self::new(ExitReason::Failure, error.code(), error.to_string());
         match &error {
             TokenError::Unknown(_) => failure.hint("`althing token list` shows their ids"),
+            TokenError::Io { source, .. } if source.kind() == ErrorKind::FileTooLarge => {
+                failure.hint("revoke the tokens that are no longer needed")
+            }
             TokenError::Io { .. } => failure.hint("check the file's permissions, and the disk"),
             TokenError::Permissions(_) => failure.hint("chmod 600 it"),
             _ => failure,

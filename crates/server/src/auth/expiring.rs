@@ -4,6 +4,7 @@
 //! mail and metrics, also after a restart.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::tokens::{ApiToken, TokenError, TokenFile};
@@ -14,7 +15,7 @@ use althing_app::status::{Credentials, ExpiringToken};
 const NOTICE: Seconds = Seconds::days(14);
 
 /// How long a token counts as in use, so that a monthly pipeline's does.
-const MONTHLY: Seconds = Seconds::days(35);
+pub(super) const MONTHLY: Seconds = Seconds::days(35);
 
 /// How long the refusal of an expired token counts as an outage.
 const REFUSALS: Seconds = Seconds::days(7);
@@ -39,10 +40,22 @@ impl TokenFile {
     #[doc(hidden)]
     #[must_use]
     pub fn credentials(&self, now: Timestamp) -> Credentials {
-        // Ignore an unreadable file here, because `token list` and every request with a token already report it.
-        let (Ok(tokens), Ok(uses)) = (self.list(), self.last_uses()) else {
-            return Credentials::default();
-        };
+        match self.read_credentials(now) {
+            Ok(credentials) => credentials,
+            // The directory's group may ask for the status, but only its owner can read the tokens.
+            Err(TokenError::Io { source, .. }) if source.kind() == ErrorKind::PermissionDenied => {
+                Credentials::default()
+            }
+            Err(error) => Credentials {
+                unreadable: Some(error.to_string()),
+                ..Credentials::default()
+            },
+        }
+    }
+
+    fn read_credentials(&self, now: Timestamp) -> Result<Credentials, TokenError> {
+        let tokens = self.list()?;
+        let uses = self.last_uses()?;
         let mut credentials = Credentials::default();
         if let Ok(Some(Validity { from, until })) = self.certificate()
             && ends_soon(from, until, now)
@@ -72,19 +85,34 @@ impl TokenFile {
                     credentials.refused.push(found);
                 }
             } else if imminent_expiry(token, now).is_some() {
-                let is_replaced = has_namesake_since(token.created_at);
-                if is_used_within(if is_replaced { Seconds::DAY } else { MONTHLY }) {
+                let is_in_use = if has_namesake_since(token.created_at) {
+                    // A token that is rotated on time was last used before its warning period.
+                    is_used_within(Seconds::DAY) && imminent_expiry(token, used_at).is_some()
+                } else {
+                    is_used_within(MONTHLY)
+                };
+                if is_in_use {
                     credentials.expiring.push(found);
                 }
             }
         }
-        credentials
+        Ok(credentials)
     }
 }
 
 struct TokenUse {
     at: Timestamp,
+    created_at: Timestamp,
     expires_at: Timestamp,
+}
+
+impl TokenUse {
+    /// Returns whether the token's warning period has begun, or the token has expired, since the use at `earlier`.
+    fn is_in_later_phase_than(&self, earlier: Timestamp) -> bool {
+        let is_ending = |at| ends_soon(self.created_at, self.expires_at, at);
+        let is_first_refusal = earlier < self.expires_at && self.expires_at <= self.at;
+        is_first_refusal || !is_ending(earlier) && is_ending(self.at)
+    }
 }
 
 /// The uses that have not been stored yet, by the token's hash. No request waits for that write.
@@ -95,13 +123,17 @@ impl TokenUses {
     /// Notes a request with a token, even one that is refused because the token has expired.
     pub(crate) fn note(&self, token: &ApiToken, at: Timestamp) {
         if let Some(expires_at) = token.expires_at {
-            self.lock()
-                .insert(token.sha256, TokenUse { at, expires_at });
+            let used = TokenUse {
+                at,
+                created_at: token.created_at,
+                expires_at,
+            };
+            self.lock().insert(token.sha256, used);
         }
     }
 
     /// Stores the uses with a precision of one hour, so that a busy token does not cause a write each time. The first
-    /// refusal is stored at once.
+    /// use in the warning period and the first refusal are stored at once.
     pub(crate) fn store(&self, file: &TokenFile) -> Result<(), TokenError> {
         let mut uses = std::mem::take(&mut *self.lock());
         if uses.is_empty() {
@@ -111,8 +143,7 @@ impl TokenUses {
         let stored = file.last_uses()?;
         uses.retain(|token, used| {
             stored.get(token).is_none_or(|known| {
-                let is_first_refusal = *known < used.expires_at && used.expires_at <= used.at;
-                is_first_refusal
+                used.is_in_later_phase_than(*known)
                     || !(*known..known.saturating_add(Seconds::HOUR)).contains(&used.at)
             })
         });
@@ -170,6 +201,28 @@ mod tests {
             create();
             let found = file.credentials(day(today)).expiring;
             assert_eq!(found.len(), usize::from(expected), "day {today}");
+        }
+    }
+
+    #[test]
+    fn a_replaced_token_warns_only_if_it_was_used_in_its_warning_period() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = TokenFile::of_ledger(dir.path());
+        let start = system_time();
+        let minute = |count: u64| start.saturating_add(Seconds::new(count * 60).unwrap());
+        let create = |end| {
+            let created = file.create("ci".parse().unwrap(), vec![TokenScope::Read], Some(end));
+            created.unwrap().token
+        };
+        let old = create(minute(60));
+        create(minute(100));
+
+        // Its warning period is the last twelve minutes.
+        let uses = TokenUses::default();
+        for (used_at, expected) in [(40, 0), (50, 1)] {
+            uses.note(&old, minute(used_at));
+            uses.store(&file).unwrap();
+            assert_eq!(file.credentials(minute(55)).expiring.len(), expected);
         }
     }
 }

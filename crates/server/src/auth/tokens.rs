@@ -20,11 +20,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::auth::access::TokenScope;
+use crate::auth::expiring::MONTHLY;
+use crate::codes::TOKEN_FULL;
 use althing::ledger::clock::system_time;
-use althing::side_files::TOKENS;
+use althing::side_files::{self, TOKENS};
 use althing::storage::{files, shared_volume};
 use althing::values::label::Label;
-use althing::{Digest, Timestamp};
+use althing::{Digest, Seconds, Timestamp};
 
 pub use bindings::TokenBinding;
 
@@ -37,8 +39,11 @@ const PREFIX: &str = "althing_";
 /// Only the owner may read or write the file.
 const MODE: u32 = 0o600;
 
-/// The size limit for the file.
+/// The size to which the file may grow. Earlier releases read no more than this.
 const MAX_BYTES: u64 = 4 << 20;
+
+/// How much of the file is read. Earlier releases could write a little more than [`MAX_BYTES`].
+const MAX_READ_BYTES: u64 = 2 * MAX_BYTES;
 
 /// A stored token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,6 +107,7 @@ impl TokenError {
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
+            Self::Io { source, .. } if source.kind() == io::ErrorKind::FileTooLarge => TOKEN_FULL,
             Self::Io { source, .. } => files::code_or("token.io", source),
             Self::Permissions(_) => "token.permissions",
             Self::Malformed { .. } => "token.malformed",
@@ -128,7 +134,7 @@ impl TokenFile {
         Self(files::resolve(dir).join(FILE))
     }
 
-    /// All tokens, including expired ones. The list is empty if there is no file.
+    /// All tokens, including the expired ones that have not been dropped yet. The list is empty if there is no file.
     ///
     /// # Errors
     /// [`TokenError`] if the file can't be used.
@@ -184,16 +190,55 @@ impl TokenFile {
             expires_at,
         };
 
+        // Damaged bindings must not prevent a token that needs none.
+        let _ = self.drop_expired();
+        match self.add(&token, &binding) {
+            // Expired tokens only serve warnings, so they make room for one that is needed.
+            Err(error) if error.code() == TOKEN_FULL => {
+                self.drop_idle_for(Seconds::HOUR)?;
+                self.add(&token, &binding)?;
+            }
+            added => added?,
+        }
+        Ok(NewToken { token, secret })
+    }
+
+    fn add(&self, token: &ApiToken, binding: &TokenBinding) -> Result<(), TokenError> {
         self.change(|tokens| {
             // The binding is written first, so that a crash never leaves the token unbound.
-            if binding != TokenBinding::default() {
-                self.store_binding(&token, binding)?;
+            if *binding != TokenBinding::default() {
+                self.store_binding(token, binding.clone())?;
             }
             tokens.push(token.clone());
             Ok(())
-        })?;
+        })
+    }
 
-        Ok(NewToken { token, secret })
+    /// Drops the tokens that have been expired and unused for 35 days, because every request reads the whole file.
+    #[doc(hidden)]
+    pub fn drop_expired(&self) -> Result<(), TokenError> {
+        self.drop_idle_for(MONTHLY)
+    }
+
+    fn drop_idle_for(&self, period: Seconds) -> Result<(), TokenError> {
+        let now = system_time();
+        let uses = self.last_uses()?;
+        let is_idle = |token: &ApiToken| {
+            let Some(expires_at) = token.expires_at else {
+                return false;
+            };
+            let used_at = uses.get(&token.sha256).unwrap_or(&token.created_at);
+            expires_at.max(*used_at).saturating_add(period) <= now
+        };
+        if !self.list()?.iter().any(is_idle) {
+            return Ok(());
+        }
+
+        self.change(|tokens| {
+            tokens.retain(|token| !is_idle(token));
+            Ok(())
+        })?;
+        self.drop_unused_bindings()
     }
 
     /// Revokes a token, with immediate effect.
@@ -201,11 +246,14 @@ impl TokenFile {
     /// # Errors
     /// [`TokenError::Unknown`] if no token has this id.
     pub fn revoke(&self, id: &str) -> Result<ApiToken, TokenError> {
-        self.change(|tokens| {
+        let revoked = self.change(|tokens| {
             let index = tokens.iter().position(|token| token.id == id);
             let index = index.ok_or_else(|| TokenError::Unknown(id.to_owned()))?;
             Ok(tokens.remove(index))
-        })
+        })?;
+        // The token is revoked, whether or not the file can be tidied.
+        let _ = self.drop_expired();
+        Ok(revoked)
     }
 
     /// Changes the file as a whole, one process at a time.
@@ -239,7 +287,7 @@ fn read_private<T: DeserializeOwned>(path: &Path, advice: &str) -> Result<Option
         return Err(TokenError::Permissions(path.to_owned()));
     }
 
-    let text = io::read_to_string(io::Read::take(file, MAX_BYTES)).map_err(io_error(path))?;
+    let text = io::read_to_string(io::Read::take(file, MAX_READ_BYTES)).map_err(io_error(path))?;
     serde_json::from_str(&text)
         .map(Some)
         .map_err(|error| TokenError::Malformed {
@@ -249,8 +297,11 @@ fn read_private<T: DeserializeOwned>(path: &Path, advice: &str) -> Result<Option
 }
 
 fn write_private(path: &Path, content: &impl Serialize) -> Result<(), TokenError> {
+    // A file that is too large already may still shrink, or no token in it could be revoked.
+    let most = files::len(path).unwrap_or(0).max(MAX_BYTES);
     let text = serde_json::to_string_pretty(content).map_err(io::Error::from);
-    let written = text.and_then(|text| files::replace(path, MODE, (text + "\n").as_bytes()));
+    let written =
+        text.and_then(|text| side_files::write(path, MODE, (text + "\n").as_bytes(), most));
     written.map_err(io_error(path))
 }
 
@@ -298,6 +349,66 @@ mod tests {
         assert!(!opens(&lasting.secret));
         assert_eq!(file.list().unwrap(), [expired.token, later.token]);
         assert_eq!(file.revoke("1").unwrap_err().code(), "token.unknown");
+    }
+
+    /// Writes `count` tokens without regard to the file's limit, as 0.1.9 did. Their ids are their numbers.
+    fn fill(file: &TokenFile, count: usize, expires_at: Option<Timestamp>) -> Vec<ApiToken> {
+        let token = |number: usize| ApiToken {
+            id: format!("{number:08}"),
+            name: "ci".parse().unwrap(),
+            scopes: vec![TokenScope::Record],
+            sha256: Digest::of(&number.to_be_bytes()),
+            created_at: days_ago(400),
+            expires_at,
+        };
+        let tokens = (0..count).map(token).collect();
+        let content = Content { tokens };
+        let text = serde_json::to_vec_pretty(&content).unwrap();
+        files::replace(&file.0, MODE, &text).unwrap();
+        content.tokens
+    }
+
+    fn days_ago(days: u64) -> Timestamp {
+        Timestamp::from_micros(system_time().as_micros() - days * 86_400_000_000).unwrap()
+    }
+
+    #[test]
+    fn a_token_is_dropped_after_35_days_expired_and_unused() {
+        for (expired, used, is_kept) in [
+            (Some(34), None, true),
+            (Some(36), None, false),
+            (Some(300), Some(34), true),
+            (Some(300), Some(36), false),
+            (None, None, true),
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            let file = TokenFile::of_ledger(dir.path());
+            let hash = fill(&file, 1, expired.map(days_ago))[0].sha256;
+            let uses = used.map(|days| (hash, days_ago(days)));
+            file.store_uses(uses.into_iter().collect()).unwrap();
+
+            file.drop_expired().unwrap();
+            let left = (file.list().unwrap().len(), file.last_uses().unwrap().len());
+            let expected = (is_kept.into(), (is_kept && used.is_some()).into());
+            assert_eq!(left, expected, "{expired:?} {used:?}");
+        }
+    }
+
+    #[test]
+    fn a_file_beyond_the_limit_opens_and_shrinks_but_does_not_grow() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = TokenFile::of_ledger(dir.path());
+        let create = || file.create("a".parse().unwrap(), vec![TokenScope::Read], None);
+
+        fill(&file, 17_000, None);
+        assert!(files::len(&file.0).unwrap() > MAX_BYTES);
+        assert_eq!(create().unwrap_err().code(), TOKEN_FULL);
+        file.revoke("00000007").unwrap();
+        assert_eq!(file.list().unwrap().len(), 16_999);
+
+        fill(&file, 17_000, Some(days_ago(1)));
+        let created = create().unwrap().token;
+        assert_eq!(file.list().unwrap(), [created]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{propose, recent_group, run_now, token};
 use crate::server::Server;
@@ -86,4 +86,52 @@ fn an_expired_token_is_an_outage_for_a_client_but_not_for_a_login() {
         attention.to_string().contains("token of client"),
         "{attention}"
     );
+}
+
+#[test]
+fn long_expired_tokens_are_dropped_by_a_listing_a_revocation_or_the_server() {
+    let place = recent_group();
+    token(&place, "--scope read");
+    let path = place.path("althing-ledger/tokens.json");
+    let stored = || serde_json::from_slice::<Value>(&fs::read(&path).unwrap()).unwrap();
+    let count = || stored()["tokens"].as_array().unwrap().len();
+    let add_expired = || {
+        let mut file = stored();
+        let mut old = file["tokens"][0].clone();
+        old["id"] = json!("00000000");
+        old["name"] = json!("old");
+        old["sha256"] = json!(althing::Digest::ZERO);
+        old["created_at"] = json!("2020-01-01T00:00:00.000000Z");
+        old["expires_at"] = old["created_at"].clone();
+        file["tokens"].as_array_mut().unwrap().push(old);
+        fs::write(&path, file.to_string()).unwrap();
+    };
+
+    add_expired();
+    run_now(&place, "token list").exits(0);
+    assert_eq!(count(), 1);
+
+    add_expired();
+    let server = Server::start(&place, "");
+    wait_until("the server has dropped the token", || count() == 1);
+    drop(server);
+
+    add_expired();
+    run_now(&place, "token revoke test").exits(0);
+    assert_eq!(count(), 0);
+}
+
+#[test]
+fn unreadable_tokens_show_in_the_readiness_and_the_status() {
+    let place = recent_group();
+    token(&place, "--scope read");
+    let server = Server::start(&place, "--access tokens");
+    assert_eq!(server.get("/readyz").0, 200);
+
+    fs::write(place.path("althing-ledger/tokens.json"), "{").unwrap();
+    let (status, problem) = server.get("/readyz");
+    let problem: Value = serde_json::from_str(&problem).unwrap();
+    assert_eq!((status, &problem["code"]), (503, &json!("token.malformed")));
+    let status = run_now(&place, "status --json").json();
+    assert_eq!(status["attention"][0]["kind"], "unreadable_tokens");
 }

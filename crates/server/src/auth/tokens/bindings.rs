@@ -159,6 +159,11 @@ impl TokenFile {
         self.change_bindings(|content| content.certificate = validity)
     }
 
+    /// Removes what is stored about the tokens that no longer exist.
+    pub(super) fn drop_unused_bindings(&self) -> Result<(), TokenError> {
+        self.change_bindings(|_| {})
+    }
+
     fn change_bindings(&self, change: impl FnOnce(&mut Content)) -> Result<(), TokenError> {
         let _lock = self.lock()?;
         let mut content = self.without_revoked()?;
