@@ -9,6 +9,7 @@
     reason = "a benchmark has a clock, threads and files"
 )]
 
+mod aging;
 mod builds;
 mod clients;
 mod cluster;
@@ -58,7 +59,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, footprint, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
+PART is ledgers, start-up, footprint, growth, aging, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 `ledgers`, `stops`, `urgent`, `estates`, `fan-out` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
@@ -100,6 +101,7 @@ fn run() -> Outcome {
         ("start-up", start_up::measure),
         ("footprint", footprint::measure),
         ("growth", growth::ledgers),
+        ("aging", aging::measure),
         ("cedar", growth::cedar),
         ("summaries", growth::summaries),
         ("votes", write),
