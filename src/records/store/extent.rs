@@ -46,6 +46,16 @@ impl Extent {
     }
 }
 
+/// Returns the number of a log's last record, for which it reads only the last file.
+pub(crate) fn last_number(ledger: &Path) -> io::Result<u64> {
+    let dir = files::resolve(&records_dir(ledger));
+    let Some(segment) = LedgerFiles::of_dir(&dir).segments()?.pop() else {
+        return Ok(0);
+    };
+    let previous = segment.first_seq.saturating_sub(1);
+    Ok(last_record(&dir, &segment)?.unwrap_or(previous))
+}
+
 /// Returns the number of the record that ends the last complete write in a file.
 fn last_record(dir: &Path, segment: &SegmentInfo) -> io::Result<Option<u64>> {
     let length = files::len(&dir.join("ledger").join(&segment.name))?;

@@ -5,7 +5,7 @@
 
 use super::anchors::AnchorMemory;
 use super::book::records_dir;
-use super::extent::Extent;
+use super::extent::last_number;
 use crate::chain::line::Head;
 use crate::chain::verify::{ChainVerifier, DatedHead};
 use crate::records::{RecordLog, StoredRecord};
@@ -24,9 +24,9 @@ impl RecordLog {
     pub fn verify_after(&self, anchor: &RecordsAnchor) -> Option<TreeRoot> {
         let memory = AnchorMemory::load(&self.ledger);
         let mut tree = memory.tree_of(anchor)?;
-        let extent = Extent::of(&self.ledger).ok()?;
+        let last = last_number(&self.ledger).ok()?;
         let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
-        let mut lines = files.range(anchor.size, extent.last).ok()?;
+        let mut lines = files.range(anchor.size, last).ok()?;
 
         let raw = lines.next()?.ok()?;
         let last_anchored = StoredRecord::read(&raw).ok()?.line;
