@@ -229,8 +229,14 @@ fn calls(
     leases: &[Work],
 ) -> Vec<(Sighting, Source)> {
     let mut leased_until = BTreeMap::new();
-    for Work { lease, .. } in leases {
-        let end = lease.end.as_ref().map_or(Timestamp::MAX, |end| end.at);
+    for work in leases {
+        let lease = &work.lease;
+        let end = match (&lease.end, &work.sighting) {
+            (Some(end), _) => end.at,
+            // A lost lease must not hide the calls that came after it.
+            (None, Some(sighting)) if work.needs_operator => sighting.until,
+            (None, _) => Timestamp::MAX,
+        };
         let latest = leased_until.entry(lease.grant).or_insert(end);
         *latest = end.max(*latest);
     }

@@ -76,6 +76,36 @@ fn an_older_version_needs_attention_only_while_it_is_in_use_here() {
 }
 
 #[test]
+fn a_killed_pod_keeps_its_version_in_use_only_until_other_work_has_gone_on_without_it() {
+    let group = Group::granting("authorize-model chat --version 2 --duration 90d");
+    let old = group.decide("authorize-model chat --version 1 --duration 30d");
+    let id = "00000000-0000-4000-8000-000000000000";
+    let lease = serde_json::json!({
+        "id": id, "point": "python", "kind": "model", "subject": "urn:model:chat", "context": {"version": "1"},
+        "grant": old, "entry": 1, "machine": "pod", "started_at": system_time(),
+    });
+    std::fs::create_dir(group.0.path("althing-ledger/leases-v1")).unwrap();
+    let file = format!("althing-ledger/leases-v1/{id}.open");
+    group.0.file(&file, lease.to_string());
+
+    let call = |version: u32, day| {
+        let at = system_time().saturating_add(Seconds::days(day));
+        let line =
+            format!("record prediction --subject chat --context version={version} --now {at}");
+        group.0.run_with(&line, b"{}").exits(0);
+    };
+    let counts = || {
+        let status = group.status_after(Seconds::days(25));
+        ["lost_lease", "work_ending"].map(|kind| alerts(&status, kind).len())
+    };
+    assert_eq!(counts(), [1, 1]);
+    call(2, 20);
+    assert_eq!(counts(), [1, 0]);
+    call(1, 21);
+    assert_eq!(counts(), [1, 1]);
+}
+
+#[test]
 fn a_short_grant_needs_attention_only_when_renewing_it_opens_a_vote() {
     let group = Group::granting("authorize-model chat --duration 9d");
     let run = || group.run("run chat -- /bin/sh -c :").exits(0);

@@ -1,7 +1,6 @@
 //! Removes the ended leases that no stop can apply to any more, and merges those that have to wait for the host.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 
 use uuid::Uuid;
 
@@ -42,8 +41,7 @@ impl Node {
         let mut removed = Vec::new();
         let mut waiting_for_host = Vec::new();
         let mut waiting_for_server = Vec::new();
-        for stored in leases {
-            let Stored { lease, notes, .. } = stored;
+        for Stored { lease, notes, .. } in leases {
             let is_counted = counted.contains(&lease.id);
             let is_unsent = unsent.contains(&lease.id);
             let is_past =
@@ -56,28 +54,22 @@ impl Node {
                 Some(_) => {}
                 None if is_past => removed.push(lease),
                 None if is_counted || notes.is_past || !has_ended_for(lease, RETENTION) => {}
-                None if !is_unsent => waiting_for_host.push(stored),
-                None if progress.may_withhold(lease) => waiting_for_server.push(stored),
+                None if !is_unsent => waiting_for_host.push(lease),
+                None if progress.may_withhold(lease) => waiting_for_server.push(lease),
                 None => {}
             }
         }
 
         let stops = Stop::recent(authorizer);
-        for merger in Merger::among(&waiting_for_host, &stops) {
-            let id = self.store_merged(&merger)?;
-            // If there is a server to send to, it has the parts already.
-            if merger
-                .parts
-                .iter()
-                .any(|part| progress.forwarded.contains(&part.id))
-            {
-                progress.forwarded.insert(id);
+        // The two are merged separately, so that a server is not sent what it already has.
+        for waiting in [waiting_for_host, waiting_for_server] {
+            for Merger { parts, merged } in Merger::among(&waiting, &stops, Uuid::new_v4) {
+                leases::store_merged(self.dir(), &merged)?;
+                if parts.iter().all(|it| progress.forwarded.contains(&it.id)) {
+                    progress.forwarded.insert(merged.id);
+                }
+                removed.extend(parts);
             }
-            removed.extend(merger.parts);
-        }
-        for merger in Merger::among(&waiting_for_server, &stops) {
-            self.store_merged(&merger)?;
-            removed.extend(merger.parts);
         }
 
         // The lease that stays has to know the first use before the earlier ones go.
@@ -95,14 +87,5 @@ impl Node {
             progress.forwarded.remove(&lease.id);
         }
         Ok(())
-    }
-
-    /// Returns the merged lease's id. It is new, so that no late message about a part can overwrite it.
-    fn store_merged(&self, merger: &Merger<'_>) -> io::Result<Uuid> {
-        let id = Uuid::new_v4();
-        if let Some(lease) = merger.lease(id) {
-            leases::store_merged(self.dir(), &lease)?;
-        }
-        Ok(id)
     }
 }

@@ -9,18 +9,20 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::Stop;
-use super::lease::{CLEARED, KILLED, Lease, LeaseEnd, PROCESS_ENDED, Stored};
+use super::lease::{CLEARED, KILLED, Lease, LeaseEnd, PROCESS_ENDED};
 
-/// Ended leases that one lease can stand for.
+/// Ended leases, and the one that can take their place.
 pub(crate) struct Merger<'a> {
     pub(crate) parts: Vec<&'a Lease>,
+    pub(crate) merged: Lease,
 }
 
 impl<'a> Merger<'a> {
-    /// Groups the leases by grant and context. No group spans one of `stops`, because its count would then change.
-    pub(crate) fn among(leases: &[&'a Stored], stops: &[Stop]) -> Vec<Self> {
+    /// Merges the leases by grant and context. No result spans one of `stops`, because its count would then change.
+    /// Each gets a new id, so that no late message about a part can overwrite it.
+    pub(crate) fn among(leases: &[&'a Lease], stops: &[Stop], new_id: fn() -> Uuid) -> Vec<Self> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
-        for Stored { lease, .. } in leases {
+        for &lease in leases {
             if lease.end.as_ref().is_some_and(is_plain) {
                 let earlier_stops = stops.iter().filter(|stop| stop.at <= lease.started_at);
                 let question = (lease.kind, &lease.subject, &lease.context);
@@ -28,23 +30,26 @@ impl<'a> Merger<'a> {
                 groups.entry(key).or_default().push(lease);
             }
         }
-        groups.retain(|_, parts| parts.len() > 1);
-        groups.into_values().map(|parts| Self { parts }).collect()
+        let groups = groups.into_values().filter(|parts| parts.len() > 1);
+        groups
+            .filter_map(|parts| Self::of(parts, new_id()))
+            .collect()
     }
 
-    /// The lease that spans the parts.
-    pub(crate) fn lease(&self, id: Uuid) -> Option<Lease> {
-        let first = *self.parts.iter().min_by_key(|part| part.started_at)?;
-        let ends = self.parts.iter().filter_map(|part| part.end.as_ref());
-        let merged = Lease {
+    fn of(parts: Vec<&'a Lease>, id: Uuid) -> Option<Self> {
+        let first = *parts.iter().min_by_key(|part| part.started_at)?;
+        let ends = parts.iter().filter_map(|part| part.end.as_ref());
+        let last_end = ends.map(|end| end.at).max()?;
+        let span = Lease {
             id,
-            entry: self.parts.iter().map(|part| part.entry).min()?,
+            entry: parts.iter().map(|part| part.entry).min()?,
             // The parts have been recorded already.
             is_recorded: false,
             last_seen: Some(first.known_until()),
             ..first.clone()
         };
-        Some(merged.ended(ends.map(|end| end.at).max()?, PROCESS_ENDED, false))
+        let merged = span.ended(last_end, PROCESS_ENDED, false);
+        Some(Self { parts, merged })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use althing::Seconds;
 use althing::authorization::Installation;
-use althing_hosting::internal::{ReplicaId, Replication, Runs, Usage};
+use althing_hosting::internal::{ReplicaId, Replication};
 
 use super::*;
 
@@ -391,28 +391,4 @@ fn a_round_prunes_while_nothing_can_be_recorded_and_loses_no_event() {
     group.round();
     let recorded = fs::read_to_string(records.join("ledger/00000000000000000001.jsonl"));
     assert_eq!(recorded.unwrap().matches("exit code 7").count(), 1);
-}
-
-#[test]
-fn later_work_retires_a_lost_lease_without_a_term() {
-    let mut group = Group::after(&[]);
-    group.term_ms = None;
-    let state = &group.world.view(0).state;
-    let grants = state.grants.of(GrantKind::Model, &model("x"));
-    let grant = grants.into_iter().next().copied();
-    for _ in 0..2 {
-        group.world.wait(LONG);
-        let lease = Lease {
-            grant,
-            ..group.lease(0)
-        };
-        group.at(0, |points| points.hold(lease, None)).unwrap();
-    }
-
-    let authorizer = group.world.node(0).unwrap().authorizer().unwrap();
-    let work = group.at(0, |points| points.work(&authorizer)).unwrap();
-    let sightings = Vec::from_iter(work.iter().flat_map(|it| &it.sighting));
-    let runs = Runs::new(sightings.iter().copied());
-    let usages = Vec::from_iter(sightings.iter().map(|it| runs.judge(it)));
-    assert_eq!(usages, [Usage::Followed, Usage::InUse]);
 }
