@@ -245,15 +245,10 @@ pub fn run(
         TokenCommand::List => {
             // The directory may be read-only, and a file that can't be read is reported below.
             let _ = file.drop_expired();
-            let view = |token| {
-                file.binding(&token)
-                    .map(|binding| TokenView::of(token, &binding))
-            };
-            let tokens = file
-                .list()?
-                .into_iter()
-                .map(view)
-                .collect::<Result<_, _>>()?;
+            let mut tokens = Vec::new();
+            for (token, binding) in file.list_bound()? {
+                tokens.push(TokenView::of(token, &binding));
+            }
             output.show(&ListReport {
                 tokens,
                 expiring_tokens: file.credentials(session.now()).expiring,

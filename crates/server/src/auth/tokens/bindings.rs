@@ -98,6 +98,19 @@ impl TokenFile {
         Ok(bindings.remove(&token.sha256).unwrap_or_default())
     }
 
+    /// All tokens with their bindings, for which it reads each file only once.
+    #[doc(hidden)]
+    pub fn list_bound(&self) -> Result<Vec<(ApiToken, TokenBinding)>, TokenError> {
+        let tokens = self.list()?;
+        let mut bindings = self.bindings()?.tokens;
+        let mut bound = Vec::new();
+        for token in tokens {
+            let binding = bindings.remove(&token.sha256).unwrap_or_default();
+            bound.push((token, binding));
+        }
+        Ok(bound)
+    }
+
     /// Returns the member that a token signs for, after durably binding an unbound token to `signer`.
     pub(crate) fn bind_once(&self, token: &ApiToken, signer: NodeId) -> Result<NodeId, TokenError> {
         if let Some(member) = self.binding(token)?.member {
