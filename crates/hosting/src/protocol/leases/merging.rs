@@ -58,3 +58,49 @@ impl<'a> Merger<'a> {
 fn is_plain(end: &LeaseEnd) -> bool {
     end.decision.is_none() && ![CLEARED, KILLED].contains(&end.cause.as_str())
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use althing::rules::action::FreezeTarget;
+    use althing::rules::grants::CheckReason;
+    use althing::testing::actions::model;
+    use althing::{Seconds, Timestamp};
+
+    #[test]
+    fn only_plain_ends_in_one_context_and_on_one_side_of_a_stop_are_merged() {
+        let day = |count| Timestamp::EARLIEST.saturating_add(Seconds::days(count));
+        let lease = |start, env: &str, cause: &str| -> Lease {
+            let lease = json!({
+                "id": Uuid::new_v4(), "point": "litellm", "kind": "model", "subject": model("chat"),
+                "context": {"env": env}, "entry": 1, "machine": "proxy", "started_at": day(start),
+                "end": {"at": day(start + 1), "cause": cause, "denied": false},
+            });
+            serde_json::from_value(lease).unwrap()
+        };
+        let leases = [
+            lease(1, "prod", "finished"),
+            lease(3, "prod", "finished"),
+            lease(5, "test", "finished"),
+            lease(5, "prod", CLEARED),
+            lease(5, "prod", KILLED),
+            lease(11, "prod", "finished"),
+            lease(13, "prod", "finished"),
+        ];
+        let freeze = Stop {
+            proposal: "00000000-0000-8000-8000-000000000007".parse().unwrap(),
+            target: FreezeTarget::Subject(model("chat")),
+            reason: CheckReason::Frozen,
+            at: day(8),
+            entry: Some(2),
+        };
+
+        let mut spans = Vec::new();
+        for Merger { merged, .. } in Merger::among(&leases.each_ref(), &[freeze], Uuid::new_v4) {
+            spans.push((merged.started_at, merged.end.unwrap().at));
+        }
+        assert_eq!(spans, [(day(1), day(4)), (day(11), day(14))]);
+    }
+}

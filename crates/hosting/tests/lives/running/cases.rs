@@ -357,22 +357,6 @@ fn a_merged_lease_does_not_claim_to_have_outlasted_a_freeze_in_one_of_its_gaps()
 }
 
 #[test]
-fn leases_on_both_sides_of_a_known_freeze_are_not_merged() {
-    let mut group = Group::after(&[(Partition, GPU)]);
-    group.call(GPU, 2);
-    // Its peer tells it of the freeze and the lift, while the host stays silent.
-    group.live(&[(Freeze, 0), (Wait, 0), (Freeze, 0)]);
-    group.world.cut_off(GPU, false);
-    group.world.cut_off(0, true);
-    group.live(&[(Wait, 0)]);
-    group.call(GPU, 2);
-
-    group.world.cut_off(0, false);
-    group.live(&[(Wait, 0)]);
-    assert_eq!(group.outcome(GPU), Outcome::NothingRunning);
-}
-
-#[test]
 fn a_round_prunes_while_nothing_can_be_recorded_and_loses_no_event() {
     let mut group = Group::after(&[]);
     let records = group.world.dir(0).join("records");
