@@ -453,11 +453,10 @@ impl Node {
             self.confirming.lease_count.store(leases.len(), Relaxed);
             let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
             progress.recorded.retain(|id, _| ids.contains(id));
-            queue_events(&leases, progress);
+            let queued = queue_events(&leases, progress);
 
-            let mut counted = BTreeSet::new();
-            let signed =
-                self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut counted);
+            let mut kept = BTreeSet::new();
+            let signed = self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut kept);
             let recorded = self.record_events(progress);
             let mut unsent = BTreeSet::new();
             // A replica that has never had a lease may be an auditor's, and the member should not wait for its reports.
@@ -470,11 +469,11 @@ impl Node {
             // After a failure to count, it is unknown which leases a stop needs.
             let is_unfinished = signed?;
             if recorded.is_err() {
-                // The queued events must be durable before their leases are removed.
-                CONFIRMING.store(self.dir(), progress)?;
+                // The events that this round has queued are not durable yet, so their leases stay until the next.
+                kept.extend(queued);
             }
             leases.extend(past);
-            let pruned = self.prune(&authorizer, &leases, &counted, &unsent, progress);
+            let pruned = self.prune(&authorizer, &leases, &kept, &unsent, progress);
 
             let is_forwarding = forwarded?;
             recorded.and(pruned)?;
@@ -695,7 +694,9 @@ fn count_replicas(
     }
 }
 
-fn queue_events(leases: &[Stored], progress: &mut ConfirmationProgress) {
+/// Queues the starts and ends that are new, and returns the ids of their leases.
+fn queue_events(leases: &[Stored], progress: &mut ConfirmationProgress) -> Vec<Uuid> {
+    let mut queued = Vec::new();
     for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
         let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
         if had_ended.is_none() {
@@ -703,6 +704,8 @@ fn queue_events(leases: &[Stored], progress: &mut ConfirmationProgress) {
         }
         if had_ended != Some(true) {
             progress.unrecorded.extend(lease.stop_event());
+            queued.push(lease.id);
         }
     }
+    queued
 }

@@ -17,12 +17,12 @@ const RETENTION: u64 = 120;
 
 impl Node {
     /// Removes the leases that ended well before the ledger was last known to be complete, except those that say what
-    /// has run here recently, or what is down. A stop counts those in `counted`, and a server lacks those in `unsent`.
+    /// has run here recently, or what is down. Those in `kept` stay as they are, and a server lacks those in `unsent`.
     pub(super) fn prune(
         &self,
         authorizer: &Authorizer,
         leases: &[Stored],
-        counted: &BTreeSet<Uuid>,
+        kept: &BTreeSet<Uuid>,
         unsent: &BTreeSet<Uuid>,
         progress: &mut ConfirmationProgress,
     ) -> Result<(), NodeError> {
@@ -42,10 +42,10 @@ impl Node {
         let mut waiting_for_host = Vec::new();
         let mut waiting_for_server = Vec::new();
         for Stored { lease, notes, .. } in leases {
-            let is_counted = counted.contains(&lease.id);
+            let is_kept = kept.contains(&lease.id);
             let is_unsent = unsent.contains(&lease.id);
             let is_past =
-                has_ended_for(lease, lag.saturating_add(RETENTION)) && !is_counted && !is_unsent;
+                has_ended_for(lease, lag.saturating_add(RETENTION)) && !is_kept && !is_unsent;
             match evidence.get(&lease.id) {
                 Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
                 Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
@@ -53,7 +53,7 @@ impl Node {
                 }
                 Some(_) => {}
                 None if is_past => removed.push(lease),
-                None if is_counted || notes.is_past || !has_ended_for(lease, RETENTION) => {}
+                None if is_kept || notes.is_past || !has_ended_for(lease, RETENTION) => {}
                 None if !is_unsent => waiting_for_host.push(lease),
                 None if progress.may_withhold(lease) => waiting_for_server.push(lease),
                 None => {}
