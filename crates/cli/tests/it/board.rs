@@ -828,7 +828,7 @@ fn the_command_line_tells_what_stops_and_what_reject_does() {
         .ok(&format!("vote {upgrade} reject --dry-run --as bea"))
         .stdout;
     assert!(
-        shown.says("files one \"Test\" ends at the decision"),
+        shown.says("\"Test\" (files one) ends at the decision"),
         "{shown}"
     );
     for text in [shown, ballot] {

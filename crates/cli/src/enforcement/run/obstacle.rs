@@ -52,7 +52,8 @@ impl Obstacle {
         let digests = (files.denied, files.approved);
         let files = match &files.mismatch {
             // These very files were approved, so none of them has changed.
-            _ if decision.ended_grant.is_some() => None,
+            _ if decision.ended_grant.is_some() => (files.approved)
+                .map(|other| format!("another version is approved: files {}", other.short())),
             Some(Mismatch::Differs(found)) => Some(escaped(&changed_files(found))),
             _ => files.hint.clone(),
         };

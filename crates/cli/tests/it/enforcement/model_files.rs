@@ -126,8 +126,7 @@ fn a_resuming_wrapper_logs_each_start_stop_and_new_reason_to_wait() {
     assert!(next_event().ends_with("was revoked. Waiting."));
     write_folder(&group.0, "next", &[MODEL[0], MODEL[1], ("weights", "2")]);
     group.decide("authorize-model triage --artifact next");
-    assert!(next_event().contains("needs files"));
-    assert_eq!(next_event(), r#"waiting for triage: changed: "weights""#);
+    assert!(next_event().starts_with("waiting for triage: another version is approved: files "));
 }
 
 #[test]

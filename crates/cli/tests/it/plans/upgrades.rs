@@ -167,7 +167,10 @@ fn a_plan_warns_of_ending_the_latest_files() {
             "propose authorize-model triage --artifact v2 {option} --title T --dry-run --as ada"
         );
         let plan = place.ok(&line).stdout;
-        assert_eq!(plan.says("triage stops at the deciding vote"), warns);
+        assert_eq!(
+            plan.says("stops at the deciding vote, wherever it runs"),
+            warns
+        );
     }
 }
 
@@ -181,7 +184,10 @@ fn a_plan_recalls_a_revoked_version_whatever_its_own_files_are() {
             "propose authorize-model triage --artifact {files} --title T --dry-run --as ada"
         );
         let plan = place.ok(&line).stdout;
-        assert!(plan.says("the group revoked triage with files"), "{plan}");
+        assert!(
+            plan.says("the group revoked triage \"Test\" (files"),
+            "{plan}"
+        );
         assert_eq!(plan.says("these same model files"), !are_other, "{plan}");
     }
 }
