@@ -3,7 +3,8 @@
     ALTHING=target/debug/althing python3 tests/manual/examples.py [--update] [PAGE...]
 
 Without pages it runs all but those marked `<!-- run by SUITE -->`, which need more than the program. `--update`
-rewrites output that no longer matches.
+rewrites output that no longer matches. If it changes a page, it also refreshes all of that page's times, so that the
+page reads as one run.
 
 Each page gets one shell in an empty directory, with its own home directory and free ports.
 
@@ -92,6 +93,8 @@ class Reader:
         self.ports = {}
         # What stands in for the machines that a page names. Output gets the page's names back.
         self.stand_ins = {}
+        # Whether an update had to change more than the times of the page that is being followed.
+        self.is_outdated = False
         for name in "bin", "home", "work":
             (directory / name).mkdir()
         (directory / "bin/althing").symlink_to(program)
@@ -173,6 +176,7 @@ class Reader:
 
         if self.match(shown, printed) is None and update:
             shown = output.updated(shown, printed, self.ids, self.wildcards)
+            self.is_outdated = True
         ids = self.match(shown, printed)
         if ids is None:
             printed = self.ids.for_page(printed)
@@ -180,7 +184,7 @@ class Reader:
         if status != 0 and not shown.replace("…", "").strip():
             raise Mismatch(f"$ {command}\nexited with {status}, which the page hides:\n{printed}")
         self.ids = ids
-        return status, shown
+        return status, output.with_printed_times(shown, printed, self.wildcards)
 
     def console(self, block, update):
         text = ""
@@ -274,7 +278,7 @@ def main():
         with tempfile.TemporaryDirectory() as directory, kind(Path(directory), program()) as reader:
             try:
                 text = reader.follow(page, arguments.update)
-                if arguments.update:
+                if arguments.update and (reader.is_outdated or output.mixes_runs(page.read_text())):
                     page.write_text(text)
                 print(f"ok      {os.path.relpath(page)}", flush=True)
             except AssertionError as mismatch:

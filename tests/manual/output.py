@@ -58,21 +58,49 @@ def _parts(shown: str, wildcards: Wildcards) -> list[str]:
     return re.split("(" + "|".join([*wildcards, ID]) + ")", shown, flags=re.M)
 
 
-def _printed_ids(shown: str, printed: str, wildcards: Wildcards) -> list[tuple[str, str]] | None:
-    """Each id in `shown` with the one printed in its place, or None if the two differ in anything else."""
+def _printed_parts(shown: str, printed: str, wildcards: Wildcards) -> list[tuple[str, str]] | None:
+    """Each part of `shown` with what was printed in its place, or None if the two don't match."""
+    parts = _parts(shown, wildcards)
     pattern = ""
-    ids = []
-    for part in _parts(shown, wildcards):
+    for part in parts:
         stands_for = [output for wildcard, output in wildcards.items() if re.fullmatch(wildcard, part)]
         if stands_for:
-            pattern += stands_for[0]
+            pattern += f"({stands_for[0]})"
         elif re.fullmatch(ID, part):
-            ids.append(part)
             pattern += f"([0-9a-f-]{{{len(part)}}})"
         else:
-            pattern += re.escape(part)
+            pattern += f"({re.escape(part)})"
     found = re.fullmatch(pattern, printed)
-    return list(zip(ids, found.groups(), strict=True)) if found else None
+    return list(zip(parts, found.groups(), strict=True)) if found else None
+
+
+def _printed_ids(shown: str, printed: str, wildcards: Wildcards) -> list[tuple[str, str]] | None:
+    """Each id in `shown` with the one printed in its place, or None if the two differ in anything else."""
+    parts = _printed_parts(shown, printed, wildcards)
+    if parts is None:
+        return None
+    return [(part, actual) for part, actual in parts if re.fullmatch(ID, part)]
+
+
+def with_printed_times(shown: str, printed: str, wildcards: Wildcards) -> str:
+    """Gives matching output the times of this run, and keeps its ids and whatever it leaves out."""
+    parts = _printed_parts(shown, printed, wildcards)
+    if parts is None:
+        return shown
+    return "".join(actual if re.fullmatch("|".join(TIMES), part) else part for part, actual in parts)
+
+
+def mixes_runs(page: str) -> bool:
+    """Whether a page's output comes from several runs, so that one grant or freeze may seem to have two ends.
+
+    A run takes minutes and terms are whole days, so the times of day of one run lie within half an hour.
+    """
+    transcripts = "".join(re.findall(r"```console.*?```", page, re.S))
+    times = re.findall(r"\d{4}-\d\d-\d\d (\d\d):(\d\d)(?::\d\d)? UTC", transcripts)
+    # Midnight is what a date without a time stands for.
+    minutes = [60 * int(hour) + int(minute) for hour, minute in times if (hour, minute) != ("00", "00")]
+    day = 24 * 60
+    return any(30 < (minute - minutes[0]) % day < day - 30 for minute in minutes)
 
 
 def match(shown: str, printed: str, known: Ids, wildcards: Wildcards) -> Ids | None:

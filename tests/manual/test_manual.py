@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 import lists
+import output
 from error_codes import PAGE, ROOT, generate
 
 MANUAL = sorted(ROOT.glob("docs/**/*.md"))
@@ -43,6 +44,10 @@ class Manual(unittest.TestCase):
     def test_every_page_is_in_the_table_of_contents(self):
         contents = ROOT / "docs/SUMMARY.md"
         self.assertEqual(set(MANUAL) - {contents} - {target for target, _ in links(contents)}, set())
+
+    def test_the_output_on_each_page_comes_from_one_run(self):
+        mixed = [page.name for page in MANUAL if output.mixes_runs(page.read_text())]
+        self.assertEqual(mixed, [], "run python3 tests/manual/examples.py --update PAGE")
 
     def test_the_front_pages_show_the_first_program_as_it_is(self):
         _, program = (ROOT / "examples/governance.rs").read_text().split("\n\n", 1)

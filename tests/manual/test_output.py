@@ -2,7 +2,7 @@
 
 import unittest
 
-from output import IN_GUIDES, IN_STORIES, Ids, match, updated
+from output import IN_GUIDES, IN_STORIES, Ids, match, mixes_runs, updated, with_printed_times
 
 GRANTS = Ids([("aaaaaaaa", "11111111"), ("bbbbbbbb", "22222222")])
 
@@ -35,3 +35,20 @@ class Output(unittest.TestCase):
     def test_an_update_of_the_wording_keeps_the_ids_that_later_commands_use(self):
         shown = updated("Vote cccccccc is open.\n", "Vote 33333333 on 11111111 waits.\n", GRANTS, IN_STORIES)
         self.assertEqual(shown, "Vote cccccccc on aaaaaaaa waits.\n")
+
+    def test_a_refresh_takes_the_times_of_the_run_and_keeps_the_rest(self):
+        shown = "…\ngrant aaaaaaaa until 2026-03-02 09:00 UTC, …\n"
+        printed = "since 2027-01-04\ngrant 11111111 until 2027-01-07 14:30 UTC, by ada\n"
+        expected = "…\ngrant aaaaaaaa until 2027-01-07 14:30 UTC, …\n"
+        self.assertEqual(with_printed_times(shown, printed, IN_GUIDES), expected)
+
+    def test_times_of_day_that_lie_far_apart_come_from_several_runs(self):
+        for first, second, expected in [
+            ("09:00", "09:02", False),
+            ("23:59", "00:01", False),
+            ("09:00", "00:00", False),
+            ("09:00", "14:30", True),
+        ]:
+            with self.subTest(first=first, second=second):
+                page = f"```console\n2026-03-02 {first} UTC\n2026-03-05 {second} UTC\n```\n"
+                self.assertEqual(mixes_runs(page), expected)
