@@ -1,8 +1,9 @@
 """An mdBook preprocessor for the links that leave docs/.
 
 The pages link to each other and to source files by their paths in the repository, so that they work as plain Markdown.
-mdBook knows only docs/. This moves chapters from elsewhere, such as the changelog, into the book, and points all other
-such links at the checkout, in which the book is built as book/.
+mdBook knows only the chapters and images in docs/. This moves chapters from elsewhere, such as the Python package's
+README, into the book. It points links to all other files, such as the changelog or a page that is not a chapter, at the
+checkout, in which the book is built as book/.
 """
 
 import json
@@ -31,7 +32,11 @@ def relink(chapter, sources):
 
     def moved(link):
         target = posixpath.relpath(posixpath.join("/docs", posixpath.dirname(source), link[0]), "/docs")
-        target = sources.get(target, target)
+        if target in sources:
+            target = sources[target]
+        elif target.endswith(".md"):
+            # mdBook would turn a plain ".md" into ".html".
+            target = posixpath.relpath(f"/docs/{target}", "/book").removesuffix(".md") + "%2Emd"
         return posixpath.relpath(f"/book/{target}", posixpath.dirname(f"/book/{chapter['path']}"))
 
     chapter["content"] = LINK.sub(moved, chapter["content"])

@@ -20,7 +20,8 @@ def broken_links(page):
     for link in re.findall(r'<(?:a|img) [^>]*?(?:href|src)="(?!\w+:)([^"]*)"', content[0] if content else ""):
         path, _, anchor = urllib.parse.unquote(html.unescape(link)).partition("#")
         target = (page.parent / path).resolve() if path else page
-        if not target.exists() or (anchor and anchor not in anchors(target)):
+        # test_manual.py checks the anchors of Markdown files.
+        if not target.exists() or (anchor and target.suffix == ".html" and anchor not in anchors(target)):
             yield f"{page.relative_to(BOOK)}: {link}"
 
 

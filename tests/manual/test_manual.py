@@ -41,9 +41,11 @@ class Manual(unittest.TestCase):
         ]
         self.assertEqual(broken, [])
 
-    def test_every_page_is_in_the_table_of_contents(self):
+    def test_every_page_is_in_the_table_of_contents_or_listed_as_outside_the_book(self):
         contents = ROOT / "docs/SUMMARY.md"
-        self.assertEqual(set(MANUAL) - {contents} - {target for target, _ in links(contents)}, set())
+        unlisted = set(MANUAL) - {contents} - {target for target, _ in links(contents)}
+        _, outside = (ROOT / "docs/README.md").read_text().split("## Outside the book")
+        self.assertEqual([page for page in unlisted if f"({page.relative_to(ROOT / 'docs')})" not in outside], [])
 
     def test_the_output_on_each_page_comes_from_one_run(self):
         mixed = [page.name for page in MANUAL if output.mixes_runs(page.read_text())]
