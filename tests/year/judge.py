@@ -230,4 +230,4 @@ def _names_day(text: str, moment: float) -> bool:
 
 
 def _says_down(text: str, subject: str) -> bool:
-    return bool(re.search(rf"\b{subject}\b\s*(\([^)]*\))?\s+(is|has\s+been)\s+down", text))
+    return bool(re.search(rf"\b{subject}\b(\s*\"[^\"]*\"[^(]*)?\s*(\([^)]*\))?\s+(is|has\s+been)\s+down", text))

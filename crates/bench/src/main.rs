@@ -1,4 +1,4 @@
-//! Compares Althing with programs that do part of its work. `docs/internals/performance.md` explains the method.
+//! Compares Althing with programs that do part of its work. `crates/bench/README.md` explains the method.
 //!
 //! The programs run in alternating rounds, and each is compared with its peers in the same round. The results are
 //! therefore ratios, not absolute times.

@@ -102,6 +102,7 @@ pub struct SimulationGuide;
 /// Runs the examples of the guides for Rust developers as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/guides/rust.md")]
+#[doc = include_str!("../../../docs/guides/rust-predictions.md")]
 pub struct RustGuides;
 
 /// Runs the examples on the front page of `althing` as doctests.

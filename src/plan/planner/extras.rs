@@ -8,7 +8,7 @@ use crate::plan::dormant::{is_dormant, is_lost, is_moot_stop};
 use crate::plan::offers::{SHORTEST_FREEZE, could_freeze, is_worth_approving};
 use crate::plan::reversal::{contemporaries, undoes};
 use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown, wider_votes};
-use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
 use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{ProposalId, Subject};
@@ -202,12 +202,24 @@ impl Planner<'_> {
             .filter(|stop| !revokes_replaced_grant(&self.signed, &stop.content.action))
             .filter(|stop| match &stop.content.action {
                 Action::EmergencyFreeze { target, .. } => target.covers(&terms.subject),
-                other => other
-                    .revokes()
-                    .is_some_and(|(_, revoked)| revoked.subject == terms.subject),
+                other => other.revokes().is_some_and(|(_, revoked)| {
+                    revoked.subject == terms.subject && !self.is_of_other_version(revoked, terms)
+                }),
             });
         plan.cautions
             .extend(stops.map(|stop| Caution::OpenStop(stop.id)));
+    }
+
+    /// Whether a revocation ends only a grant for other files, which `terms` don't replace.
+    fn is_of_other_version(&self, revoked: &RevocationTerms, terms: &GrantTerms) -> bool {
+        let Some(id) = revoked.grant_id.filter(|id| !terms.replaces.contains(id)) else {
+            return false;
+        };
+        let new = terms.scope.artifact_digests();
+        self.signed.grants.get(id).is_some_and(|grant| {
+            let old = grant.terms.scope.artifact_digests();
+            !old.is_empty() && !new.is_empty() && old.is_disjoint(&new)
+        })
     }
 
     /// Someone who supports a grant should know that another vote would allow more.

@@ -87,7 +87,7 @@ impl Interruption {
 
     pub(super) fn with_lease(mut self, work: &Work) -> Self {
         let lease = &work.lease;
-        self.is_running = lease.end.is_none() && !work.needs_operator;
+        self.is_running = work.is_running();
         self.leases.push(lease.id);
         // A gate's lease names a client instead.
         if lease.point != Point::Gate {
@@ -170,7 +170,7 @@ impl Interruption {
 
     pub(super) fn ending_subject(&self, names: &Names<'_>) -> Headline {
         let news = match self.cause {
-            _ if self.has_successor => "loses its approval".to_owned(),
+            Cause::Grant(_) if self.has_successor => format!("expires on {}", words::day(self.at)),
             Cause::Vote(_) => "may stop by a vote".to_owned(),
             _ => format!("stops on {}", words::day(self.at)),
         };

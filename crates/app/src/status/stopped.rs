@@ -40,11 +40,6 @@ impl Stopped {
     }
 }
 
-/// A lease that has gone silent for good is open, but nobody knows that it runs.
-const fn is_running(work: &Work) -> bool {
-    work.lease.end.is_none() && !work.needs_operator
-}
-
 impl Situation<'_> {
     /// The work here that would be denied if an open vote passed, including that of delegates.
     pub fn stopped_by(&self, vote: &ProposalState, access: Access) -> Stopped {
@@ -103,7 +98,7 @@ impl Situation<'_> {
             if evidence.usage == Usage::InUse {
                 stopped.add(LostGrant {
                     id,
-                    is_running: work.is_some_and(is_running),
+                    is_running: work.is_some_and(Work::is_running),
                     last_seen: evidence.sighting.until,
                 });
             }
@@ -131,7 +126,7 @@ impl Situation<'_> {
         let revoked = Sighting::new(&self.state, id, self.state.at, Seen::Running)?;
 
         let mut miss = None;
-        for work in self.work().leases.iter().filter(|work| is_running(work)) {
+        for work in self.work().leases.iter().filter(|work| work.is_running()) {
             let sighting = work.sighting.as_ref();
             if !sighting.is_some_and(|run| revoked.has_limits_of(run)) {
                 continue;

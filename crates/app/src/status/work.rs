@@ -154,10 +154,10 @@ impl LocalWork {
 
     /// Whether work has ended beside a process with the same limits, as after a release without downtime.
     fn has_successor(&self, sighting: &Sighting, work: Option<&Work>) -> bool {
-        if work.is_none_or(|work| work.lease.end.is_none()) {
+        if work.is_none_or(Work::is_running) {
             return false;
         }
-        let open = self.leases.iter().filter(|it| it.lease.end.is_none());
+        let open = self.leases.iter().filter(|it| it.is_running());
         let mut runs = open.filter_map(|it| it.sighting.as_ref());
         runs.any(|run| run.grant != sighting.grant && sighting.has_limits_of(run))
     }

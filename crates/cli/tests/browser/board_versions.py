@@ -179,7 +179,7 @@ def rollback(board: Board) -> None:
     wrapper = board.deploy(2)
     board.propose(4, 90)
     board.await_row(2, "Running")
-    says(page, "the version that is in use here stops on")
+    says(page, "Sepsis Warning stops on", ".interruption")
     expect(board.row(4)).to_contain_text("Open vote")
     board.show("system")
     board.show("today-ending", "/")
@@ -210,7 +210,7 @@ def outage(board: Board) -> None:
     board.site.attempt("run", *board.question(2), "--", "true")
     board.go_to_day(22)
     page = board.page
-    wait_until(lambda: "Sepsis Warning is down" in board.mail_to("nursing"), "a member is mailed about the outage")
+    wait_until(lambda: ") is down" in board.mail_to("nursing"), "a member is mailed about the outage")
     mail = board.mail_to("nursing")
     check("althing " not in mail and f" {socket.gethostname()} " not in mail, "members get no commands or machines")
 

@@ -1,6 +1,6 @@
 //! Measures a node's start, beside a full replay of the same verified files by `althing`.
 //!
-//! Give it programs that were built with the same profile. `docs/internals/performance.md` explains the figures. It
+//! Give it programs that were built with the same profile. `crates/bench/README.md` explains the figures. It
 //! reads CPU times from `/proc`, so it needs Linux.
 
 #![allow(

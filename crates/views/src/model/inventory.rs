@@ -41,6 +41,9 @@ pub(crate) const MAY_BE_RUNNING: &str = "may still be running";
 /// The flag of a use that has stopped although nobody meant it to.
 pub(crate) const DOWN: &str = "down";
 
+/// The flag of a use whose last approval within some limits has recently expired, while others go on.
+pub(crate) const PARTLY_EXPIRED: &str = "partly expired";
+
 /// A model or an agent, or one of its uses.
 #[derive(Debug, Clone)]
 pub struct System<'a> {
@@ -66,6 +69,7 @@ pub struct System<'a> {
     pub review_problem: Option<ReviewProblem>,
     /// Whether it is stopped, but nobody is known to have switched it off.
     pub may_be_running: bool,
+    pub is_partly_expired: bool,
     /// Whether this installation has an outage of it.
     pub is_down: bool,
     /// When its work at this installation has stopped or is about to, and the grant that it loses.
@@ -87,6 +91,7 @@ impl<'a> System<'a> {
             is_one_of_several: false,
             review_problem: None,
             may_be_running: false,
+            is_partly_expired: false,
             is_down: false,
             ends_here: None,
         }
@@ -192,6 +197,7 @@ impl<'a> System<'a> {
         running
             .into_iter()
             .chain(self.is_down.then_some(DOWN))
+            .chain((self.is_partly_expired && !self.is_down).then_some(PARTLY_EXPIRED))
             .chain(self.review_problem.map(ReviewProblem::name))
     }
 
@@ -288,6 +294,13 @@ pub fn by_use<'a>(
 
     let failed = failed_reviews(state, index, &rows, at);
     for row in &mut rows {
+        let live = Vec::from_iter(row.live(state));
+        let expired = row
+            .ended
+            .iter()
+            .filter(|(_, id)| state.grants.revoked_by(*id).is_none());
+        row.is_partly_expired = !lost_limits(state, &live, expired.copied(), at).is_empty();
+
         if row.grants.last().is_some_and(|(id, _)| failed.contains(id)) {
             row.review_problem = Some(ReviewProblem::Failed);
         } else if row.is_overdue(at) {

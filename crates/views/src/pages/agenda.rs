@@ -242,7 +242,7 @@ impl Today<'_> {
                         @if is_over { "Expired " (when) ", and may not run until it is renewed." }
                         @else {
                             "Expires " (when) ", on " (parts::day(notice.at)) "."
-                            @if !notice.is_spare { " " (escaped(&notice.detail)) }
+                            @if notice.section(self.reader) != Section::OtherVersions { " " (escaped(&notice.detail)) }
                         }
                     }
                 }

@@ -12,7 +12,7 @@ use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
 use crate::model::notices::Notice;
 use crate::model::outcome::Outcome;
-use crate::model::standing::{Status, charted, live_grants, stood};
+use crate::model::standing::{KINDS, charted, live_grants, stood};
 use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::model::versions::{Version, Versions};
@@ -258,18 +258,27 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// When it starts or stops wherever it runs. With several approvals that depends on what runs, so only the end of a
-    /// freeze holds for all.
+    /// When it starts or stops wherever it runs. With several approvals, the time of a stop depends on what runs.
     fn next_for_all(&self, versions: &Versions<'_>) -> Option<(Timestamp, bool)> {
-        let live = Vec::from_iter(versions.live());
-        if live.len() > 1 && live.iter().any(|row| row.status() != Status::Frozen) {
-            return None;
-        }
-        let grants = Vec::from_iter(live.iter().map(|row| row.id));
+        // These include the grants of the votes that are going to pass.
+        let mut grants = KINDS
+            .map(|kind| self.here.grant_ids(kind, self.subject))
+            .concat();
+        grants.retain(|id| self.is_own(*id));
         let change = self
             .here
             .next_change(&grants, self.state.at.max(self.state.now))?;
-        Some((change.at, change.allows))
+        if change.allows {
+            return Some((change.at, true));
+        }
+
+        let [only] = Vec::from_iter(versions.live())[..] else {
+            return None;
+        };
+        grants.retain(|id| self.state.grants.get(*id).is_none());
+        let mut future = grants.iter().filter_map(|id| self.timeline.grant(*id));
+        let are_renewals = future.all(|grant| grant.terms.scope == only.grant.terms.scope);
+        are_renewals.then_some((change.at, false))
     }
 
     /// The label for an event that changes the system's standing, such as "Frozen" or "Expired".

@@ -99,6 +99,7 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
     let (tone, icon) = match system.review_problem {
         _ if system.may_be_running || system.is_down => ("bad", Icon::Warning),
         Some(ReviewProblem::Failed) => ("bad", Icon::Warning),
+        _ if system.is_partly_expired => ("open", Icon::Clock),
         Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
         _ => look(system.status),
     };

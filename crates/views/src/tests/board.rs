@@ -220,6 +220,7 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
         may_be_running: false,
         is_down: false,
         ends_here: None,
+        is_partly_expired: false,
         ended: Vec::new(),
     };
     let (group, systems) = (TestGroup::default(), [system]);

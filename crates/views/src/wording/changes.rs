@@ -366,15 +366,21 @@ pub(super) fn add_revoked_version(
                 .iter()
                 .any(|other| takes_over(other, old, at))
     });
-    if stops && has_replicas(state) {
-        let version = names
-            .label(&grant.terms)
-            .after(&names.system(grant.terms.subject.as_str()));
-        let text = format!(
-            "{version} stops at the deciding vote, wherever it runs. Each member sees only what it runs itself."
-        );
-        list.add_outage(id, text);
+    if !stops || !has_replicas(state) {
+        return;
     }
+
+    let limits = grant.terms.scope.without_version();
+    let has_alternative = found
+        .unchanged
+        .iter()
+        .any(|other| other.terms.scope.without_version().overlaps(&limits));
+    if !has_alternative && !found.unchanged.is_empty() {
+        let text = format!("No version stays approved {}.", words::limits(&limits));
+        list.add(Concern::Outage, [text]);
+    }
+    let text = "This version stops at the deciding vote, wherever it runs. Each member sees only what it runs itself.";
+    list.add_outage(id, text.to_owned());
 }
 
 /// An older version gets this warning too, because somebody may have rolled back to it.
@@ -565,7 +571,6 @@ fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option
     };
     if names.is_for_terminal() || !names.uses(kind, &terms.subject).are_several() {
         let mut others = Vec::from_iter(&found.unchanged);
-        let mut what = system;
         if let Some((_, revoked)) = revoked_grant(names.state(), action) {
             let scope = &revoked.terms.scope;
             let version = Version::of(scope);
@@ -576,12 +581,19 @@ fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option
             if names.is_for_terminal() || (names.is_for_people() && version.is_stated()) {
                 others.retain(|other| is_same(other) || other.terms.scope.overlaps(scope));
                 if others.iter().all(is_same) {
-                    "The same version".clone_into(&mut what);
+                    // The label has been shown, so only the limits are news.
+                    let limits = others
+                        .iter()
+                        .map(|it| words::limits(&it.terms.scope.without_version()));
+                    return Some(format!(
+                        "The same version stays approved {}.",
+                        listed(limits)?
+                    ));
                 }
             }
         }
         let limits = listed(others.into_iter().map(extent))?;
-        return Some(format!("{what} stays approved {limits}."));
+        return Some(format!("{system} stays approved {limits}."));
     }
 
     let others = found.unchanged.iter().map(|grant| {

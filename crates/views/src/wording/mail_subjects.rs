@@ -56,10 +56,10 @@ pub fn of_notice(state: &State, names: &Names<'_>, notice: &Notice) -> Headline 
 
 fn of_expiry(names: &Names<'_>, notice: &Notice) -> Headline {
     let news = match notice.topic {
-        Topic::Expired => "has lost its approval",
-        _ => "loses its approval",
+        Topic::Expired => "has lost its approval".to_owned(),
+        _ => format!("expires on {}", words::day(notice.at)),
     };
-    of_grant(names, notice.proposal_id).ending_with(news)
+    of_grant(names, notice.proposal_id).ending_with(&news)
 }
 
 /// A grant's system and version, to which the news is added.

@@ -44,12 +44,11 @@ fn a_wrapper_that_waits_for_the_approved_files_needs_attention_until_it_starts()
         for line in ["status", "status ranker"] {
             let screen = group.run(line).stdout;
             assert!(
-                screen.says(&format!("ranker (files {old}, introduced"))
-                    && screen.says(") has been down"),
+                screen.says(&format!("(files {old}) has been down")),
                 "{screen}"
             );
             assert!(
-                screen.says(&format!("switch to ranker, files {new}")),
+                screen.says("switch to ranker") && screen.says(&format!("(files {new}).")),
                 "{screen}"
             );
         }

@@ -67,20 +67,13 @@ fn has_for_programs(text: &str, warning: &str) -> bool {
     if let Some((decision, _)) = warning.split_once(", the group revoked") {
         return text.contains(decision.trim_start_matches("On "));
     }
-    // Compare the words around each label, and the limits and digests inside it.
-    let mut parts = Vec::new();
-    for outside_title in warning.split('"').step_by(2) {
-        parts.extend(outside_title.split(['(', ')']).map(str::trim));
-    }
-    parts.iter().all(|part| {
-        let part = part.split(" of 20").next().unwrap();
-        let words = part
-            .split_whitespace()
-            .filter(|word| !["of", "as", "for"].contains(word));
-        words
-            .map(|word| word.trim_matches([',', '.', ':']))
-            .all(|word| text.contains(word))
-    })
+    // A title and its date stand between a quotation mark and the label's bracket.
+    let mut pieces = warning.split(" \"");
+    let start = pieces.next().into_iter();
+    let after_titles = pieces.map(|piece| piece.split_once('(').map_or("", |(_, rest)| rest));
+    let words = start.chain(after_titles).flat_map(str::split_whitespace);
+    let mut words = words.map(|word| word.trim_matches(['(', ')', ',', '.', ':']));
+    words.all(|word| ["of", "as"].contains(&word) || text.contains(word))
 }
 
 /// Compares all channels, and returns the names of the cases that occurred.

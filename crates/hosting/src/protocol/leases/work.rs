@@ -96,6 +96,12 @@ pub struct Work {
 }
 
 impl Work {
+    /// Returns whether its lease is open, and has not gone silent for good.
+    #[must_use]
+    pub const fn is_running(&self) -> bool {
+        self.lease.end.is_none() && !self.needs_operator
+    }
+
     /// Every open lease, and the last ended one for each grant and limits.
     pub(crate) fn among(leases: &[Stored], authorizer: &Authorizer) -> Vec<Self> {
         let mut open = Vec::new();

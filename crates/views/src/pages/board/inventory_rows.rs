@@ -135,6 +135,7 @@ fn end(state: &SettledState<'_>, system: &System<'_>) -> Markup {
         ref several => several.iter().any(|other| other.terms.scope != scope),
     };
     html! {
+        @if at <= state.at && !system.grants.is_empty() { "Ended " }
         (words::day(at))
         @if has_others && !scope.is_unrestricted() {
             " " small { (said(&shortened(&words::limits(&scope), CELL_CHARS))) }

@@ -7,7 +7,7 @@ use super::versions::VersionList;
 use super::{stop, switch_off, system_answer, system_uses};
 use crate::SettledState;
 use crate::forms::ProposalForm;
-use crate::model::inventory::{Status, System, short_name};
+use crate::model::inventory::{PARTLY_EXPIRED, Status, System, short_name};
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::{Event, EventKind, Timeline};
@@ -175,6 +175,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     let badges = html! {
         @if page.versions.rows.iter().any(Row::is_down) { (parts::marked("bad", Icon::Warning, "Down")) }
         @else { (table::status(page.status())) }
+        @if row.is_some_and(|row| row.is_partly_expired) { (parts::badge("open", PARTLY_EXPIRED)) }
         @if let Some(problem) = row.and_then(|row| row.review_problem) { (parts::badge("bad", problem.name())) }
         @if page.status().can_be_stopped() {
             div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else if page.lists_several() { "Stop every version" } @else { "Stop" } } }

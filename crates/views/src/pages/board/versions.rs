@@ -59,7 +59,11 @@ impl<'a> VersionList<'a> {
                 } else {
                     is_running.then_some("allows")
                 };
-                lines.push(self.line(row, tone, &self.approval(row), &self.actions(row, vote)));
+                let approval = html! {
+                    (self.approval(row))
+                    @if row.is_live() && votes.iter().any(|vote| would_end(vote, row)) { small { "An open vote would end it." } }
+                };
+                lines.push(self.line(row, tone, &approval, &self.actions(row, vote)));
             }
         }
         lines.extend(
@@ -330,6 +334,16 @@ fn is_about(vote: &ProposalState, row: &Row<'_>) -> bool {
         None => action
             .revokes()
             .is_some_and(|(_, terms)| terms.grant_id == Some(row.id)),
+    }
+}
+
+/// Whether a vote would revoke a row, or replace it by something else.
+fn would_end(vote: &ProposalState, row: &Row<'_>) -> bool {
+    match vote.content.action.grants() {
+        Some((_, terms)) => {
+            terms.replaces.contains(&row.id) && terms.scope != row.grant.terms.scope
+        }
+        None => is_about(vote, row),
     }
 }
 
