@@ -19,8 +19,12 @@ use althing_hosting::internal::Lease;
 /// The placeholder for an amount that the call leaves to the server. Like any non-number, it exceeds every limit.
 const OMITTED: &str = "(omitted)";
 
-/// The `--map` options: pairs of a context key and a path. Several tools may supply one key at different paths.
-pub struct Mappings(Vec<(String, String)>);
+pub struct Mappings {
+    /// The `--map` options: pairs of a context key and a path. Several tools may supply one key at different paths.
+    paths: Vec<(String, String)>,
+    /// The `--context` options.
+    fixed: Context,
+}
 
 /// The parts of a request that can supply values for a check.
 #[derive(Default)]
@@ -92,15 +96,14 @@ impl Mappings {
                 .map_err(|error| CliError::usage("mcp.map", format!("--map {option}: {error}")))?;
             Ok((key.to_owned(), path.to_owned()))
         };
-        options
-            .iter()
-            .map(parse)
-            .collect::<Result<_, _>>()
-            .map(Self)
+        Ok(Self {
+            paths: options.iter().map(parse).collect::<Result<_, CliError>>()?,
+            fixed: fixed.clone(),
+        })
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.paths.is_empty()
     }
 
     /// Adds a call's values to `base`. Also returns what to add to a denial, if a value is missing or can't be used.
@@ -113,7 +116,12 @@ impl Mappings {
         let mut context = base.clone();
         let mut advice = Advice::default();
 
-        for key in self.0.iter().map(|(key, _)| key).collect::<BTreeSet<_>>() {
+        for key in self
+            .paths
+            .iter()
+            .map(|(key, _)| key)
+            .collect::<BTreeSet<_>>()
+        {
             if limits.iter().any(|limit| is_for(limit, key)) {
                 continue;
             }
@@ -124,18 +132,16 @@ impl Mappings {
             }
         }
 
-        let mut set = |key: &str, value: &str| {
-            let set = context.set(key, value);
-            set.map_err(|error| error.to_string())
-        };
         for limit in limits {
             let name = limited(limit);
             // A limit applies to both `amount` and `max_amount`. If the fixed context has the first, put the call's
             // value under the second, so that both are checked.
-            let is_taken = base.keys().any(|key| key.as_str() == name);
+            let is_taken = self.fixed.keys().any(|key| key.as_str() == name);
             let key = if is_taken { limit } else { name };
             let Reading {
-                values, omitted, ..
+                mut values,
+                omitted,
+                ..
             } = self.read_limited(input, limit)?;
             let is_stated = !values.is_empty() || states(base, limit);
             let unanswered = self.unanswered(input, |key| is_for(limit, key));
@@ -145,11 +151,19 @@ impl Mappings {
                 Some(field) => Some(format!("State {field} in the answer.")),
                 None => omission(input, limit, omitted, is_stated)?,
             };
-            if let Some(omission) = omission {
-                set(key, OMITTED)?;
-                advice.limit = Some(omission);
-            } else if let Some(value) = largest(values) {
-                set(key, &value)?;
+            // The limit also has to hold for the amount of the call that these answers belong to.
+            values.extend(Lease::pairs(base).remove(key));
+            let value = if omission.is_some() {
+                advice.limit = omission;
+                Some(OMITTED.to_owned())
+            } else {
+                largest(values)
+            };
+            if let Some(value) = value {
+                context = without(&context, key);
+                context
+                    .set(key, &value)
+                    .map_err(|error| error.to_string())?;
             }
         }
 
@@ -189,7 +203,7 @@ impl Mappings {
             return Err(format!("state the argument {omitted}"));
         }
         let Some(value) = reading.values.first() else {
-            let mapped = self.0.iter().filter(|(mapped, _)| mapped == key);
+            let mapped = self.paths.iter().filter(|(mapped, _)| mapped == key);
             let paths = Vec::from_iter(mapped.map(|(_, path)| path.as_str()));
             return Err(format!("the call has no argument {}", paths.join(" or ")));
         };
@@ -207,7 +221,7 @@ impl Mappings {
     /// Whether a form's field stands for a wanted key. Forms are flat, so it has the last name of the key's path.
     fn is_form_field(&self, field: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
         let field = folded(field);
-        let mut wanted = self.0.iter().filter(|(key, _)| is_wanted(key));
+        let mut wanted = self.paths.iter().filter(|(key, _)| is_wanted(key));
         wanted.any(|(_, path)| {
             let last = path.rsplit('.').find(|name| *name != ANY_KEY);
             folded(path) == field || last.is_some_and(|name| folded(name) == field)
@@ -266,7 +280,7 @@ impl Mappings {
 
     /// The paths in `--map` that none of these tools declares.
     pub fn undeclared<'a>(&self, tools: impl Iterator<Item = &'a Declared>) -> Vec<&str> {
-        let mut paths: Vec<_> = self.0.iter().map(|(_, path)| path.as_str()).collect();
+        let mut paths: Vec<_> = self.paths.iter().map(|(_, path)| path.as_str()).collect();
         for tool in tools {
             paths.retain(|path| {
                 !tool
@@ -280,7 +294,7 @@ impl Mappings {
 
     /// The places that the wanted keys are mapped to. Without a schema, any place may be read.
     fn places(&self, tool: Option<&Declared>, is_wanted: impl Fn(&str) -> bool) -> Vec<Place> {
-        let wanted = self.0.iter().filter(|(key, _)| is_wanted(key));
+        let wanted = self.paths.iter().filter(|(key, _)| is_wanted(key));
         let places = wanted.flat_map(|(_, path)| match tool {
             Some(tool) => tool.places(path),
             None => Place::default().free_form(path),
@@ -394,7 +408,7 @@ fn omission(
             let arguments = Object::parse(arguments.get())?;
             let names = Vec::from_iter(arguments.fields().map(|(name, _)| name)).join(", ");
             return Ok(Some(format!(
-                "The server lists this tool without arguments, so the limit can't be checked for a call that has some. Leave out {names}."
+                "The server lists this tool without arguments, so the limit can't be checked for a call that has some. Leave out {names}, or ask for a grant of this tool without the limit."
             )));
         }
         let name = limited(limit);

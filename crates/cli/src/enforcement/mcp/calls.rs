@@ -14,6 +14,8 @@ const MAX_REMEMBERED: usize = 10_000;
 pub struct Call {
     pub method: String,
     pub context: Context,
+    /// The context with all that the client has answered since. The server may use all of those answers together.
+    pub with_answers: Context,
     /// A hash of the tool or resource and the arguments, which a retry repeats.
     pub identity: Digest,
     /// Whether the client accepts a tool's result in response.
@@ -80,6 +82,15 @@ impl Calls {
     pub fn in_progress(&self) -> Vec<Call> {
         let pending = self.pending.values();
         pending.flat_map(|pending| pending.calls.clone()).collect()
+    }
+
+    /// Remembers what the client has answered about a call that is in progress or has started a task.
+    pub fn note_answers(&mut self, call: &Call, with_answers: &Context) {
+        let pending = self.pending.values_mut().flat_map(|it| &mut it.calls);
+        let of_tasks = self.tasks.iter_mut().map(|(_, call)| call);
+        for known in pending.chain(of_tasks).filter(|known| *known == call) {
+            known.with_answers = with_answers.clone();
+        }
     }
 
     pub fn add_task(&mut self, task: String, call: Call) {

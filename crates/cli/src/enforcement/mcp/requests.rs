@@ -151,19 +151,24 @@ impl Requests {
             return Ok(());
         }
 
-        let (calls, mut changed) = (lock(&self.guard.calls).in_progress(), None);
+        let calls = lock(&self.guard.calls).in_progress();
+        let mut changed = Vec::new();
         for call in calls {
             let answers = lock(&self.guard.questions).answers_by(id, &result)?;
-            let context = self.judge_answers(&call.context, answers)?;
-            if context != call.context {
-                changed = Some(Call { context, ..call });
+            let context = self.judge_answers(&call.with_answers, answers)?;
+            if context != call.with_answers {
+                changed.push((call, context));
             }
         }
 
-        let answers = result.get("content")?;
-        changed.map_or(Ok(()), |call| {
-            self.record(&call, answers).map_err(Refusal::Denied)
-        })
+        if let Some((call, context)) = changed.last().cloned() {
+            let recorded = self.record(&Call { context, ..call }, result.get("content")?);
+            recorded.map_err(Refusal::Denied)?;
+        }
+        for (call, context) in &changed {
+            lock(&self.guard.calls).note_answers(call, context);
+        }
+        Ok(())
     }
 
     fn call_tool(&mut self, params: &Object<'_>) -> Result<Call, Refusal> {
@@ -223,16 +228,19 @@ impl Requests {
 
         let answers = message.object("params")?.get("inputResponses")?;
         let read = lock(&self.guard.questions).answers_in(origin.identity, answers)?;
+        let context = self.judge_answers(&origin.with_answers, read)?;
         let call = Call {
             method: method.to_owned(),
-            context: self.judge_answers(&origin.context, read)?,
+            with_answers: context.clone(),
+            context,
             identity: origin.identity,
             takes_tool_result: false,
         };
 
         // The answers state a value that the original call's record lacks, so record the call again.
-        if call.context != origin.context {
+        if call.context != origin.with_answers {
             self.record(&call, answers).map_err(Refusal::Denied)?;
+            lock(&self.guard.calls).note_answers(&origin, &call.context);
         }
         Ok(call)
     }
@@ -267,6 +275,7 @@ impl Requests {
     ) -> Result<(Call, bool), String> {
         let call = Call {
             method: method.to_owned(),
+            with_answers: context.clone(),
             context,
             identity: identity(params)?,
             takes_tool_result: takes_tool_result(method, params),

@@ -682,6 +682,42 @@ fn an_answer_is_read_by_the_last_name_of_a_mapped_path() {
 }
 
 #[test]
+fn separate_answers_to_one_call_are_judged_together() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100 --scope env=test");
+    group.decide("authorize-agent booker --scope max_amount=10 --scope env=prod");
+    let tools = json!([{"name": "pay", "inputSchema": {"properties": {"env": {}}}}]);
+    let call = json!({"name": "pay", "arguments": {"env": "test"}});
+    let started = json!({"method": "notifications/progress"});
+    let task = json!({"id": 1, "result": {"task": {"taskId": "t"}}});
+    let done = json!({"id": 2, "result": {}});
+
+    let prod = json!({"env": "prod"});
+    for (answers, is_allowed) in [
+        ([&json!({"total": 90}), &prod], false),
+        ([&prod, &json!({"total": 90})], false),
+        ([&json!({"total": 9}), &prod], true),
+    ] {
+        let maps = "--map amount=total --map env";
+        let mcp = &mut connect_to(&group, maps, &tools);
+        ask(mcp, 1, "tools/call", call.clone(), &[&started]);
+        let by_request = answers.map(|content| {
+            let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
+            mcp.send(&answer.to_string()).json()["params"] == answer
+        });
+        assert_eq!(by_request, [true, is_allowed], "{answers:?}");
+
+        let mcp = &mut connect_to(&group, maps, &tools);
+        ask(mcp, 1, "tools/call", call.clone(), &[&task]);
+        let by_task = answers.map(|content| {
+            let update = json!({"taskId": "t", "inputResponses": {"q": {"content": content}}});
+            ask(mcp, 2, "tasks/update", update, &[&done]) == done
+        });
+        assert_eq!(by_task, [true, is_allowed], "{answers:?}");
+    }
+    assert!(!group.run("records find").stdout.contains("max_amount"));
+}
+
+#[test]
 fn a_denial_names_the_stray_argument_of_a_tool_without_arguments() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let schema = json!({"type": "object", "properties": {}, "additionalProperties": false});

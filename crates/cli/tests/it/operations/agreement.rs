@@ -298,7 +298,7 @@ impl Reader {
             );
 
             let page = self.page(&format!("/authorizations?subject={subject}"));
-            let badge = statuses(&page, "#standing .badge").concat();
+            let badge = statuses(&page, "#standing .badge:first-of-type").concat();
             assert_eq!(badge == "approved", is_allowed, "{model} is {badge}");
             let lead = texts(&page, "#standing").concat();
             let will_start = standing["next_change"]["allows"] == true;
