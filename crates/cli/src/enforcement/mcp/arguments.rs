@@ -31,6 +31,8 @@ pub struct Mappings {
 pub struct Input<'a> {
     pub arguments: Option<&'a RawValue>,
     pub answers: Answers<'a>,
+    /// For answers: the limits for which their call and its earlier answers were read.
+    pub earlier_limits: Option<BTreeSet<String>>,
     /// `None` if the server has not listed the tool.
     pub declared: Option<Declared>,
 }
@@ -65,6 +67,12 @@ impl Input<'_> {
             return Ok(None);
         }
         Ok(self.declared.as_ref())
+    }
+
+    /// Whether the earlier parts of the call may have a value for a limit that nobody has looked for.
+    fn is_unread(&self, limit: &str) -> bool {
+        let earlier = self.earlier_limits.as_ref();
+        earlier.is_some_and(|limits| !limits.contains(limit))
     }
 
     fn has_arguments(&self) -> Result<bool, String> {
@@ -149,6 +157,9 @@ impl Mappings {
                 unanswered.or_else(|| input.answers.omitted.iter().find(|it| is_for(limit, it)));
             let omission = match unanswered {
                 Some(field) => Some(format!("State {field} in the answer.")),
+                None if input.is_unread(limit) && !states(base, limit) => Some(format!(
+                    "The call was not checked for {limit}, so an answer can't move it to that grant. Make a new call."
+                )),
                 None => omission(input, limit, omitted, is_stated)?,
             };
             // The limit also has to hold for the amount of the call that these answers belong to.
@@ -178,24 +189,15 @@ impl Mappings {
         input: &Input<'_>,
         key: &str,
     ) -> Result<(), String> {
-        let is_wanted = |mapped: &str| mapped == key;
-        let unanswered = self.unanswered(input, is_wanted);
-        let answered = self.answered(input, is_wanted);
-        // The key is set already if the answers belong to a call that has been judged.
-        let was_set = context.keys().any(|it| it.as_str() == key);
-        if was_set && unanswered.is_none() && answered.as_ref().is_ok_and(BTreeSet::is_empty) {
-            return Ok(());
-        }
-        if was_set {
-            *context = without(context, key);
-        }
-        if let Some(field) = unanswered {
-            return Err(format!("state {field} in the answer"));
+        if let Some(known) = Lease::pairs(context).get(key) {
+            let kept = self.check_answered(input, key, known);
+            if kept.is_err() {
+                *context = without(context, key);
+            }
+            return kept;
         }
 
-        let mut reading = self.read_mapped(input, input.declared.as_ref(), is_wanted)?;
-        reading.values.extend(answered?);
-        reading.is_used |= was_set;
+        let reading = self.read_mapped(input, input.declared.as_ref(), |mapped| mapped == key)?;
         if reading.values.len() > 1 {
             return Err("the call has several values for it".to_owned());
         }
@@ -216,6 +218,23 @@ impl Mappings {
             return Err("the server has not listed this tool's arguments".to_owned());
         }
         context.set(key, value).map_err(|error| error.to_string())
+    }
+
+    /// Checks that answers leave a key as their call has set it. They can neither set nor change one, because the server
+    /// may use either value, or ignore a field that it did not ask for.
+    fn check_answered(&self, input: &Input<'_>, key: &str, known: &str) -> Result<(), String> {
+        let is_wanted = |mapped: &str| mapped == key;
+        if let Some(field) = self.unanswered(input, is_wanted) {
+            return Err(format!("state {field} in the answer"));
+        }
+        if self
+            .answered(input, is_wanted)?
+            .iter()
+            .any(|value| value != known)
+        {
+            return Err("the answer changes it, so make a new call with that value".to_owned());
+        }
+        Ok(())
     }
 
     /// Whether a form's field stands for a wanted key. Forms are flat, so it has the last name of the key's path.

@@ -44,8 +44,16 @@ impl Pending {
 pub struct Calls {
     pending: BTreeMap<String, Pending>,
     tasks: VecDeque<(String, Call)>,
-    /// The calls for which the server asked for more input, with the `requestState` that it gave.
-    retries: VecDeque<(Option<String>, Call)>,
+    retries: VecDeque<Retry>,
+}
+
+/// A call for which the server has asked for more input.
+struct Retry {
+    /// The `requestState`, in which the server may keep the earlier answers.
+    state: Option<String>,
+    call: Call,
+    /// Each request for input allows only one retry, so a replay is recorded as a new call.
+    was_used: bool,
 }
 
 impl Calls {
@@ -106,15 +114,50 @@ impl Calls {
     }
 
     pub fn expect_retry(&mut self, state: Option<String>, call: Call) {
-        remember(&mut self.retries, (state, call));
+        remember(
+            &mut self.retries,
+            Retry {
+                state,
+                call,
+                was_used: false,
+            },
+        );
     }
 
-    /// Returns whether the call is an expected retry. Each request for input allows only one retry, so a replay is
-    /// recorded as a new call.
-    pub fn take_retry(&mut self, state: Option<&str>, call: &Call) -> bool {
-        let mut retries = self.retries.iter();
-        let found = retries.rposition(|(given, first)| given.as_deref() == state && first == call);
-        found.and_then(|index| self.retries.remove(index)).is_some()
+    /// The call that a retry continues. Fails if the call brings the earlier answers of another one along.
+    pub fn retry_of(&self, state: Option<&str>, identity: Digest) -> Result<Option<Call>, String> {
+        let mut given = self
+            .retries
+            .iter()
+            .rev()
+            .filter(|it| it.state.as_deref() == state);
+        let own = given.clone().find(|it| it.call.identity == identity);
+        if own.is_none()
+            && state.is_some()
+            && given.any(|it| it.call.with_answers != it.call.context)
+        {
+            return Err(
+                "a retry must repeat the arguments of the call that its requestState is for"
+                    .to_owned(),
+            );
+        }
+        Ok(own.map(|retry| retry.call.clone()))
+    }
+
+    /// Returns whether a request for input was still waiting for this retry.
+    pub fn use_retry(&mut self, state: Option<&str>, call: &Call) -> bool {
+        let mut retries = self.retries.iter_mut().rev();
+        let waiting = retries.find(|it| {
+            !it.was_used
+                && it.state.as_deref() == state
+                && it.call.identity == call.identity
+                && it.call.context == call.context
+        });
+        let Some(retry) = waiting else {
+            return false;
+        };
+        retry.was_used = true;
+        true
     }
 }
 

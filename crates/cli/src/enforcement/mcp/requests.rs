@@ -155,7 +155,9 @@ impl Requests {
         let mut changed = Vec::new();
         for call in calls {
             let answers = lock(&self.guard.questions).answers_by(id, &result)?;
-            let context = self.judge_answers(&call.with_answers, answers)?;
+            let context = self
+                .judge_answers(&call.with_answers, answers)
+                .map_err(Refusal::Denied)?;
             if context != call.with_answers {
                 changed.push((call, context));
             }
@@ -176,37 +178,29 @@ impl Requests {
         let tool = tool.ok_or_else(|| "it names no tool".to_owned())?;
         params.object("arguments")?;
         let arguments = params.get("arguments")?;
-        let answers = params.get("inputResponses")?;
         let input = Input {
             arguments,
-            answers: lock(&self.guard.questions).answers_in(identity(params)?, answers)?,
-            declared: None,
+            ..Input::default()
         };
 
         let guard = Arc::clone(&self.guard);
         let deny = |text| Refusal::denied(text, takes_tool_result("tools/call", params));
         let base = guard.context_for(&tool).map_err(deny)?;
         let judged = guard.judge(&base, input, || self.declared(&tool, params));
-
-        let (call, is_retry) = self.identify("tools/call", judged.map_err(deny)?, params)?;
-        if !is_retry {
-            self.record(&call, arguments).map_err(deny)?;
-        }
-        Ok(call)
+        self.accept("tools/call", judged.map_err(deny)?, params, arguments)
     }
 
     fn call_method(&self, method: &str, message: &Object<'_>) -> Result<Call, Refusal> {
         let base = self.guard.context_for(method).map_err(Refusal::Denied)?;
-        let context = self.judge_answers(&base, Answers::default())?;
+        let judged = self.judge_answers(&base, Answers::default());
         // An unknown method may take an array.
         let params = message.object("params").unwrap_or_default();
-        let (call, is_retry) = self.identify(method, context, &params)?;
-        let is_poll = matches!(method, "tasks/get" | "tasks/result");
-        if !is_retry && !is_poll {
-            self.record(&call, message.get("params")?)
-                .map_err(Refusal::Denied)?;
-        }
-        Ok(call)
+        self.accept(
+            method,
+            judged.map_err(Refusal::Denied)?,
+            &params,
+            message.get("params")?,
+        )
     }
 
     /// Judges a request about a task by the call that started it, if that came through this connection.
@@ -228,7 +222,9 @@ impl Requests {
 
         let answers = message.object("params")?.get("inputResponses")?;
         let read = lock(&self.guard.questions).answers_in(origin.identity, answers)?;
-        let context = self.judge_answers(&origin.with_answers, read)?;
+        let context = self
+            .judge_answers(&origin.with_answers, read)
+            .map_err(Refusal::Denied)?;
         let call = Call {
             method: method.to_owned(),
             with_answers: context.clone(),
@@ -257,33 +253,64 @@ impl Requests {
         Ok(())
     }
 
-    fn judge_answers(&self, base: &Context, answers: Answers<'_>) -> Result<Context, Refusal> {
-        let input = Input {
-            answers,
-            ..Input::default()
-        };
-        let judged = self.guard.judge(base, input, || Some(Declared::default()));
-        judged.map_err(Refusal::Denied)
+    /// Judges answers together with `base`, which is the context of their call and its earlier answers.
+    fn judge_answers(&self, base: &Context, answers: Answers<'_>) -> Result<Context, String> {
+        let mut input = Input::default();
+        if answers.whole.is_some() || !answers.omitted.is_empty() {
+            let decision = self
+                .guard
+                .decide(base)
+                .map_err(|error| failed("check", &error.message))?;
+            input.earlier_limits = Some(decision.obligations.into_keys().collect());
+        }
+        input.answers = answers;
+        self.guard.judge(base, input, || Some(Declared::default()))
     }
 
-    /// Builds the `Call` for a request, and returns whether the request is a retry that the server asked for.
-    fn identify(
+    /// Takes a request that is allowed in `context`, judges its answers if it is a retry, and records what is new.
+    fn accept(
         &self,
         method: &str,
         context: Context,
         params: &Object<'_>,
-    ) -> Result<(Call, bool), String> {
-        let call = Call {
+        input: Option<&RawValue>,
+    ) -> Result<Call, Refusal> {
+        let mut call = Call {
             method: method.to_owned(),
             with_answers: context.clone(),
             context,
             identity: identity(params)?,
             takes_tool_result: takes_tool_result(method, params),
         };
+        let deny = |text| Refusal::denied(text, takes_tool_result(method, params));
+        // `follow_task` judges the answers to a task.
+        let is_of_task = method.starts_with("tasks/");
         let state = params.scalar("requestState")?;
-        let is_retry = (state.is_some() || params.get("inputResponses")?.is_some())
-            && lock(&self.guard.calls).take_retry(state.as_deref(), &call);
-        Ok((call, is_retry))
+        let answers = params.get("inputResponses")?;
+
+        let mut is_new = !matches!(method, "tasks/get" | "tasks/result");
+        let mut has_new_answer = false;
+        if !is_of_task && (state.is_some() || answers.is_some()) {
+            let earlier = lock(&self.guard.calls).retry_of(state.as_deref(), call.identity)?;
+            let before = match earlier {
+                Some(earlier) if earlier.with_answers != earlier.context => earlier.with_answers,
+                _ => call.context.clone(),
+            };
+            let read = lock(&self.guard.questions).answers_in(call.identity, answers)?;
+            call.with_answers = self.judge_answers(&before, read).map_err(deny)?;
+            has_new_answer = call.with_answers != before;
+            is_new = !lock(&self.guard.calls).use_retry(state.as_deref(), &call);
+        }
+
+        if is_new || has_new_answer {
+            let answered = Call {
+                context: call.with_answers.clone(),
+                ..call.clone()
+            };
+            let input = if is_new { input } else { answers };
+            self.record(&answered, input).map_err(deny)?;
+        }
+        Ok(call)
     }
 
     /// Records a call. This happens before forwarding, so that a crash can't leave an action without a record.

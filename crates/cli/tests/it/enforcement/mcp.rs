@@ -684,7 +684,7 @@ fn an_answer_is_read_by_the_last_name_of_a_mapped_path() {
 #[test]
 fn separate_answers_to_one_call_are_judged_together() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100 --scope env=test");
-    group.decide("authorize-agent booker --scope max_amount=10 --scope env=prod");
+    group.decide("authorize-agent booker --scope max_amount=10");
     let tools = json!([{"name": "pay", "inputSchema": {"properties": {"env": {}}}}]);
     let call = json!({"name": "pay", "arguments": {"env": "test"}});
     let started = json!({"method": "notifications/progress"});
@@ -713,8 +713,58 @@ fn separate_answers_to_one_call_are_judged_together() {
             ask(mcp, 2, "tasks/update", update, &[&done]) == done
         });
         assert_eq!(by_task, [true, is_allowed], "{answers:?}");
+
+        // Since 2026-07-28, each retry has only the latest answer, and the server keeps the others in its state.
+        let mcp = &mut connect_to(&group, maps, &tools);
+        let question = |state: usize| json!({"id": 1, "result": {"resultType": "input_required", "requestState": state.to_string()}});
+        ask(mcp, 1, "tools/call", call.clone(), &[&question(0)]);
+        let mut is_forwarded = |round: usize, arguments: Value| {
+            let retry = json!({
+                "name": "pay", "arguments": arguments, "requestState": round.to_string(),
+                "inputResponses": {"q": {"content": answers[round]}},
+            });
+            let next = question(round + 1);
+            ask(mcp, 1, "tools/call", retry, &[&next]) == next
+        };
+        let by_retry = [0, 1, 1].map(|round| is_forwarded(round, call["arguments"].clone()));
+        assert_eq!(by_retry, [true, is_allowed, is_allowed], "{answers:?}");
+        assert!(!is_forwarded(
+            1,
+            json!({"env": "test", "note": "another call"})
+        ));
     }
     assert!(!group.run("records find").stdout.contains("max_amount"));
+}
+
+#[test]
+fn an_answer_cannot_choose_a_grant_for_its_call() {
+    let tools = json!([{"name": "pay", "inputSchema": {"properties": {"env": {}, "amount": {}}}}]);
+    let done = json!({"id": 1, "result": {}});
+    for (scopes, arguments, answer) in [
+        // The server may not have asked for `env`, and then ignores it.
+        (
+            [
+                "max_amount=100 --scope env=test",
+                "max_amount=10 --scope env=prod",
+            ],
+            json!({"env": "prod", "amount": 5}),
+            json!({"env": "test", "amount": 90}),
+        ),
+        // No limit applied to the call, so its amount was not read.
+        (
+            ["max_amount=10", "env=test"],
+            json!({"env": "test", "amount": 90}),
+            json!({"env": "prod"}),
+        ),
+    ] {
+        let group = Group::granting(&format!("authorize-agent booker --scope {}", scopes[0]));
+        group.decide(&format!("authorize-agent booker --scope {}", scopes[1]));
+        let mcp = &mut connect_to(&group, "--map env", &tools);
+        let mut call = json!({"name": "pay", "arguments": arguments});
+        assert_eq!(ask(mcp, 1, "tools/call", call.clone(), &[&done]), done);
+        call["inputResponses"] = json!({"q": {"action": "accept", "content": answer}});
+        assert_ne!(ask(mcp, 1, "tools/call", call, &[&done]), done, "{answer}");
+    }
 }
 
 #[test]
