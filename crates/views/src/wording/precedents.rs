@@ -76,19 +76,20 @@ fn has_moved_on(
     parameters: &Map<String, Value>,
     revocation: &ProposalState,
 ) -> bool {
-    let (Some((_, terms)), Some(end)) = (action.grants(), &revocation.ended) else {
+    let Some((_, terms)) = action.grants() else {
         return false;
     };
     let mut revoked = Vec::new();
     let mut later = Vec::new();
     for kind in GrantKind::ALL {
+        // The oldest comes first.
         for id in state.grants.of(*kind, &terms.subject) {
             let Some(grant) = state.grants.get(*id) else {
                 continue;
             };
             match state.grants.revoked_by(*id) {
                 Some(by) if by == revocation.id => revoked.push((*id, grant)),
-                None if grant.granted_at >= end.at => later.push((*id, grant)),
+                None if !revoked.is_empty() => later.push((*id, grant)),
                 _ => {}
             }
         }
@@ -101,7 +102,9 @@ fn has_moved_on(
     revoked.into_iter().all(|(old_id, old)| {
         let limits = old.terms.scope.without_version();
         let successor = later.iter().find(|(_, new)| {
-            new.terms.scope.without_version() == limits && is_other_version(old, &new.terms)
+            new.granted_at >= old.granted_at
+                && new.terms.scope.without_version() == limits
+                && is_other_version(old, &new.terms)
         });
         let Some((new_id, _)) = successor else {
             return false;

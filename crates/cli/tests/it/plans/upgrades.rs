@@ -221,6 +221,18 @@ fn a_revocation_stops_warning_once_a_later_version_has_passed() {
 }
 
 #[test]
+fn revoking_a_version_that_was_superseded_warns_no_later_release() {
+    let place = with_folders();
+    let old = place.pass("authorize-model triage --artifact v1");
+    place.pass("authorize-model triage --artifact v2");
+    place.pass(&format!("revoke-model triage --grant {old}"));
+    place.file("v2/weights.bin", "v3");
+    let plan =
+        place.ok("propose authorize-model triage --artifact v2 --title T --dry-run --as ada");
+    assert!(!plan.stdout.says("the group revoked"), "{plan:?}");
+}
+
+#[test]
 fn a_version_is_revoked_by_the_id_of_its_renewal() {
     let place = with_folders();
     let first = place.pass("authorize-model triage --artifact v1 --duration 30d");

@@ -174,8 +174,10 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
 
     let badges = html! {
         @if page.versions.rows.iter().any(Row::is_down) { (parts::marked("bad", Icon::Warning, "Down")) }
-        @else { (table::status(page.status())) }
-        @if row.is_some_and(|row| row.is_partly_expired) { (parts::badge("open", PARTLY_EXPIRED)) }
+        @else {
+            (table::status(page.status()))
+            @if row.is_some_and(|row| row.is_partly_expired) { (parts::badge("open", PARTLY_EXPIRED)) }
+        }
         @if let Some(problem) = row.and_then(|row| row.review_problem) { (parts::badge("bad", problem.name())) }
         @if page.status().can_be_stopped() {
             div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else if page.lists_several() { "Stop every version" } @else { "Stop" } } }
