@@ -296,7 +296,8 @@ def report_on_the_quarter(board):
         board.site.inspect(board.open("olga", path), "day-90" + path.partition("?")[0].replace("/", "-"))
     sam = board.phones["sam"]
     sam.context.new_cdp_session(sam).send("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Tokyo"})
-    says(board.open("sam"), "UTC")
+    board.open("sam").click("main a[href*='/proposals/'] >> nth=0")
+    says(sam, "UTC")
     check("GMT" not in sam.inner_text("body"), "a page has one time zone")
     board.open("sam", f"/report?since={board.date(0)}")
     says(sam, "1 lapsed", "#summary")
