@@ -15,7 +15,37 @@ use althing::{GrantId, State, Subject, Timestamp};
 /// The part of a use's name that a title has room for.
 const NAME_CHARS: usize = 58;
 
+/// The title that the list of versions suggests.
+pub(crate) const REVOKE_ONE_VERSION: &str = "Revoke one version";
+
+/// Whether a title is one that the board's pages suggest for a use with this name.
+pub(crate) fn is_suggested_for_use(name: &str, title: &str) -> bool {
+    // Revocations that are signed together are numbered: "Revoke Scribe (1 of 2)".
+    let is_number = |text: &str| text.parse::<usize>().is_ok();
+    let unnumbered = title
+        .strip_suffix(')')
+        .and_then(|title| title.rsplit_once(" ("))
+        .filter(|(_, end)| {
+            end.split_once(" of ")
+                .is_some_and(|(number, all)| is_number(number) && is_number(all))
+        });
+    let title = unnumbered.map_or(title, |(start, _)| start);
+
+    title == REVOKE_ONE_VERSION
+        || title == revocation_title(name)
+        || Conclusion::ALL.iter().any(|it| title == it.title(name))
+}
+
+fn revocation_title(name: &str) -> String {
+    format!("Revoke {}", shortened(name, NAME_CHARS))
+}
+
 impl Conclusion {
+    fn title(self, name: &str) -> String {
+        let name = shortened(name, NAME_CHARS);
+        format!("Review of {name}: {}", self.words().1.to_lowercase())
+    }
+
     /// The proposal that concludes the review of a grant in this way; `None` if the grant has ended.
     pub fn form(
         self,
@@ -27,8 +57,7 @@ impl Conclusion {
         state.grants.get(id).filter(|grant| grant.ended.is_none())?;
 
         let reviewed = names.use_of_grant(id)?;
-        let name = shortened(reviewed.name(), NAME_CHARS);
-        let title = format!("Review of {name}: {}", self.words().1.to_lowercase());
+        let title = self.title(reviewed.name());
         let next_review = date(now.saturating_add(INTERVAL));
         let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
 
@@ -85,7 +114,7 @@ pub(crate) fn revocation_of_use(
 
     let grants = revocations.iter().filter_map(|it| it.revokes()?.1.grant_id);
     let grants = Vec::from_iter(grants.map(|id| id.to_string())).join(" ");
-    let title = format!("Revoke {}", shortened(revoked.name(), NAME_CHARS));
+    let title = revocation_title(revoked.name());
     Some(form.and("grant", grants).and("title", title))
 }
 

@@ -189,6 +189,32 @@ fn an_owner_is_told_why_the_use_was_stopped() {
 }
 
 #[test]
+fn a_title_that_the_board_suggested_hides_no_reason_from_the_owner() {
+    for (title, expected) in [
+        ("Revoke Scribe", "It invents doses."),
+        ("Revoke Scribe (1 of 2)", "It invents doses."),
+        ("Revoke one version", "It invents doses."),
+        ("Review of Scribe: revoke", "It invents doses."),
+        ("Revoke Scribe (out of date)", "(out of date)"),
+    ] {
+        let (mut group, [scribe, _]) = two_uses(3);
+        let mut proposal = group.draft(0, actions::revoke("gpt"));
+        proposal.title = title.parse().unwrap();
+        proposal.description = Default::default();
+        let signed = group.signers[0].sign(proposal);
+        group.submit(&althing::Command::Propose(signed)).unwrap();
+        let stop = group.state.proposals.iter().next_back().unwrap().id;
+        vote(&mut group, 0, stop, Decision::Approve, "");
+        vote(&mut group, 1, stop, Decision::Approve, "It invents doses.");
+
+        let (state, names) = (settled(&group), Names::of(&group.state));
+        let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&[]);
+        let text = &news.iter().find(|item| item.is_stop).unwrap().text;
+        assert!(text.contains(expected), "{title}: {text}");
+    }
+}
+
+#[test]
 fn a_card_says_what_it_means_for_the_other_uses() {
     let (mut group, _) = two_uses(3);
     let third = request(&mut group, "Coder", "app=menu", None);

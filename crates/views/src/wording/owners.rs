@@ -495,7 +495,7 @@ impl<'a> Ownership<'a> {
         text += &match prevailing_reason(self.names, &vote) {
             Some(reason) => format!(" The reason given: “{reason}”"),
             None => format!(
-                " The decision is titled “{}”, and gives no other reason.",
+                " The proposal is titled “{}”, and gives no other reason.",
                 vote.title
             ),
         };

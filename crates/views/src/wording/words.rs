@@ -6,6 +6,7 @@ use super::members;
 use super::names::Names;
 use super::version_label::VersionLabel;
 use super::{policy, shared_model};
+use crate::forms::review::is_suggested_for_use;
 use crate::layout::{self, duration};
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::member_name;
@@ -14,6 +15,7 @@ use crate::model::register::{changed_facts, keeps_terms};
 use crate::model::renewal::added_term;
 pub(crate) use crate::model::standing::ARTIFACT;
 use crate::model::standing::{end_of, end_through_parent};
+use crate::model::system_uses::Use;
 use crate::model::versions::Version;
 pub use crate::text::shortened;
 use crate::text::{act, time};
@@ -140,7 +142,18 @@ pub(crate) fn has_suggested_title(names: &Names<'_>, proposal: &Proposal) -> boo
     if proposal.title.as_str() == proposal.action.kind().name() {
         return true;
     }
-    let subject = proposal.action.subject().unwrap_or_default();
+    let action = &proposal.action;
+    let granted = action.grants().map(|(kind, terms)| (kind, &terms.subject));
+    let revoked = action.revokes().map(|(kind, terms)| (kind, &terms.subject));
+    if let Some((kind, subject)) = granted.or(revoked) {
+        let uses = names.uses(kind, subject);
+        let mut known = uses.all().iter().map(Use::name);
+        if known.any(|name| is_suggested_for_use(name, proposal.title.as_str())) {
+            return true;
+        }
+    }
+
+    let subject = action.subject().unwrap_or_default();
     title_of(names, proposal)
         .strip_suffix(&names.system(&subject))
         .is_some_and(|start| suggested_title(&subject, &format!("{start}{subject}")).is_some())

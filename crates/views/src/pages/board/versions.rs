@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use super::running::processes;
 use crate::SettledState;
 use crate::forms::ProposalForm;
+use crate::forms::review::REVOKE_ONE_VERSION;
 use crate::layout;
 use crate::model::standing::{Status, end_of};
 use crate::model::versions::{Row, Version, Versions};
@@ -289,7 +290,7 @@ impl<'a> VersionList<'a> {
         let can_revoke = row.is_live() || (is_expired && row.is_down());
         let revocation = ProposalForm::recall(row.grant.kind, &terms.subject)
             .and("grant", row.id)
-            .and("title", "Revoke one version");
+            .and("title", REVOKE_ONE_VERSION);
 
         html! {
             @if let Some(vote) = vote { (self.link("Go to the vote", &LINKS.proposal(vote.id), terms)) }
