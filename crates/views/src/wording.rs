@@ -37,6 +37,7 @@ pub mod standing;
 pub mod stopped_work;
 pub(crate) mod terms;
 pub mod thresholds;
+pub(crate) mod use_titles;
 pub mod version_label;
 pub mod versions;
 pub mod vocabulary;

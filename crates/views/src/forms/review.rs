@@ -7,45 +7,13 @@ use crate::model::timeline::system_of;
 use crate::text::date;
 use crate::text::shortened;
 use crate::wording::names::Names;
+use crate::wording::use_titles;
 use althing::authorization::Standings;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, State, Subject, Timestamp};
 
-/// The part of a use's name that a title has room for.
-const NAME_CHARS: usize = 58;
-
-/// The title that the list of versions suggests.
-pub(crate) const REVOKE_ONE_VERSION: &str = "Revoke one version";
-
-/// Whether a title is one that the board's pages suggest for a use with this name.
-pub(crate) fn is_suggested_for_use(name: &str, title: &str) -> bool {
-    // Revocations that are signed together are numbered: "Revoke Scribe (1 of 2)".
-    let is_number = |text: &str| text.parse::<usize>().is_ok();
-    let unnumbered = title
-        .strip_suffix(')')
-        .and_then(|title| title.rsplit_once(" ("))
-        .filter(|(_, end)| {
-            end.split_once(" of ")
-                .is_some_and(|(number, all)| is_number(number) && is_number(all))
-        });
-    let title = unnumbered.map_or(title, |(start, _)| start);
-
-    title == REVOKE_ONE_VERSION
-        || title == revocation_title(name)
-        || Conclusion::ALL.iter().any(|it| title == it.title(name))
-}
-
-fn revocation_title(name: &str) -> String {
-    format!("Revoke {}", shortened(name, NAME_CHARS))
-}
-
 impl Conclusion {
-    fn title(self, name: &str) -> String {
-        let name = shortened(name, NAME_CHARS);
-        format!("Review of {name}: {}", self.words().1.to_lowercase())
-    }
-
     /// The proposal that concludes the review of a grant in this way; `None` if the grant has ended.
     pub fn form(
         self,
@@ -57,7 +25,7 @@ impl Conclusion {
         state.grants.get(id).filter(|grant| grant.ended.is_none())?;
 
         let reviewed = names.use_of_grant(id)?;
-        let title = self.title(reviewed.name());
+        let title = use_titles::review(reviewed.name(), self);
         let next_review = date(now.saturating_add(INTERVAL));
         let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
 
@@ -114,7 +82,7 @@ pub(crate) fn revocation_of_use(
 
     let grants = revocations.iter().filter_map(|it| it.revokes()?.1.grant_id);
     let grants = Vec::from_iter(grants.map(|id| id.to_string())).join(" ");
-    let title = revocation_title(revoked.name());
+    let title = use_titles::revocation(revoked.name());
     Some(form.and("grant", grants).and("title", title))
 }
 

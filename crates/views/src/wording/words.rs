@@ -5,8 +5,7 @@ use serde_json::{Map, Value};
 use super::members;
 use super::names::Names;
 use super::version_label::VersionLabel;
-use super::{policy, shared_model};
-use crate::forms::review::is_suggested_for_use;
+use super::{policy, shared_model, use_titles};
 use crate::layout::{self, duration};
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::member_name;
@@ -148,7 +147,7 @@ pub(crate) fn has_suggested_title(names: &Names<'_>, proposal: &Proposal) -> boo
     if let Some((kind, subject)) = granted.or(revoked) {
         let uses = names.uses(kind, subject);
         let mut known = uses.all().iter().map(Use::name);
-        if known.any(|name| is_suggested_for_use(name, proposal.title.as_str())) {
+        if known.any(|name| use_titles::is_suggested(name, proposal.title.as_str())) {
             return true;
         }
     }
