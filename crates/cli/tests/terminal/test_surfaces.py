@@ -89,13 +89,15 @@ class Release(GroupTest):
         surfaces["report"] = visible(self.host.output("report --since 2020-01-01 --out -"))
         surfaces["export"] = visible(self.host.output("export --format html"))
 
+        # A page sets the parts of a label apart by their look, and a sentence by a comma.
+        label = self.limits.replace(",", ",?")
         for name, shown in surfaces.items():
             with self.subTest(name):
                 text = " ".join(shown.split())
-                self.assertIn(self.limits, text)
+                self.assertRegex(text, label)
                 self.assertIn(PROPOSER, text)
                 self.assertNotRegex(text, r"ada( propose|: .?Promote)|roposed by ada(?! \()")
-        self.assertIn(self.limits, self.page("/proposals"))
+        self.assertRegex(self.page("/proposals"), label)
         self.assertIn("ada proposes: The model urn:model:fraud may run", post["data"]["entry"]["sentence"])
 
     def test_a_denial_names_the_grant_of_production_and_the_vote_that_can_pass(self):

@@ -33,7 +33,23 @@ pub(super) fn prose(text: &str, width: usize) -> Vec<String> {
     let options = Options::new(width)
         .break_words(false)
         .word_separator(WordSeparator::Custom(words));
-    wrapped(text, options)
+
+    let mut lines = Vec::new();
+    for line in wrapped(text, options) {
+        if display_width(&line) > width && is_quotation_without_spaces(&line) {
+            lines.extend(free_text(&line, width));
+        } else {
+            lines.push(line);
+        }
+    }
+    lines
+}
+
+/// Whether a word is part of a long quotation in a script such as Japanese, which breaks between any two characters.
+fn is_quotation_without_spaces(word: &str) -> bool {
+    let has_wide_characters = display_width(word) > word.chars().count();
+    let stays_whole = word.contains([' ', '`']) || !whole_quotations(word).is_empty();
+    word.contains('"') && has_wide_characters && !stays_whole
 }
 
 /// Wraps user-written text. Long words are broken, because the terminal would continue an overflow on a line without
