@@ -2,17 +2,21 @@
 
 use std::fs;
 use std::io::Read as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command as Process, Stdio};
 use std::time::Instant;
 
 use althing::Ledger;
 use tempfile::TempDir;
 
-use crate::program::{command, with_build};
+use crate::program::{command, peak_memory, with_build};
 use crate::{OPENSSL, Outcome, Work, compare, filled, openssl, output, timed};
 
 const VOTES: usize = 10_000;
+
+/// What the machine knows of a ledger's signatures, and the directory to delete for a replay with that knowledge.
+const VERIFIED: (&str, &str) = ("checked before", "state/snapshots");
+const UNVERIFIED: (&str, &str) = ("never checked", "state");
 
 /// A ledger whose signatures one build of the program has verified.
 struct Replayed {
@@ -33,13 +37,8 @@ impl Replayed {
         Ok(replayed)
     }
 
-    /// Deletes one of the program's cache directories, and returns a command that therefore has to replay the ledger.
     fn without(&self, cache: &str) -> Outcome<Process> {
-        let cache = self.dir.path().join(cache);
-        if cache.exists() {
-            fs::remove_dir_all(cache)?;
-        }
-        let own = command(self.dir.path(), &self.line)?;
+        let own = command_without(self.dir.path(), cache, &self.line)?;
         Ok(match &self.build {
             Some(build) => with_build(build, &own),
             None => own,
@@ -57,10 +56,7 @@ pub fn measure() -> Outcome {
         None => None,
     };
 
-    for (signatures, cache, limit) in [
-        ("checked before", "state/snapshots", 0.3),
-        ("never checked", "state", 0.6),
-    ] {
+    for ((signatures, cache), limit) in [(VERIFIED, 0.3), (UNVERIFIED, 0.6)] {
         let limit_name = format!("the limit of {limit} s");
         let (mut limit, mut hashing) = (|| Ok(limit), || openssl(ours.dir.path()));
         let mut peers: Vec<Work<'_>> = vec![(&limit_name, &mut limit), (OPENSSL, &mut hashing)];
@@ -82,6 +78,34 @@ pub fn measure() -> Outcome {
         )?;
     }
     Ok(())
+}
+
+/// Measures the time until `line` answers on the long history in `dir`, and its peak memory.
+pub fn of_history(dir: &Path, entries: u64, line: &str) -> Outcome {
+    for (signatures, cache) in [VERIFIED, UNVERIFIED] {
+        let name = format!("a full replay of {entries} entries, signatures {signatures}");
+        let mut answer = || time_to_answer(command_without(dir, cache, line)?);
+        compare(
+            &mut [(&name, &mut answer)],
+            &mut [
+                ("one second", &mut || Ok(1.0)),
+                (OPENSSL, &mut || openssl(dir)),
+            ],
+        )?;
+        if let Some(memory) = peak_memory(dir) {
+            println!("| peak memory of {name} | | {memory} MiB |");
+        }
+    }
+    Ok(())
+}
+
+/// Deletes one of the program's cache directories, and returns a command that therefore has to replay the ledger.
+fn command_without(dir: &Path, cache: &str, line: &str) -> Outcome<Process> {
+    let cache = dir.join(cache);
+    if cache.exists() {
+        fs::remove_dir_all(cache)?;
+    }
+    command(dir, line)
 }
 
 /// The seconds until a command prints something. It then runs to its end.
