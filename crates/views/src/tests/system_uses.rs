@@ -1,5 +1,6 @@
 //! Several uses of one model: what belongs to each, and what a decision about one leaves alone.
 
+use althing::authorization::VoteBrief;
 use althing::records::UseCounts;
 use althing::rules::action::FreezeTarget;
 use althing::testing::{TestGroup, actions};
@@ -17,7 +18,7 @@ use crate::model::timeline::Timeline;
 use crate::uses::date;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
-use crate::wording::progress;
+use crate::wording::{progress, reasons};
 
 const DAY: u64 = 86_400;
 
@@ -189,7 +190,7 @@ fn an_owner_is_told_why_the_use_was_stopped() {
 }
 
 #[test]
-fn a_title_that_the_board_suggested_hides_no_reason_from_the_owner() {
+fn a_title_that_the_board_suggested_hides_no_reason() {
     for (title, expected) in [
         ("Revoke Scribe", "It invents doses."),
         ("Revoke Scribe (1 of 2)", "It invents doses."),
@@ -210,7 +211,11 @@ fn a_title_that_the_board_suggested_hides_no_reason_from_the_owner() {
         let (state, names) = (settled(&group), Names::of(&group.state));
         let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&[]);
         let text = &news.iter().find(|item| item.is_stop).unwrap().text;
-        assert!(text.contains(expected), "{title}: {text}");
+        assert!(text.contains(expected), "to the owner, {title}: {text}");
+
+        let brief = VoteBrief::of(group.proposal(stop));
+        let text = reasons::proposed_by(&names, actions::model("gpt").as_str(), &brief);
+        assert!(text.contains(expected), "to the members, {title}: {text}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Who asked for a vote, and why.
 
 use super::names::Names;
-use super::words::{shortened, suggested_title};
+use super::words::{is_suggested_title, shortened};
 use althing::Decision;
 use althing::authorization::{VoteBrief, VoterComment};
 
@@ -43,7 +43,7 @@ pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String
 
     let mut reasons = vec![vote.description.as_str()];
     reasons.extend(own.map(|comment| comment.reason.as_str()));
-    if suggested_title(subject, vote.title.as_str()).is_none() {
+    if !is_suggested_title(names, subject, vote.title.as_str()) {
         reasons.push(vote.title.as_str());
     }
 

@@ -136,26 +136,30 @@ pub fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
     )
 }
 
-/// Whether a proposal's whole title is one that Althing suggests, and so explains nothing.
+/// Whether a proposal's title [explains nothing](is_suggested_title).
 pub(crate) fn has_suggested_title(names: &Names<'_>, proposal: &Proposal) -> bool {
-    if proposal.title.as_str() == proposal.action.kind().name() {
+    let subject = proposal.action.subject().unwrap_or_default();
+    is_suggested_title(names, &subject, proposal.title.as_str())
+}
+
+/// Whether a whole title is one that Althing or its board suggests for this subject, and so explains nothing.
+pub(super) fn is_suggested_title(names: &Names<'_>, subject: &str, written: &str) -> bool {
+    if ProposalKind::ALL.iter().any(|kind| kind.name() == written) {
         return true;
     }
-    let action = &proposal.action;
-    let granted = action.grants().map(|(kind, terms)| (kind, &terms.subject));
-    let revoked = action.revokes().map(|(kind, terms)| (kind, &terms.subject));
-    if let Some((kind, subject)) = granted.or(revoked) {
-        let uses = names.uses(kind, subject);
-        let mut known = uses.all().iter().map(Use::name);
-        if known.any(|name| use_titles::is_suggested(name, proposal.title.as_str())) {
-            return true;
+    if let Ok(subject) = subject.parse() {
+        for kind in [GrantKind::Model, GrantKind::Agent] {
+            let uses = names.uses(kind, &subject);
+            let mut known = uses.all().iter().map(Use::name);
+            if known.any(|name| use_titles::is_suggested(name, written)) {
+                return true;
+            }
         }
     }
 
-    let subject = action.subject().unwrap_or_default();
-    title_of(names, proposal)
-        .strip_suffix(&names.system(&subject))
-        .is_some_and(|start| suggested_title(&subject, &format!("{start}{subject}")).is_some())
+    title(names, Some(subject), written)
+        .strip_suffix(&names.system(subject))
+        .is_some_and(|start| suggested_title(subject, &format!("{start}{subject}")).is_some())
 }
 
 /// The effect of a proposal if it passes.
