@@ -309,14 +309,16 @@ impl Notifier<'_> {
                 "A vote to replace that {} is open, and has to pass before then.",
                 self.names.grant_noun()
             ),
-            // The hour matters only when time is short.
-            (_, Some(latest)) if self.names.is_for_board() && latest > self.now.saturating_add(LAST_CALL) => {
-                format!("Propose a renewal before {}.", self.names.day(latest))
+            (_, Some(latest)) => {
+                // The hour matters only when time is short.
+                let has_time = latest > self.now.saturating_add(LAST_CALL);
+                let deadline = if self.names.is_for_board() && has_time {
+                    format!("before {}", self.names.day(latest))
+                } else {
+                    format!("by {}", self.names.moment(latest))
+                };
+                format!("To leave time for the vote, propose a renewal {deadline}.")
             }
-            (_, Some(latest)) => format!(
-                "To leave time for the vote, propose a renewal by {}.",
-                self.names.moment(latest)
-            ),
             (_, None) => "A full vote would end too late, so propose a renewal now, and have enough members approve it \
                 early."
                 .to_owned(),
