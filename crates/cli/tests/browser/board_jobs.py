@@ -244,7 +244,8 @@ def decide_on_evidence(site, member):
     member.wait_for_selector("#signing")
     sign(member)
     says(member, "fall-risk", "h2")
-    says(member, "May run for", "#effect")
+    says(member, "environment=prod version=1.2", "#effect")
+    says(member, re.compile(r"For\s*(89|9[0-2]) days from the decision"), "#effect")
     says(member, "0.91", ".prose td:last-child")
     member.click("text=Cited file: model-card.pdf")
     for file, answer in (card, "exactly the cited file"), (site.dir / "evaluation.md", "not the cited file"):
