@@ -270,13 +270,13 @@ fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
 fn an_open_freeze_says_that_it_is_not_in_force() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     group.pass(&[0, 1], actions::authorize("fast"));
-    let freeze = group.propose(0, actions::freeze("fast", 1));
+    let freeze = propose_as(&mut group, actions::freeze("fast", 1), "Wrong doses", "");
     approve(&mut group, &[0], freeze);
     let state = settled(&group);
     let status = StatusView::of(&state, None, None);
     let sections = super::sections(&group, &status);
     let line = "Not frozen yet. Needs one more approval, from member-1 or member-2. \
-        Proposed by member-0: “emergency-freeze”";
+        Proposed by member-0: “Wrong doses”";
     assert_eq!(sections[0].items[0].remark, line);
     let feed = atom(&status, &group.state);
     assert!(feed.contains(line), "{feed}");
