@@ -1,4 +1,4 @@
-"""Writes the fixtures and the surface snapshot of a release, using that release's programs. Never overwrites.
+"""Writes the fixtures of a release and adds to the surface, using that release's programs. Never overwrites.
 
 Archives are kept for good, so name only the parts whose stored form has changed since the previous release.
 """
@@ -11,6 +11,7 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
+import released_surface
 import releases
 import surface
 import test_anchor_files
@@ -134,7 +135,7 @@ def write(path, lines):
 
 
 def files(args, work, out):
-    """Writes what every release has: the installation `host`, the answers about it, and the surface."""
+    """Writes what every release has: the installation `host` and the answers about it. Returns the surface."""
     transcript = tour.run(args.althing, args.source, work)
     # The tour's other machines belong to this host's group, so they can't be written by a run of their own.
     if REPLICATION in args.parts:
@@ -142,13 +143,13 @@ def files(args, work, out):
     else:
         shutil.copytree(work / "saved/host", out / "host")
 
-    write(out / "surface.txt", sorted(surface.of(args.althing, args.source, transcript)))
     host = Machine(args.althing, releases.make_private(shutil.copytree(out / "host", work / "restored")))
     answers = [
         {"command": line, "exit": code, "output": without_prose(host.lines(f"{line} --now {RESUMED}", code))}
         for line, code in tour.QUESTIONS.items()
     ]
     write(out / "answers.jsonl", map(json.dumps, answers))
+    return {released_surface.PROGRAM: surface.of(args.althing, args.source, transcript)}
 
 
 def local(args: argparse.Namespace, work: Path, out: Path) -> None:
@@ -217,9 +218,8 @@ def cluster(args, work, out):
     node.run(f"init nodes --nodes 1 --port {free_port()}")
     authorize_in_cluster(node, member, tour.MODEL)
     write(work / "verified.json", [json.dumps(without_prose(node.run("verify nodes/node1")))])
-    facts = {*surface.commands(args.cluster), *surface.answers(node.transcript[1:])}
-    write(work / "surface.txt", sorted(facts))
     shutil.copytree(work, out / "cluster", ignore=shutil.ignore_patterns("*.sock"))
+    return {released_surface.CLUSTER: {*surface.commands(args.cluster), *surface.answers(node.transcript[1:])}}
 
 
 def authorize_in_cluster(node, member, model):
@@ -250,6 +250,10 @@ if __name__ == "__main__":
     for option, meaning in [("source", "source tree"), ("althing", "program"), ("cluster", "althing-cluster")]:
         parser.add_argument(f"--{option}", type=lambda path: Path(path).absolute(), help=f"the release's {meaning}")
     arguments = parser.parse_args()
+    surfaces = {}
     for freeze in [files, *(parts[part] for part in arguments.parts if part != REPLICATION)]:
         with tempfile.TemporaryDirectory() as directory:
-            freeze(arguments, Path(directory), releases.DIRECTORY / arguments.commit)
+            surfaces |= freeze(arguments, Path(directory), releases.DIRECTORY / arguments.commit) or {}
+    # This comes last, so that a part that fails leaves nothing outside the release's own directory.
+    for file, facts in surfaces.items():
+        released_surface.add(file, arguments.commit, facts)

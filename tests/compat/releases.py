@@ -10,8 +10,8 @@ from support.program import ROOT
 
 DIRECTORY = ROOT / "tests/golden/releases"
 ARCHIVE = "fixtures.tar.xz"
-# People review these, so they stay outside the archive.
-LOOSE = ("surface.txt", "answers.jsonl")
+# People review this, so it stays outside the archive.
+LOOSE = "answers.jsonl"
 
 THIS_BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 EARLIER_BOOT = "00000000-0000-4000-8000-000000000000"
@@ -64,7 +64,7 @@ def make_private(directory: Path) -> Path:
 
 def pack(directory: Path) -> None:
     """Moves a release's files into its archive, whose bytes depend only on their names and contents."""
-    files = sorted(path for path in directory.rglob("*") if path.is_file() and path.name not in LOOSE)
+    files = sorted(path for path in directory.rglob("*") if path.is_file() and path.name != LOOSE)
     with tarfile.open(directory / ARCHIVE, "x:xz", format=tarfile.GNU_FORMAT, preset=7) as archive:
         for path in files:
             data = path.read_bytes()

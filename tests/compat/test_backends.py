@@ -7,6 +7,7 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
+import released_surface
 import releases
 import surface
 import tour
@@ -81,5 +82,5 @@ def test_a_cluster_node_resumes(release, tmp_path):
     for model in (tour.MODEL, "did:example:next"):
         member.run(f"check {model} --kind model --ledger nodes/node1")
     current = {*surface.commands(node.program), *surface.answers(node.transcript)}
-    released = releases.DIRECTORY / release / "cluster/surface.txt"
-    assert surface.missing(released.read_text().splitlines(), current) == []
+    # An old node need not have a value for every field that later releases added.
+    assert surface.missing(released_surface.up_to(released_surface.CLUSTER, release), current) == []

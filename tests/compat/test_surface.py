@@ -2,6 +2,7 @@ import re
 from pathlib import Path
 
 import pytest
+import released_surface
 import releases
 import surface
 import tour
@@ -23,8 +24,13 @@ def test_every_release_has_a_host_and_no_part_that_the_tests_leave_out(release):
     assert releases.parts(release) - opened == {"host"}
 
 
-def test_nothing_released_is_removed(release, current):
-    removed = surface.missing((releases.DIRECTORY / release / "surface.txt").read_text().splitlines(), current)
+def test_every_release_has_added_its_surface():
+    assert sorted(released_surface.lengths(released_surface.PROGRAM)) == releases.names()
+    assert sorted(released_surface.lengths(released_surface.CLUSTER)) == releases.having("cluster")
+
+
+def test_nothing_released_is_removed(current):
+    removed = surface.missing(released_surface.read(released_surface.PROGRAM), current)
     assert not removed, "removed or changed:\n" + "\n".join(removed)
 
 
