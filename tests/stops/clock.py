@@ -30,7 +30,7 @@ class Clock:
             "FAKE_UTIME": "0",
         }
 
-    def set(self, offset: int) -> None:
+    def set(self, offset: float) -> None:
         """Puts the clock this many seconds ahead of the true time."""
         draft = self._file.with_suffix(".new")
         draft.write_text(f"{offset:+}\n")

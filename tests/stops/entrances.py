@@ -6,7 +6,6 @@ did not print.
 
 import json
 import math
-import select
 import ssl
 import subprocess
 import sys
@@ -196,19 +195,10 @@ class PipeProbe(Probe):
 
     def _exchange(self, line: str, timeout: float = HANG) -> str:
         """Returns an empty string if the process has ended or does not answer."""
-        assert self.process.stdin and self.process.stdout
-        try:
-            self.process.stdin.write(f"{line}\n".encode())
-            self.process.stdin.flush()
-        except BrokenPipeError:
-            return ""
-        if select.select([self.process.stdout], [], [], timeout)[0]:
-            return self.process.stdout.readline().decode().strip()
-
-        # Its late reply would be taken for that of the next question.
-        processes.kill(processes.family(self.process.pid))
-        self.has_hung = True
-        return ""
+        reply = processes.exchange(self.process, line, timeout)
+        if reply is None:
+            self.has_hung = True
+        return reply or ""
 
 
 class McpProbe(PipeProbe):

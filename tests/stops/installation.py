@@ -41,6 +41,7 @@ class Result:
     json: dict[str, Any]
     """Empty unless the command printed one object."""
     stderr: str
+    stdout: str
 
 
 def parse(text: str | bytes) -> dict[str, Any]:
@@ -132,7 +133,7 @@ class Installation:
         with self.log("commands").open("ab") as log:
             shown = b"" if words[0] == "token" else stdout
             log.write(f"$ althing {' '.join(words)}  # exit {code}\n".encode() + stderr + shown)
-        return Result(code, parse(stdout), stderr.decode(errors="replace"))
+        return Result(code, parse(stdout), stderr.decode(errors="replace"), stdout.decode(errors="replace"))
 
     def type(self, *words: str, before_signing: Callable[[], None] | None = None) -> Terminal:
         def start(device: int) -> subprocess.Popen[bytes]:
@@ -141,11 +142,18 @@ class Installation:
         return Terminal(start, self.log("terminal"), before_signing)
 
     def must(self, *words: str) -> dict[str, Any]:
+        return self._succeed(*words).json
+
+    def text(self, *words: str) -> str:
+        """Like `must`, for a command that prints something other than one object."""
+        return self._succeed(*words).stdout
+
+    def _succeed(self, *words: str) -> Result:
         result = self.run(*words)
         if result.code != 0:
             problem = result.json.get("error") or result.stderr
             raise SetupError(f"`althing {' '.join(words)}` on {self.name} exited with {result.code}: {problem}")
-        return result.json
+        return result
 
     def pids(self) -> list[int]:
         with self._starting:

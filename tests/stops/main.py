@@ -10,9 +10,10 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
+from checker import STOPS, StopOutcome
 from installation import Programs
 from layout import LAYOUTS
-from seeds import Outcome, Settings, run_seeds
+from seeds import Settings, run_seeds
 from series import FIRST_SEEDS, draw
 from summary import summary
 
@@ -59,15 +60,15 @@ def _searched(arguments: argparse.Namespace) -> Iterator[Plan]:
     return itertools.takewhile(lambda _: time.monotonic() < deadline, plans)
 
 
-def _run(plans: Iterable[Plan], settings: Settings) -> list[Outcome]:
+def _run(plans: Iterable[Plan], settings: Settings) -> list[StopOutcome]:
     outcomes = []
-    for outcome in run_seeds(plans, settings):
+    for outcome in run_seeds(STOPS, plans, settings):
         print(outcome, flush=True)
         outcomes.append(outcome)
     return outcomes
 
 
-def _shrink(plan: Plan, settings: Settings) -> Outcome:
+def _shrink(plan: Plan, settings: Settings) -> StopOutcome:
     """Takes one part of the plan away at a time, for as long as one of the original violations remains."""
     (smallest,) = _run([plan], settings)
     wanted = {(violation.rule, violation.kind) for violation in smallest.violations}

@@ -91,7 +91,10 @@ class Network:
         self._reply_fault = None
         self._delays = {}
         self._cuts = []
-        self._healed.set()
+        # A later cut needs an event that is not set.
+        healed = self._healed
+        self._healed = threading.Event()
+        healed.set()
 
     def _source_of(self, connection: Connection) -> str | None:
         if connection.source is None:
@@ -110,11 +113,13 @@ class Network:
 
     def _may_pass(self, connection: Connection) -> bool:
         """Waits for the end of a silent cut."""
+        # Taken before the cuts, so that a healing in between is not missed.
+        healed = self._healed
         cuts = self._cuts_of(connection)
         if any(cut.kind == "cut-with-reset" for cut in cuts):
             return False
         if cuts:
-            self._healed.wait()
+            healed.wait()
         return True
 
     def _may_reply(self, connection: Connection) -> bool:

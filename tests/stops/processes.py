@@ -2,7 +2,9 @@
 
 import ctypes
 import os
+import select
 import signal
+import subprocess
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -95,6 +97,22 @@ def kill(pids: list[int]) -> None:
     send(pids, signal.SIGSTOP)
     send(pids, signal.SIGKILL)
     wait_for("the processes to die", lambda: not any(map(is_alive, pids)), 0.01)
+
+
+def exchange(process: subprocess.Popen[bytes], line: str, timeout: float) -> str | None:
+    """Sends a line and reads one, which is empty if the process has ended. If it hangs, kills it and returns `None`."""
+    assert process.stdin and process.stdout
+    try:
+        process.stdin.write(f"{line}\n".encode())
+        process.stdin.flush()
+    except BrokenPipeError:
+        return ""
+    if select.select([process.stdout], [], [], timeout)[0]:
+        return process.stdout.readline().decode().strip()
+
+    # Its late reply would be taken for that of the next question.
+    kill(family(process.pid))
+    return None
 
 
 def end_descendants() -> None:

@@ -9,29 +9,40 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from multiprocessing.connection import Connection, wait
 from pathlib import Path
+from typing import Generic, TypeVar
 
-import oracle
 import processes
 from database import make_template
 from deployment import Deployment
-from exceptions import exception_for
 from history import History, timeline
 from installation import Programs
-from oracle import Violation
-from trial import Trial
 
 from plan import Plan
 
+P = TypeVar("P", bound=Plan)
+V = TypeVar("V")
+
 
 @dataclass(frozen=True)
-class Outcome:
-    plan: Plan
-    violations: list[Violation]
+class Checker(Generic[P, V]):
+    """What a checker does with a plan. The checker in tests/evidence has its own plans and violations."""
+
+    play: Callable[[P, Deployment, Path], None]
+    """Builds the deployment, with that template for databases, and fills its history."""
+    judge: Callable[[P, History, bool], dict[V, str | None]]
+    """Takes whether the plan was carried out. Returns each violation, with the exception that covers it, if any."""
+
+
+@dataclass(frozen=True)
+class Outcome(Generic[P, V]):
+    plan: P
+    violations: list[V]
     """Those that no exception covers."""
     exceptions: set[str]
     """The text of each exception that the seed needed."""
@@ -60,12 +71,12 @@ class Settings:
     keeps_all: bool
 
 
-def run_seeds(plans: Iterable[Plan], settings: Settings) -> Iterator[Outcome]:
+def run_seeds(checker: Checker[P, V], plans: Iterable[P], settings: Settings) -> Iterator[Outcome[P, V]]:
     """Takes the next plan only when there is room for it, so that `plans` can end at a deadline."""
-    running: dict[Connection, tuple[Plan, multiprocessing.process.BaseProcess]] = {}
+    running: dict[Connection, tuple[P, multiprocessing.process.BaseProcess]] = {}
     context = multiprocessing.get_context("fork")
 
-    def finished() -> Iterator[Outcome]:
+    def finished() -> Iterator[Outcome[P, V]]:
         ready = wait(list(running))
         for pipe in [pipe for pipe in running if pipe in ready]:
             plan, process = running.pop(pipe)
@@ -82,7 +93,7 @@ def run_seeds(plans: Iterable[Plan], settings: Settings) -> Iterator[Outcome]:
             if any(machine.store == "database" for machine in plan.machines) and not template.exists():
                 make_template(template)
             receiver, sender = context.Pipe(duplex=False)
-            process = context.Process(target=_work, args=(plan, settings, template, sender))
+            process = context.Process(target=_work, args=(checker, plan, settings, template, sender))
             process.start()
             sender.close()
             running[receiver] = plan, process
@@ -122,7 +133,7 @@ def _scratch() -> Iterator[Path]:
             processes.end_descendants()
 
 
-def _work(plan: Plan, settings: Settings, template: Path, pipe: Connection) -> None:
+def _work(checker: Checker[P, V], plan: P, settings: Settings, template: Path, pipe: Connection) -> None:
     processes.adopt_orphans()
     processes.terminate_with_parent()
     began = time.monotonic()
@@ -134,7 +145,7 @@ def _work(plan: Plan, settings: Settings, template: Path, pipe: Connection) -> N
     history: History = []
     deployment = Deployment(plan, settings.programs, directory, logs, history)
     try:
-        setup_failure = _attempt(deployment, template, logs)
+        setup_failure = _attempt(partial(checker.play, plan, deployment, template), logs)
     finally:
         _ignore_signals()
         deployment.end()
@@ -142,14 +153,12 @@ def _work(plan: Plan, settings: Settings, template: Path, pipe: Connection) -> N
             # Interrupted. The probes' threads would otherwise start further commands.
             os._exit(1)
 
-    # An unfinished history proves nothing, except that a command which hung did hang.
-    found = [violation for violation in oracle.judge(plan, history) if not setup_failure or violation.rule == 7]
-    exceptions = {violation: exception_for(plan, violation) for violation in found}
+    exceptions = checker.judge(plan, history, setup_failure is None)
     usage = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
     outcome = Outcome(
         plan,
         violations=[violation for violation, exception in exceptions.items() if exception is None],
-        exceptions={exception.text for exception in exceptions.values() if exception},
+        exceptions={exception for exception in exceptions.values() if exception},
         setup_failure=setup_failure,
         wall_seconds=time.monotonic() - began,
         cpu_seconds=sum(each.ru_utime + each.ru_stime for each in usage),
@@ -165,10 +174,10 @@ def _work(plan: Plan, settings: Settings, template: Path, pipe: Connection) -> N
     os._exit(0)
 
 
-def _attempt(deployment: Deployment, template: Path, logs: Path) -> str | None:
+def _attempt(play: Callable[[], None], logs: Path) -> str | None:
     """Returns why the plan could not be carried out, if it could not."""
     try:
-        Trial(deployment).run(template)
+        play()
     except Exception as error:
         (logs / "checker.log").write_text(traceback.format_exc())
         return f"{type(error).__name__}: {error}"

@@ -2,16 +2,16 @@
 
 from collections import Counter
 
+from checker import StopOutcome
 from exceptions import EXCEPTIONS
 from layout import LAYOUTS
-from seeds import Outcome
 
 
-def summary(outcomes: list[Outcome]) -> str:
+def summary(outcomes: list[StopOutcome]) -> str:
     return "\n\n".join("\n".join(table(outcomes)) for table in (_violations, _exceptions, _deployments))
 
 
-def _violations(outcomes: list[Outcome]) -> list[str]:
+def _violations(outcomes: list[StopOutcome]) -> list[str]:
     seeds: dict[str, set[int]] = {}
     for outcome in outcomes:
         for violation in outcome.violations:
@@ -21,13 +21,13 @@ def _violations(outcomes: list[Outcome]) -> list[str]:
     return ["seeds  violation", *(rows or ["    0"])]
 
 
-def _exceptions(outcomes: list[Outcome]) -> list[str]:
+def _exceptions(outcomes: list[StopOutcome]) -> list[str]:
     counts = Counter(text for outcome in outcomes for text in outcome.exceptions)
     rows = [f"{counts[exception.text]:5}  rule {exception.rule}: {exception.text}" for exception in EXCEPTIONS]
     return ["seeds  exception", *rows]
 
 
-def _deployments(outcomes: list[Outcome]) -> list[str]:
+def _deployments(outcomes: list[StopOutcome]) -> list[str]:
     rows = ["deployment     seeds  passed  failed  set-up failed  wall s/seed  CPU s/seed"]
     for name in [*LAYOUTS, "all"]:
         group = [outcome for outcome in outcomes if name in (outcome.plan.deployment, "all")]
