@@ -37,6 +37,7 @@ import test_secretary_files
 import test_setup_files
 import test_signer_files
 import test_stop_files
+import test_summary_files
 import test_term_files
 import test_text_log_files
 import test_timely_files
@@ -100,6 +101,13 @@ SCENARIOS = {
     "secretary": [test_secretary_files.secretary],
     "signer": [test_signer_files.signer],
     "stops": [test_stop_files.pending, test_stop_files.omission, test_stop_files.leases],
+    "summaries": [
+        test_summary_files.finished_restore,
+        test_summary_files.resumed_anchor,
+        test_summary_files.pruned_switch_off,
+        test_summary_files.merged_leases,
+        test_summary_files.withheld_leases,
+    ],
     "terms": [test_term_files.term, test_term_files.forwarded_expiry, test_term_files.refused_token],
     "text-logs": [test_text_log_files.text_log],
     "timely": [test_timely_files.timely],

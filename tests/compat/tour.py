@@ -504,10 +504,14 @@ def backups(host: Machine) -> None:
     host.run("backup backup.tar.gz --with-keys")
     host.run(f"restore backup.tar.gz {elsewhere}")
     host.run(f"restore backup.tar.gz --if-missing {elsewhere}")
+    assert host.run(f"restore backup.tar.gz {elsewhere}")["restored_at"]
     host.run(f"status --as ada {elsewhere}")
     host.run(f"restore --discard-history {elsewhere}")
     host.run(f"records verify {elsewhere}")
     host.run(f"restore --in-place {elsewhere}")
+
+    decide(host, "authorize-agent did:example:after-the-backup")
+    assert host.run("restore backup.tar.gz", 1)["error"]["code"] == "restore.not-empty"
 
 
 def tools(host, source):
