@@ -1,0 +1,84 @@
+"""Passes the group's decisions, each for a model and for an agent, and remembers what they were meant to allow."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from deployment import Deployment
+from layout import HOST
+from processes import SetupError, wait_for
+
+MODEL = "urn:model:scorer"
+AGENT = "urn:agent:booker"
+SUBJECTS = (MODEL, AGENT)
+
+
+def tool(version: int) -> str:
+    """An agent has no version, so each release grants it another tool."""
+    return f"work-{version}"
+
+
+@dataclass(frozen=True)
+class Intent:
+    subject: str
+    version: int | None
+
+
+class Group:
+    def __init__(self, deployment: Deployment) -> None:
+        self._deployment = deployment
+        self.version = 0
+        """The latest version that was proposed."""
+        self.intents: dict[str, Intent] = {}
+        """By proposal."""
+        self.grants: set[str] = set()
+
+    def release(self, signers: Sequence[str], replaces: bool) -> None:
+        self.version += 1
+        self._grant(signers, MODEL, ["authorize-model", MODEL, f"--scope=version={self.version}"], replaces)
+        self._grant(signers, AGENT, ["authorize-agent", AGENT, f"--scope=tool={tool(self.version)}"], replaces)
+
+    def _grant(self, signers: Sequence[str], subject: str, terms: list[str], replaces: bool) -> None:
+        if replaces:
+            terms = [*terms, f"--replaces={subject}"]
+        self.grants.add(self._pass(signers, subject, terms))
+
+    def lift(self, signers: Sequence[str]) -> None:
+        for subject in SUBJECTS:
+            self._pass(signers, subject, ["lift-freeze", subject])
+
+    def _pass(self, signers: Sequence[str], subject: str, terms: list[str]) -> str:
+        proposer, voter = signers
+        title = f"Decision {len(self.intents)}"
+        proposal: str = self._deployment[proposer].must("propose", *terms, "--title", title, "--approve")["proposal_id"]
+        self._deployment[voter].must("vote", proposal, "approve")
+        self.intents[proposal] = Intent(subject, self.version)
+        return proposal
+
+    def sign_stops(self, signer: str, revokes: bool, is_deciding: bool) -> None:
+        for subject in SUBJECTS:
+            words = ["stop", subject, *["--revoke"] * revokes, "--reason", "Unsafe"]
+            reply = self._deployment[signer].run(*words).json
+            if not reply.get("stops") or reply["stopped"] != is_deciding:
+                raise SetupError(f"`althing {' '.join(words)}` on {signer} gave {reply.get('error') or reply}")
+            self.intents[reply["stops"][0]["proposal"]] = Intent(subject, None)
+
+    def entry_times(self, member: str = HOST) -> dict[str, str]:
+        """When each proposal that has passed in the member's ledger did so, by the host's clock."""
+        proposals = self._deployment[member].run("proposal", "list").json.get("proposals", [])
+        return {each["proposal_id"]: each["ended_at"] for each in proposals if each["status"] == "passed"}
+
+    def wait_until_known(self, members: Sequence[str]) -> None:
+        """Afterwards, these installations deny only what the ledger denies."""
+
+        def are_current() -> bool:
+            # Each round asks all of them, because a restored host waits for a command at a member without a server.
+            behind = [member for member in members if not self._is_current(member)]
+            return not behind
+
+        wait_for("the members to have every decision", are_current, 0.4)
+
+    def _is_current(self, member: str) -> bool:
+        status = self._deployment[member].run("status").json
+        if status.get("health", {}).get("state") != "ok" or status["pending_stops"]:
+            return False
+        return self.intents.keys() <= self.entry_times(member).keys()

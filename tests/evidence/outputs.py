@@ -1,0 +1,143 @@
+"""Turns each of Althing's outputs into figures with common names.
+
+Releases up to 0.1.10 have no assessments. They show a call by its stored verdict, and every start as allowed.
+"""
+
+import csv
+import io
+import json
+import re
+from collections import Counter
+from typing import Any, get_args
+
+from facts import Assessment
+
+Figures = dict[str, int]
+Record = dict[str, Any]
+
+ASSESSMENTS: dict[str, Assessment] = {name.replace("_", "-"): name for name in get_args(Assessment)}
+"""By their spelling in a record."""
+
+CALL_KINDS = ("prediction", "action")
+GAPS = ("lost", "missing", "pruned", "skipped")
+
+
+def event_of(record: Record) -> Record:
+    event: Record = json.loads(record["output"]) if "event" in record.get("marks", []) else {}
+    return event
+
+
+def is_start(record: Record) -> bool:
+    event = event_of(record)
+    return event.get("event") == "started" and event.get("detail") == "run"
+
+
+def assessment_of(record: Record) -> Assessment:
+    if "assessment" in record:
+        return ASSESSMENTS[record["assessment"]]
+    return _of_reason(record.get("judgement", {}).get("reason", "granted"))
+
+
+def _of_reason(reason: str) -> Assessment:
+    if reason == "granted":
+        return "allowed"
+    return ASSESSMENTS.get(reason, "not_allowed")
+
+
+def _tally(what: str, counts: Counter[Assessment]) -> Figures:
+    return {f"{what} {assessment}": counts[assessment] for assessment in ASSESSMENTS.values()}
+
+
+def _of_calls(counts: Counter[Assessment]) -> Figures:
+    uses = counts["allowed"] + counts["not_allowed"] + counts["after_stop"]
+    return _tally("calls", counts) | {"uses": uses}
+
+
+def of_records(records: list[Record]) -> Figures:
+    """For `records find` and `records export`."""
+    calls = [record for record in records if record["kind"] in CALL_KINDS]
+    figures = _of_calls(Counter(map(assessment_of, calls)))
+    figures |= _tally("starts", Counter(assessment_of(record) for record in records if is_start(record)))
+    for subject in {call["subject"] for call in calls}:
+        own = [call for call in calls if call["subject"] == subject]
+        figures[violations_of(subject)] = [assessment_of(call) for call in own].count("not_allowed")
+    return figures
+
+
+def violations_of(subject: str) -> str:
+    return f"calls not_allowed of {subject}"
+
+
+def of_records_csv(text: str) -> Figures:
+    calls: Counter[Assessment] = Counter()
+    starts: Counter[Assessment] = Counter()
+    for row in csv.DictReader(io.StringIO(text)):
+        assessment = ASSESSMENTS.get(row.get("assessment", "")) or _of_reason(row.get("judgement.reason") or "granted")
+        if row["kind"] in CALL_KINDS:
+            calls[assessment] += 1
+        elif row.get("output.event") == "started" and row.get("output.detail") == "run":
+            starts[assessment] += 1
+    return _of_calls(calls) | _tally("starts", starts)
+
+
+def of_uses_csv(text: str) -> Figures:
+    calls: Counter[Assessment] = Counter()
+    for row in csv.DictReader(io.StringIO(text)):
+        calls[_of_reason(row["answer"])] += int(row["uses"])
+    return _of_calls(calls)
+
+
+def _of_completeness(output: Record) -> Figures:
+    return {f"records {gap}": output["completeness"][gap] for gap in GAPS}
+
+
+def assesses(verify: Record) -> bool:
+    """Whether the program has assessments. If it does, no output may go without them."""
+    return "calls" in verify
+
+
+def of_verify(verify: Record) -> Figures:
+    if not assesses(verify):
+        return _of_completeness(verify) | {
+            "calls not_allowed": verify["denied"],
+            "calls after_stop": verify["recalled"],
+            "calls unjudged": verify["unjudged"],
+        }
+
+    figures = _of_completeness(verify)
+    for what in ("calls", "starts"):
+        figures |= {f"{what} {assessment}": verify[what][assessment] for assessment in ASSESSMENTS.values()}
+    return figures
+
+
+def of_released_fields(verify: Record) -> Figures:
+    """Two fields of `records verify` that it gave before it had assessments, and that have to match those."""
+    return {"calls after_stop": verify["recalled"], "calls unjudged": verify["unjudged"]}
+
+
+def of_status(status: Record, unresolved: set[str], assesses: bool) -> Figures:
+    """A status drops a subject's violations after a new grant. It has to list the `unresolved` subjects."""
+    figures = _of_completeness(status) | {violations_of(subject): 0 for subject in unresolved}
+    figures |= {violations_of(each["name"]): each["uses"] for each in status["unauthorized"]}
+    figures["listed violations"] = sum(each["uses"] for each in status["unauthorized"])
+    figures["calls unjudged"] = sum(each["calls"] for each in status["unjudged"])
+    if assesses:
+        for what in ("calls", "starts"):
+            figures[f"{what} after_stop"] = sum(each[what] for each in status["after_stop"])
+    return figures
+
+
+def of_metrics(text: str, assesses: bool) -> Figures:
+    names = {"althing_unauthorized_uses": "listed violations", "althing_unjudged_calls": "calls unjudged"}
+    if assesses:
+        names["althing_calls_after_stop"] = "calls after_stop"
+    samples = dict(re.findall(r"^(\w+) (\d+)$", text, re.MULTILINE))
+    return {name: int(samples[metric]) for metric, name in names.items()}
+
+
+def of_report(html: str) -> Figures:
+    """Only for a program that assesses. Earlier reports have their totals only in a sentence."""
+    (totals,) = re.findall(r'<[^>]* id="use-totals"[^>]*>', html)
+    values = dict(re.findall(r'data-([a-z-]+)="(\d+)"', totals))
+    names = {"uses": "uses", "not-allowed": "calls not_allowed", "after-stop": "calls after_stop"}
+    return {name: int(values[attribute]) for attribute, name in names.items()}

@@ -1,0 +1,113 @@
+"""Keeps every workload of a seed calling and delivering, each in threads of its own."""
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, nullcontext
+from functools import partial
+from pathlib import Path
+
+from deployment import Deployment
+from facts import Call
+from processes import wait_for
+from scenario import Lane, Scenario
+from workloads import Http, Log, Mcp, Python, Run, Rust, Workload
+
+from group import Group
+
+BATCH = 1.5
+"""The mean of the seconds for which a workload holds its records back, so that decisions pass in between."""
+
+
+def _workload(deployment: Deployment, lane: Lane, recording_service: Path) -> Workload:
+    match lane.kind:
+        case "mcp" | "mcp-url":
+            return Mcp(deployment, lane)
+        case "python" | "python-slow" | "python-spool":
+            return Python(deployment, lane)
+        case "http":
+            return Http(deployment, lane)
+        case "rust":
+            return Rust(deployment, lane, recording_service)
+        case "run":
+            return Run(deployment, lane)
+        case "log":
+            return Log(deployment, lane)
+
+
+class Traffic:
+    def __init__(self, scenario: Scenario, deployment: Deployment, group: Group, recording_service: Path) -> None:
+        self._group = group
+        self.workloads = [_workload(deployment, lane, recording_service) for lane in scenario.lanes]
+        self._ending = threading.Event()
+        self._threads: list[threading.Thread] = []
+        self._errors: list[Exception] = []
+
+    def start(self) -> None:
+        for workload in self.workloads:
+            self._repeat(partial(self._call, workload), workload, workload.pause)
+            # The Python package delivers by itself.
+            if not isinstance(workload, Python):
+                self._repeat(partial(self._deliver, workload), workload, BATCH)
+        wait_for("every workload to run a call", self._have_all_run)
+
+    def _have_all_run(self) -> bool:
+        self._raise_errors()
+        return all(any(call.began for call in list(each.calls.values())) for each in self.workloads)
+
+    def _repeat(self, step: Callable[[], None], workload: Workload, pause: float) -> None:
+        def loop() -> None:
+            try:
+                step()
+                while not self._ending.wait(workload.random.uniform(0.5, 1.5) * pause):
+                    step()
+            except Exception as error:
+                self._errors.append(error)
+
+        thread = threading.Thread(target=loop, daemon=True)
+        thread.start()
+        self._threads.append(thread)
+
+    def _call(self, workload: Workload) -> None:
+        # Some calls stay with the previous version, which only a member that missed the release still allows.
+        version = self._group.version
+        if version > 1 and workload.random.random() < 0.3:
+            version -= 1
+        # A service that only writes a log waits neither for an import nor for a restore.
+        with nullcontext() if isinstance(workload, Log) else workload.busy:
+            workload.call(version)
+
+    def _deliver(self, workload: Workload) -> None:
+        with workload.busy:
+            workload.deliver()
+
+    @contextmanager
+    def without_directory(self, member: str) -> Iterator[None]:
+        """Within the block, no workload has the member's ledger directory open."""
+        with ExitStack() as stack:
+            for workload in self.workloads:
+                if workload.lane.member == member and workload.uses_directory:
+                    stack.enter_context(workload.busy)
+                    workload.deliver()
+                    workload.close()
+            yield
+
+    def end(self) -> None:
+        """No further call or delivery begins."""
+        self._ending.set()
+
+    def finish(self) -> None:
+        """Lets the last calls end, and has every record delivered."""
+        self.end()
+        for thread in self._threads:
+            thread.join()
+        self._raise_errors()
+        for workload in self.workloads:
+            wait_for(f"{workload.lane} to deliver its records", workload.deliver, 0.5)
+            workload.close()
+
+    def _raise_errors(self) -> None:
+        if self._errors:
+            raise self._errors[0]
+
+    def calls(self) -> list[Call]:
+        return [call for workload in self.workloads for call in list(workload.calls.values())]
