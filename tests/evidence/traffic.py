@@ -14,9 +14,6 @@ from workloads import Http, Log, Mcp, Python, Run, Rust, Workload
 
 from group import Group
 
-BATCH = 1.5
-"""The mean of the seconds for which a workload holds its records back, so that decisions pass in between."""
-
 
 def _workload(deployment: Deployment, lane: Lane, recording_service: Path) -> Workload:
     match lane.kind:
@@ -47,7 +44,7 @@ class Traffic:
             self._repeat(partial(self._call, workload), workload, workload.pause)
             # The Python package delivers by itself.
             if not isinstance(workload, Python):
-                self._repeat(partial(self._deliver, workload), workload, BATCH)
+                self._repeat(partial(self._deliver, workload), workload, workload.batch)
         wait_for("every workload to run a call", self._have_all_run)
 
     def _have_all_run(self) -> bool:

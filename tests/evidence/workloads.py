@@ -45,8 +45,10 @@ class Workload(ABC):
     is_watched = False
     uses_directory = False
     """Whether it opens its machine's ledger directory, and so has to pause for a restore."""
-    pause = 0.25
+    pause = 0.3
     """The mean of the seconds between calls."""
+    batch = 1.5
+    """The mean of the seconds for which it holds its records back, so that decisions pass in between."""
 
     def __init__(self, deployment: Deployment, lane: Lane) -> None:
         self.deployment = deployment
@@ -254,6 +256,7 @@ class Log(Workload):
 
     uses_directory = True
     pause = 0.15
+    batch = 2.5
 
     def __init__(self, deployment: Deployment, lane: Lane) -> None:
         super().__init__(deployment, lane)
