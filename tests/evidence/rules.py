@@ -1,4 +1,4 @@
-"""The five rules of evidence in docs/reference/promise.md, as a pure function of a history."""
+"""The five rules of the records in docs/reference/promise.md, as a pure function of a history."""
 
 import math
 from collections.abc import Iterator
