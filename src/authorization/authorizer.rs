@@ -6,6 +6,7 @@
 
 mod denials;
 mod doubts;
+mod past;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -132,12 +133,18 @@ impl Authorizer {
         self
     }
 
-    /// The same authorizer, with its clock moved on to the last entry if that is slightly ahead.
+    /// The local clock's time, or that of the last entry if it is slightly ahead.
+    pub(crate) fn present(&self) -> Timestamp {
+        if self.has_future_entries() {
+            return self.clock;
+        }
+        self.clock.max(self.view.state.now)
+    }
+
+    /// The same authorizer, with its clock moved on to the [`present`](Self::present).
     pub(crate) fn with_time_of_last_entry(&self) -> Self {
         let mut later = self.clone();
-        if !self.has_future_entries() {
-            later.clock = self.clock.max(self.view.state.now);
-        }
+        later.clock = self.present();
         later
     }
 
@@ -322,7 +329,7 @@ impl Authorizer {
                 local
                     .unrecorded_stops
                     .iter()
-                    .flat_map(|stop| [stop.since, stop.until])
+                    .flat_map(|stop| [stop.denies_from, stop.until])
                     .flatten(),
             )
             .chain(
@@ -485,7 +492,8 @@ impl Authorizer {
 
     fn unrecorded_stops_in(&self, time: Interval) -> impl Iterator<Item = &DroppedDecision> {
         self.local.unrecorded_stops.iter().filter(move |stop| {
-            time.has_reached(stop.since) && stop.until.is_none_or(|until| time.earliest < until)
+            time.has_reached(stop.denies_from)
+                && stop.until.is_none_or(|until| time.earliest < until)
         })
     }
 

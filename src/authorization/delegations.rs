@@ -120,17 +120,24 @@ impl Question<'_> {
     /// use it to authorize a request.
     #[must_use]
     pub fn in_history(self, state: &State, at: Timestamp) -> (GrantKind, Verdict) {
+        self.among(&state.grants, at, |id| {
+            RevokedAgents::of(state).ends(id, state, at)
+        })
+    }
+
+    /// The verdict of `grants` at `at`. `is_holder_revoked` says whether revoking an agent has ended a delegation.
+    pub(super) fn among(
+        self,
+        grants: &Grants,
+        at: Timestamp,
+        is_holder_revoked: impl Fn(GrantId) -> bool,
+    ) -> (GrantKind, Verdict) {
         let verdict = |kind| {
             let is_revoked = |id| {
-                self.includes_delegations
-                    && kind == GrantKind::Delegation
-                    && RevokedAgents::of(state).ends(id, state, at)
+                self.includes_delegations && kind == GrantKind::Delegation && is_holder_revoked(id)
             };
             let objection = |id| is_revoked(id).then_some((CheckReason::Revoked, None::<()>));
-            (
-                kind,
-                verdict_unless(&state.grants, kind, self, at, objection).0,
-            )
+            (kind, verdict_unless(grants, kind, self, at, objection).0)
         };
         let best = self
             .kinds()

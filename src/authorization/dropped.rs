@@ -32,6 +32,9 @@ pub struct DroppedDecision {
     pub until: Option<Timestamp>,
     #[serde(skip)]
     pub(super) since: Option<Timestamp>,
+    /// When it began to deny here. A pending stop arrives after the date of its deciding ballot.
+    #[serde(skip)]
+    pub(super) denies_from: Option<Timestamp>,
     #[serde(skip)]
     pub(super) marker: Marker,
 }
@@ -92,11 +95,12 @@ impl DroppedDecision {
             reason,
             until,
             since: note.at,
+            denies_from: note.at,
             marker,
         })
     }
 
-    /// When it began to deny, if that is known.
+    /// The date of the decision or of its deciding ballot, if that is known.
     #[doc(hidden)]
     #[must_use]
     pub const fn since(&self) -> Option<Timestamp> {

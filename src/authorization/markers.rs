@@ -197,7 +197,13 @@ impl Marker {
             let text = files::read_if_there(&dir.join(&name), MAX_NOTE_BYTES).ok()??;
             serde_json::from_str(&text).ok()
         };
-        kept.or_else(stored).unwrap_or_default()
+        let mut note: Note = kept.or_else(stored).unwrap_or_default();
+        // The note is written a moment after the file, or never on a full disk. Without its time, the calls between a
+        // stop's ballot and its arrival would count as violations.
+        if note.at.is_none() && matches!(self, Self::Pending(_)) {
+            note.at = self.file_time(dir);
+        }
+        note
     }
 
     /// Creates the marker durably, with its note if there is room.
@@ -240,11 +246,15 @@ impl Marker {
 
     /// When the marker was set, by its note or else by its file.
     pub(super) fn time(self, dir: &Path) -> Option<Timestamp> {
-        self.note(dir).at.or_else(|| {
-            let file = files::open(&dir.join(self.name())).ok()?;
-            let seconds = u64::try_from(file.metadata().ok()?.mtime()).ok()?;
-            Timestamp::from_micros(seconds.checked_mul(1_000_000)?)
-        })
+        self.note(dir).at.or_else(|| self.file_time(dir))
+    }
+
+    fn file_time(self, dir: &Path) -> Option<Timestamp> {
+        let file = files::open(&dir.join(self.name())).ok()?;
+        let metadata = file.metadata().ok()?;
+        let seconds = u64::try_from(metadata.mtime()).ok()?;
+        let micros = u64::try_from(metadata.mtime_nsec()).ok()? / 1_000;
+        Timestamp::from_micros(seconds.checked_mul(1_000_000)?.checked_add(micros)?)
     }
 
     /// Turns the marker into another one in a single step, which needs no new inode.

@@ -34,6 +34,7 @@ mod dropped;
 mod facts;
 mod fault;
 mod health;
+pub(crate) mod history;
 mod installation;
 mod markers;
 mod monitor;

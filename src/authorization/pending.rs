@@ -143,13 +143,19 @@ impl PendingMarker {
             reason: self.reason(),
             until: Some(self.until).filter(|until| *until != Timestamp::MAX),
             since: Some(self.from),
+            denies_from: Some(self.start_here(note)),
             marker: Marker::Pending(self),
         })
     }
 
+    /// When the stop began to deny here, which is its arrival unless the ballot is dated ahead.
+    fn start_here(self, note: &Note) -> Timestamp {
+        note.at.map_or(self.from, |arrival| arrival.max(self.from))
+    }
+
     /// The stop with the period in which it has denied here. Most stops are recorded at once, and are not worth a file.
     pub(super) fn ended_at(self, end: Timestamp, note: &Note) -> Option<Self> {
-        let from = note.at.map_or(self.from, |arrival| arrival.max(self.from));
+        let from = self.start_here(note);
         let until = self.until.min(end);
         (elapsed(from, until).get() > 0).then_some(Self {
             from,

@@ -52,6 +52,8 @@ pub use privacy::persons::{forget, pseudonym};
 pub use privacy::sealing::{OpenedRecord, RecordKey};
 pub use store::completeness::Completeness;
 pub use store::deletion::RecordDeletion;
+#[doc(hidden)]
+pub use store::findings::{Finding, FoundCalls};
 pub use store::log::{RecordLog, VerifyLogError};
 pub use store::marks::RecordMark;
 pub use store::proof::prove;
@@ -63,9 +65,11 @@ pub use store::search::RecordQuery;
 pub use store::stored::StoredRecord;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
+pub use usage::assessment::{Assessed, Assessment, Assessor};
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
 #[doc(hidden)]
 pub use usage::refusals::{DeniedAttempts, DeniedRequest};
+pub use usage::tally::CallCounts;
 pub use usage::uses::{
     DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
 };

@@ -9,8 +9,10 @@ mod retries;
 use crate::authorization::{Answer, Authorizer};
 use crate::records::import::row::Doubt;
 use crate::records::store::marks::{self, Marks};
-use crate::records::usage::judgement::{Judgement, Ruling};
-use crate::records::{RecordKind, RecordMark, is_late};
+use crate::records::store::restores::RestoreGap;
+use crate::records::usage::judgement::{Judgement, Ruling, is_beyond_knowledge, question};
+use crate::records::usage::obeyed::{self, Yes};
+use crate::records::{RecordKind, RecordMark};
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, Subject};
 use crate::values::label::Label;
@@ -70,9 +72,11 @@ impl Prediction {
         Self { context, ..self }
     }
 
-    /// Stores the time, the ledger entry and the verdict of the check that the call relied on. Set the context first.
+    /// Stores the ledger entry and the verdict of the check that the call relied on. Set the context first. The call is
+    /// dated by the answer, unless [`with_time`](Self::with_time) is called, before or after this.
     ///
-    /// A stop is dated a little before anyone can see it, so only the answer shows that a call obeyed.
+    /// A stop is dated a little before anyone can see it, so only the answer shows that a call obeyed. It is disregarded
+    /// if it is more than a minute from the call's time.
     ///
     /// # Errors
     /// [`AnswerMismatch`] if the check was for another subject or context. It may have stated the version, or not.
@@ -83,16 +87,16 @@ impl Prediction {
             });
         }
         Ok(Self {
-            time: Some(answer.at()),
             answer: Some(answer.clone()),
             ..self
         })
     }
 
-    /// Sets when a call was made that has no [answer](Self::with_answer).
+    /// Sets when the call was made.
     ///
-    /// The call is then judged as of that time, and is not linked to a person who has been forgotten since. Without a
-    /// time, it counts as made when it is written. The record is never dated later than that.
+    /// Without an [answer](Self::with_answer), the call is then judged as of that time. It is not linked to a person who
+    /// has been forgotten since. A call with neither counts as made when it is written. The record is never dated
+    /// later than that, unless its answer or the ledger's last entry is.
     #[must_use]
     pub fn with_time(self, time: Timestamp) -> Self {
         Self {
@@ -138,44 +142,71 @@ impl Prediction {
             || answer.is_about_model(&self.subject, &self.judged_context())
     }
 
-    /// The answer, unless the context or the time was changed afterwards, or it comes from another ledger.
-    fn valid_answer(&self, authorizer: &Authorizer) -> Option<&Answer> {
-        let answer = self.answer.as_ref()?;
-        let grants = &authorizer.state().grants;
-        let is_known = answer.entry() <= authorizer.view().head.seq
-            && answer
-                .verdict()
-                .grant
-                .is_none_or(|id| grants.get(id).is_some());
-        let is_valid = is_known && self.time == Some(answer.at()) && self.is_answered_by(answer);
-        is_valid.then_some(answer)
+    /// When the call was made, if the caller has said so.
+    fn time(&self, authorizer: &Authorizer) -> Option<Timestamp> {
+        // An answer is never dated before the last entry, which may come from a slightly faster clock. By our own
+        // clock, the call would precede the approval that allowed it.
+        let answered_at = self.answer.as_ref().map(Answer::at);
+        let known = self
+            .answer
+            .iter()
+            .filter(|it| it.entry() <= authorizer.view().head.seq);
+        let latest = known.map(Answer::at).fold(authorizer.present(), Ord::max);
+        self.time.or(answered_at).map(|time| time.min(latest))
     }
 
-    fn judge(&self, context: &Context, authorizer: &Authorizer) -> Ruling {
+    /// The answer, unless the context was changed afterwards, or a call at `at` can't have obeyed it.
+    fn valid_answer(&self, at: Timestamp, authorizer: &Authorizer) -> Option<&Answer> {
+        let answer = self.answer.as_ref().filter(|it| self.is_answered_by(it))?;
+        let holds = match answer.verdict().grant {
+            Some(grant) if answer.is_allowed() => {
+                let yes = Yes {
+                    as_of_seq: answer.entry(),
+                    at: answer.at(),
+                    grant,
+                    overridden: answer.is_overridden(),
+                };
+                let context = self.judged_context();
+                let asked = question(RecordKind::Prediction, &self.subject, &context);
+                yes.holds(asked, at, authorizer)
+            }
+            // A grant that this ledger lacks shows that the denial comes from another ledger.
+            grant => {
+                obeyed::is_usable(answer.entry(), answer.at(), at, authorizer)
+                    && grant.is_none_or(|id| authorizer.state().grants.get(id).is_some())
+            }
+        };
+        holds.then_some(answer)
+    }
+
+    fn judge(
+        &self,
+        context: &Context,
+        authorizer: &Authorizer,
+        restore: Option<RestoreGap>,
+    ) -> Ruling {
         let stated = self.context.named(VERSION);
         let has_conflict = stated.is_some_and(|stated| stated != self.version.as_str());
         let marks = Marks::default().with(RecordMark::Conflict, has_conflict);
         let conflict = has_conflict.then_some(Doubt::Grant);
-        if let Some(answer) = self.valid_answer(authorizer) {
-            return Ruling::of_answer(answer, marks, answer.at()..answer.at()).with_doubt(conflict);
+
+        let time = self.time(authorizer);
+        let at = time.unwrap_or(authorizer.present());
+        if let Some(answer) = self.valid_answer(at, authorizer) {
+            return Ruling::of_answer(answer, marks, at..at).with_doubt(conflict);
         }
 
-        // An answer is never dated before the last entry, which may come from a slightly faster clock. By our own
-        // clock, that date would mean "now", and a revocation that followed the answer would count against it.
-        let authorizer = if self.time > Some(authorizer.now()) {
+        // By a slow clock, the call's date would mean "now", and a revocation that followed would count against it.
+        let authorizer = if time > Some(authorizer.now()) {
             &authorizer.with_time_of_last_entry()
         } else {
             authorizer
         };
-        let now = authorizer.now();
-        let at = self.time.map_or(now, |time| time.min(now));
-
         let kind = RecordKind::Prediction;
         let ruling =
             Judgement::authorize(authorizer, kind, Some(&self.subject), context, at, marks);
 
-        // An outage of today says nothing about a call of last week.
-        if ruling.unavailable.is_some() && is_late(at, now) {
+        if is_beyond_knowledge(at, ruling.unavailable.is_some(), restore, authorizer.now()) {
             return ruling.with_doubt(Some(Doubt::Subject));
         }
         ruling.with_doubt(conflict)

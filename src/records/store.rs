@@ -11,6 +11,7 @@ pub(crate) mod disk;
 pub(crate) mod draft;
 pub(crate) mod export;
 pub(crate) mod extent;
+pub(crate) mod findings;
 pub(crate) mod log;
 pub(crate) mod marks;
 mod naming;

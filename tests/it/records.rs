@@ -1,10 +1,13 @@
 //! Records through the library: many writers, many persons, any bytes, any history.
 
 mod agreement;
+mod assessment;
 mod counts;
 mod duplicates;
+mod findings;
 mod intervals;
 mod mapping;
+mod obeyed;
 mod predictions;
 mod reading;
 

@@ -9,8 +9,8 @@ use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
+use althing_views::model::integrity::ReportedRecords;
 use althing_views::pages::report::{Period, Report};
-use althing_views::wording::integrity::Integrity;
 
 /// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
 pub fn assemble<'a>(
@@ -24,15 +24,25 @@ pub fn assemble<'a>(
     let state = authorizer.state();
     let integrity = match access {
         Access::Own => {
-            let mut integrity = Integrity::of(dir, state, node.own_member(state), period.first);
-            integrity.add_gaps(dir, state_directory, period.first);
-            Some(integrity)
+            let records = ReportedRecords {
+                dir,
+                state_directory,
+                owner: node.own_member(state),
+                period: period.first..=period.last,
+            };
+            Some(records.verify(state, authorizer.now()))
         }
         Access::Member | Access::Foreign => None,
     };
     let uses = match &integrity {
-        Some(records) if records.failure.is_none() => {
-            Some(UseCounts::between(dir, period.first, period.last.next())?)
+        Some(records) if records.failure.is_none() && records.has_records() => {
+            let until = period.last.next();
+            Some(UseCounts::assessed_between(
+                dir,
+                state,
+                period.first,
+                until,
+            )?)
         }
         _ => None,
     };

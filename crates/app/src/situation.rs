@@ -14,7 +14,7 @@ use althing::authorization::{Authorizer, Role};
 use althing::ledger::Moment;
 use althing::records::UseCounts;
 use althing::side_files::CONFIRMATIONS;
-use althing::{State, Subject, Timestamp};
+use althing::{State, Subject};
 use althing_hosting::Node;
 use althing_hosting::internal::ledger_dir;
 use althing_views::SettledState;
@@ -131,7 +131,7 @@ impl<'a> Situation<'a> {
         let read = || {
             let empty = RecordCache::default();
             let cache = self.cache.unwrap_or(&empty);
-            cache.updated(self.dir(), self.authorizer.now())
+            cache.assessed(self.dir(), self.authorizer)
         };
         self.records.get_or_init(read).as_deref()
     }
@@ -151,12 +151,12 @@ impl<'a> Situation<'a> {
 
 /// The counts of the records, which a server keeps between requests.
 #[derive(Default)]
-pub struct RecordCache(Mutex<Arc<UseCounts>>);
+pub struct RecordCache(Mutex<UseCounts>);
 
 impl RecordCache {
-    pub fn updated(&self, dir: &Path, now: Timestamp) -> io::Result<Arc<UseCounts>> {
+    pub fn assessed(&self, dir: &Path, authorizer: &Authorizer) -> io::Result<Arc<UseCounts>> {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::make_mut(&mut counts).update(dir, now)?;
-        Ok(Arc::clone(&counts))
+        let assessed = counts.assessed(dir, authorizer.state(), authorizer.now())?;
+        Ok(Arc::new(assessed))
     }
 }

@@ -4,6 +4,7 @@
 //! The channels only lay that out.
 
 mod activity;
+mod after_stop;
 mod agenda;
 mod alerts;
 mod document;
@@ -30,7 +31,7 @@ use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
 use althing::authorization::{Block, DroppedDecision, Fault, Health, Permission, Role};
 use althing::records::{
-    Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
+    Completeness, Finding, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId, Subject};
@@ -45,7 +46,6 @@ use althing_views::model::refusals::Refusal;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
-use althing_views::wording::completeness::{ANCHOR_DUE, RecordGap};
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub use agenda::{Agenda, AgendaItem};
@@ -100,10 +100,12 @@ pub struct OwnFacts<'a> {
     records: Option<&'a UseCounts>,
     pub unauthorized: Vec<UnauthorizedUse>,
     pub unjudged: Vec<UnjudgedCalls>,
+    /// The findings of the last 30 days about calls around a stop; `None` if the records were not read.
+    pub around_stops: Option<Vec<Finding>>,
     refused_batches: Option<RefusedBatches>,
     /// `None` if there is nothing to count.
     pub completeness: Option<Completeness>,
-    record_gaps: Vec<RecordGap>,
+    record_gaps: Vec<Finding>,
     /// The subjects of the leases that only an operator can end.
     lost_leases: Vec<Subject>,
     has_too_many_leases: bool,
@@ -313,6 +315,7 @@ impl<'a> OwnFacts<'a> {
                 facts.records = Some(records);
                 facts.unauthorized = UnauthorizedUse::worded(state, inquiry.vocabulary, records);
                 facts.unjudged = UnjudgedCalls::all(state.at, records);
+                facts.around_stops = Some(records.around_stops(day_before(state.at, 29)));
                 facts.refused_batches = records.refused_batches(state.at);
             }
             Err(error) => facts.unauthorized = vec![UnauthorizedUse::unknown(state.at, error)],
@@ -322,7 +325,7 @@ impl<'a> OwnFacts<'a> {
             Ok(Some(account)) => {
                 // Skipped rows need attention for 30 days, as refused batches do.
                 let recently = day_before(situation.authorizer.now(), 29);
-                facts.record_gaps = RecordGap::all(&account, recently);
+                facts.record_gaps = Finding::of_gaps(&account, recently);
                 facts
                     .record_gaps
                     .extend(overdue_anchor(situation, &account));
@@ -337,7 +340,7 @@ impl<'a> OwnFacts<'a> {
 
         // The counts of damaged records would mislead, and they can't be anchored.
         if RecordLog::at(situation.dir()).is_damaged() {
-            facts.record_gaps = vec![RecordGap::Damaged];
+            facts.record_gaps = vec![Finding::Damaged];
         }
         facts
     }
@@ -361,18 +364,15 @@ fn waits_after(wrapper: &WaitingWrapper, revocation: ProposalId) -> bool {
     revoked_by == Some(revocation) && wrapper.approved_files.is_none()
 }
 
-fn overdue_anchor(situation: &Situation<'_>, account: &Completeness) -> Option<RecordGap> {
+fn overdue_anchor(situation: &Situation<'_>, account: &Completeness) -> Option<Finding> {
     // Records that can't be read have an alert of their own.
-    let since = RecordLog::at(situation.dir())
-        .unanchored_since(account)
-        .ok()??;
-    let count = account.not_anchored;
-    let is_overdue = since.saturating_add(ANCHOR_DUE) <= situation.authorizer.now();
-    is_overdue.then_some(RecordGap::Unanchored { count, since })
+    let log = RecordLog::at(situation.dir());
+    let finding = log.not_anchored(account, situation.authorizer.now());
+    finding.ok()?.filter(|finding| !finding.is_routine())
 }
 
-/// Checks how complete the installation's records are. No member is passed, because a member's anchors might come from
-/// another machine.
+/// Checks how complete the installation's records are. Its member's anchors might come from another machine, so they
+/// count only for what a restore has lost.
 fn completeness(
     situation: &Situation<'_>,
     state_directory: Option<&Path>,
@@ -380,6 +380,7 @@ fn completeness(
     let log = RecordLog::at(situation.dir());
     let state = situation.authorizer.state();
     let mut account = log.completeness(state, &[], None, situation.records().ok())?;
+    log.count_lost(state, || situation.node.own_member(state), &mut account)?;
     log.count_spool(state_directory, &mut account);
     Ok((account != Completeness::default()).then_some(account))
 }

@@ -330,8 +330,8 @@ impl Service {
     }
 
     /// The member's recent use of models and agents, from its records. This blocks on disk I/O.
-    pub(crate) fn uses(&self) -> io::Result<Arc<UseCounts>> {
-        self.record_cache.updated(&self.dir, system_time())
+    pub(crate) fn uses(&self, authorizer: &Authorizer) -> io::Result<Arc<UseCounts>> {
+        self.record_cache.assessed(&self.dir, authorizer)
     }
 
     pub(crate) fn situation<'a>(&'a self, authorizer: &'a Authorizer) -> Situation<'a> {
@@ -429,8 +429,8 @@ impl Asker {
     }
 
     /// The member's recent use; `None` if the client may not see the member's records. This blocks on disk I/O.
-    pub(crate) fn uses(&self) -> Option<io::Result<Arc<UseCounts>>> {
-        self.client.is_own.then(|| self.service.uses())
+    pub(crate) fn uses(&self, authorizer: &Authorizer) -> Option<io::Result<Arc<UseCounts>>> {
+        self.client.is_own.then(|| self.service.uses(authorizer))
     }
 
     /// The open leases of the enforcement points. They name machines, so other members get an empty list. This blocks

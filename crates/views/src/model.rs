@@ -6,7 +6,7 @@ pub mod abstention;
 pub(crate) mod conditions;
 pub(crate) mod defeat;
 pub mod facts;
-pub(crate) mod integrity;
+pub mod integrity;
 pub mod inventory;
 pub mod notices;
 pub mod outcome;

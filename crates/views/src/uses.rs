@@ -7,12 +7,16 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::status::{StatusItem, StatusSection, StatusSubject};
-use super::text::{csv_line, plural};
+use super::text::csv_line;
 use crate::model::sections::Section;
 pub use crate::model::standing::DayStanding;
 use crate::model::standing::charted;
+#[doc(inline)]
+pub use crate::wording::findings::plural_uses;
 use crate::wording::vocabulary::Vocabulary;
-use althing::records::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
+use althing::records::{
+    Assessment, DailyUses, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
+};
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{Grant, GrantKind, Subject, Timestamp};
@@ -221,13 +225,34 @@ fn unjudged_sentence(name: &str, kind: GrantKind, calls: u64) -> String {
     format!("{name}: {} could not be judged.", plural_uses(kind, calls))
 }
 
-/// Describes the calls that the counts of uses leave out: the unjudged ones, and each retracted import.
+/// The totals of one name's calls that count as neither allowed nor denied.
+pub(crate) fn set_aside_of(uses: &UseCounts, name: &UsedName) -> SetAside {
+    let mut total = SetAside::default();
+    let own = uses.set_aside().filter(|(other, _)| *other == name);
+    for day in own.flat_map(|(_, days)| days.values()) {
+        total.after_stop += day.after_stop;
+        total.unjudged += day.unjudged;
+        total.retracted += day.retracted;
+    }
+    total
+}
+
+/// Describes the calls that the counts of uses leave out: those after a stop, the unjudged ones, and each retracted
+/// import.
 #[must_use]
 pub fn set_aside(uses: &UseCounts) -> Vec<String> {
     let mut sentences = Vec::new();
     for (name, days) in uses.set_aside() {
         let unjudged = days.values().map(|day| day.unjudged).sum();
         let retracted = days.values().map(|day| day.retracted).sum();
+        let after_stop = days.values().map(|day| day.after_stop).sum();
+        if after_stop > 0 {
+            sentences.push(format!(
+                "{}: {} after a stop that had not arrived.",
+                name.name,
+                plural_uses(name.kind, after_stop)
+            ));
+        }
         if unjudged > 0 {
             sentences.push(unjudged_sentence(&name.name, name.kind, unjudged));
         }
@@ -298,16 +323,6 @@ pub(crate) fn by_reason(denied: &UsesByReason, grant: &str) -> String {
         CheckReason::Frozen => format!("{uses} while it was frozen"),
     });
     Vec::from_iter(words).join(", ")
-}
-
-/// A number of predictions or actions.
-#[must_use]
-pub fn plural_uses(kind: GrantKind, uses: u64) -> String {
-    let noun = match kind {
-        GrantKind::Model => "prediction",
-        GrantKind::Agent | GrantKind::Delegation => "action",
-    };
-    plural(usize::try_from(uses).unwrap_or(usize::MAX), noun)
 }
 
 /// One day in a chart.
@@ -385,13 +400,17 @@ pub fn table(uses: &UseCounts) -> String {
 
     for (name, days) in uses.set_aside() {
         for (day, calls) in days {
-            for (answer, count) in [("unjudged", calls.unjudged), ("retracted", calls.retracted)] {
+            for (answer, count) in [
+                (Assessment::AfterStop, calls.after_stop),
+                (Assessment::Unjudged, calls.unjudged),
+                (Assessment::Retracted, calls.retracted),
+            ] {
                 if count > 0 {
                     text += &csv_line([
                         &date(*day),
                         name.kind.name(),
                         &name.name,
-                        answer,
+                        answer.name(),
                         &count.to_string(),
                     ]);
                 }

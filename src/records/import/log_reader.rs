@@ -16,21 +16,26 @@ use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::row_context::{CallQuestion, ContextReader};
 use super::subject_keys::RowValues;
-use crate::authorization::{Authorizer, Unavailable};
+use crate::authorization::{Authorizer, Fault, Unavailable};
 use crate::records::LogMember::{About, Input, Model, Person, Request, Tool, Version};
 use crate::records::privacy::follow_ups::RequestIndex;
 use crate::records::privacy::persons::{PersonKey, PersonKeys};
 use crate::records::privacy::sealing::Sealer;
 use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
+use crate::records::store::restores::RestoreGap;
 use crate::records::store::settings::Settings;
-use crate::records::usage::judgement::{Judgement, RecentAnswers};
+use crate::records::usage::judgement::{
+    self, Judgement, RecentAnswers, Ruling, is_beyond_knowledge,
+};
+use crate::records::usage::obeyed;
 use crate::records::{
     CallGroup, LogOptions, LogReport, RecordEvent, RecordKind, RecordMark, RecordsError, is_late,
 };
 use crate::rules::grants::CheckReason;
+use crate::rules::state::State;
 use crate::values::digest::Digest;
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, Subject};
 use crate::values::scope::ScopeKey;
 use crate::values::time::Timestamp;
 
@@ -50,7 +55,12 @@ pub(crate) struct Judged {
 type CallKey = (
     [Option<String>; 4],
     RowValues,
-    (Marks, RecordKind, Option<Doubt>),
+    (
+        Marks,
+        RecordKind,
+        Option<Doubt>,
+        Option<(u64, GrantId, bool)>,
+    ),
 );
 
 /// Judges the calls of one submission.
@@ -59,6 +69,7 @@ pub(crate) struct Judge<'a> {
     authorizer: &'a Authorizer,
     /// The id of the mapping that the records name.
     mapping: Option<String>,
+    restore: Option<RestoreGap>,
     answers: RecentAnswers<CallKey, Judged>,
 }
 
@@ -72,6 +83,7 @@ impl<'a> Judge<'a> {
             options,
             authorizer,
             mapping,
+            restore: None,
             answers: RecentAnswers::new(),
         }
     }
@@ -82,23 +94,33 @@ impl<'a> Judge<'a> {
         question: &CallQuestion,
         report: &mut LogReport,
     ) -> &Judged {
+        self.check_yes(row, question, report);
         let index = self.answer(row, question);
-        let Some(cause) = self.answers.get(index).unavailable.clone() else {
+        if row.yes.is_some() {
             return self.answers.get(index);
-        };
+        }
 
         let now = self.authorizer.now();
-        // An outage of today says nothing about a call of last week.
-        if row.time.is_some_and(|time| is_late(time, now)) {
-            let why = format!("authorization is unavailable here: {cause}");
-            row.doubt(
-                Doubt::Subject,
-                Problem::Unavailable,
-                &why,
-                cause.hint(),
-                report,
-            );
-        } else {
+        let unavailable = self.answers.get(index).unavailable.clone();
+        let at = row.time.unwrap_or(now);
+        if is_beyond_knowledge(at, unavailable.is_some(), self.restore, now) {
+            let (why, hint) = match &unavailable {
+                Some(cause) => (
+                    format!("authorization is unavailable here: {cause}"),
+                    cause.hint(),
+                ),
+                None => (
+                    "the call came after the backup that this installation was restored from"
+                        .to_owned(),
+                    Fault::Restored.hint(),
+                ),
+            };
+            row.doubt(Doubt::Subject, Problem::Unavailable, &why, hint, report);
+            let index = self.answer(row, question);
+            return self.answers.get(index);
+        }
+
+        if let Some(cause) = unavailable {
             report.note(Problem::Unavailable, "", || {
                 format!(
                     "authorization was unavailable, which counts as frozen: {cause}; {}",
@@ -106,9 +128,36 @@ impl<'a> Judge<'a> {
                 )
             });
         }
-
-        let index = self.answer(row, question);
         self.answers.get(index)
+    }
+
+    /// Removes the row's yes unless it holds. The row is recorded either way.
+    fn check_yes(&self, row: &mut Row<'_>, question: &CallQuestion, report: &mut LogReport) {
+        let Some(yes) = row.yes.take() else {
+            return;
+        };
+        if !row.kind.is_judged() {
+            return;
+        }
+
+        let CallQuestion { keys, values } = question;
+        let (context, _) = keys.merge(&self.options.form.context, values, false);
+        let at = row.time.unwrap_or(self.authorizer.now());
+        let holds = keys.subject.as_ref().is_some_and(|subject| {
+            let asked = judgement::question(row.kind, subject, &context);
+            yes.holds(asked, at, self.authorizer)
+        });
+        if holds {
+            row.yes = Some(yes);
+            return;
+        }
+        report.note(Problem::Answer, "unconfirmed", || {
+            format!(
+                "{} is disregarded, so the ledger judges the call; it counts only if this installation would have given \
+                 that yes for the row's subject and context, within a minute of the row's time",
+                obeyed::FIELD
+            )
+        });
     }
 
     /// Returns the index of a call's verdict among the recent answers.
@@ -119,6 +168,8 @@ impl<'a> Judge<'a> {
             row.marks,
             row.kind,
             row.doubt.as_ref().map(|(doubt, _)| *doubt),
+            row.yes
+                .map(|yes| (yes.as_of_seq, yes.grant, yes.overridden)),
         );
 
         self.answers.index_of(
@@ -211,6 +262,8 @@ impl<'a> Judge<'a> {
 struct SubmissionState<'a> {
     options: &'a LogOptions,
     now: Timestamp,
+    /// The time that a row without one is judged for.
+    present: Timestamp,
     contexts: ContextReader<'a>,
     judge: Judge<'a>,
 }
@@ -257,13 +310,11 @@ impl<'a> LogReader<'a> {
         !self.settings.has_erasable || !self.requests.is_far_behind(self.written)
     }
 
-    /// Adds a draft for an event. A denial's context may name a person, and no erasure would reach it.
-    pub(crate) fn add_event(&mut self, event: &RecordEvent) {
-        if self.settings.erasable || self.settings.has_erasable {
-            event.clone().with_request(None).draft(&mut self.drafts);
-        } else {
-            event.draft(&mut self.drafts);
-        }
+    /// Adds a draft for an event. `state` is `None` if the ledger can't be read.
+    pub(crate) fn add_event(&mut self, event: &RecordEvent, state: Option<&State>) {
+        let is_erasable = self.settings.erasable || self.settings.has_erasable;
+        let event = event.clone().without_private_context(state, is_erasable);
+        event.draft(&mut self.drafts);
     }
 
     /// Adds a draft for each call in `log`, or no drafts if it fails. The drafts will follow the record `tip`.
@@ -313,8 +364,12 @@ impl<'a> LogReader<'a> {
         let mut submission = SubmissionState {
             options,
             now,
+            present: authorizer.present(),
             contexts: ContextReader::judging(options, authorizer),
-            judge: Judge::new(options, authorizer, report.mapping.clone()),
+            judge: Judge {
+                restore: RestoreGap::of(self.ledger, authorizer),
+                ..Judge::new(options, authorizer, report.mapping.clone())
+            },
         };
 
         let calls = CallReader::new(options, now);
@@ -376,7 +431,7 @@ impl<'a> LogReader<'a> {
         let (person, key) = self.protect(row, owner, options, now, report)?;
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
         let (at, judged) = (
-            row.time.unwrap_or(now),
+            row.time.unwrap_or(submission.present),
             submission.judge.judge(row, &question, report),
         );
 
@@ -521,7 +576,10 @@ fn judge(
 
     let at = row.time.unwrap_or(authorizer.now());
     let asked = subject.filter(|_| row.kind.is_judged());
-    let ruling = Judgement::authorize(authorizer, row.kind, asked, &context, at, row.marks);
+    let ruling = match &row.yes {
+        Some(yes) => Ruling::of_yes(yes, row.marks),
+        None => Judgement::authorize(authorizer, row.kind, asked, &context, at, row.marks),
+    };
     let doubt = row.doubt.as_ref().filter(|_| row.kind.is_judged());
     let ruling = ruling.with_doubt(doubt.map(|(doubt, _)| *doubt));
     let judgement = row.kind.is_judged().then_some(ruling.judgement);

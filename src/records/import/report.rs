@@ -53,6 +53,8 @@ pub(crate) enum Problem {
     Readable,
     Forgotten,
     Unavailable,
+    /// The answer in a row is disregarded.
+    Answer,
 }
 
 impl Problem {
@@ -80,6 +82,7 @@ impl Problem {
             Self::Readable => "record.readable",
             Self::Forgotten => "record.forgotten",
             Self::Unavailable => "record.unavailable",
+            Self::Answer => "record.answer",
         }
     }
 }
@@ -319,6 +322,7 @@ impl LogReport {
             | Problem::Forgotten
             | Problem::OtherSubject
             | Problem::RepeatedSpan
+            | Problem::Answer
             | Problem::OtherKind => false,
         });
 

@@ -16,6 +16,7 @@ use super::report::{Problem, excerpt};
 use super::times::Precision;
 use crate::records::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
 use crate::records::store::marks::Marks;
+use crate::records::usage::obeyed::{self, Yes};
 use crate::records::{LogOptions, LogReport, Preset, RecordEvent, RecordKind, RecordMark};
 use crate::rules::grants::CheckReason;
 use crate::values::time::Timestamp;
@@ -123,6 +124,8 @@ pub(crate) struct Row<'a> {
     pub(crate) marks: Marks,
     /// The widest doubt, with its reason.
     pub(crate) doubt: Option<(Doubt, String)>,
+    /// The answer that the caller says it obeyed.
+    pub(crate) yes: Option<Yes>,
 }
 
 impl<'a> Row<'a> {
@@ -159,6 +162,7 @@ impl<'a> Row<'a> {
             readable: None,
             marks: Marks::default(),
             doubt: None,
+            yes: None,
         }
     }
 
@@ -216,6 +220,7 @@ impl<'a> Row<'a> {
             .keep
             .extend(self.rules().keep.iter().map(String::as_str));
 
+        self.take_answer(report);
         self.check_options(report);
         if self.row_type.is_span {
             self.filter.remove.extend(SPAN_FIELDS);
@@ -238,6 +243,26 @@ impl<'a> Row<'a> {
                 });
             }
             report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
+        }
+    }
+
+    /// Takes the caller's answer out of the row. A file can't state one, because it may have been written at any time.
+    fn take_answer(&mut self, report: &mut LogReport) {
+        if self.options.is_imported || self.options.is_export || self.is_span() {
+            return;
+        }
+        let Some(field) = self.fields.iter().find(|field| field.name == obeyed::FIELD) else {
+            return;
+        };
+        self.filter.remove.push(obeyed::FIELD);
+        match serde_json::from_str(field.value) {
+            Ok(yes) => self.yes = yes,
+            Err(_) => report.note(Problem::Answer, "", || {
+                format!(
+                    "{} is disregarded, so the ledger judges the call; copy as_of_seq, at, grant and overridden from the check's answer",
+                    obeyed::FIELD
+                )
+            }),
         }
     }
 
@@ -558,7 +583,9 @@ impl<'a> Row<'a> {
         for path in flags.input.iter() {
             self.require(path, Problem::MissingField, report);
         }
-        for path in flags.drop.iter().chain(flags.keep.iter()) {
+        // Clients drop the answer for the sake of older servers, also in rows that have none.
+        let dropped = flags.drop.iter().filter(|path| *path != obeyed::FIELD);
+        for path in dropped.chain(flags.keep.iter()) {
             self.require(path, Problem::UnusedOption, report);
         }
     }

@@ -1,6 +1,7 @@
 //! Takes the subject and the context of an authorization question from a call (REC-3).
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use indexmap::IndexMap;
@@ -16,7 +17,9 @@ use super::times::Precision;
 use super::unmapped_names::{self, UnmappedName};
 use crate::authorization::Authorizer;
 use crate::records::usage::judgement::question;
-use crate::records::{EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind};
+use crate::records::{
+    EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind, RecordMark,
+};
 use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::time::Timestamp;
@@ -366,9 +369,16 @@ impl<'a> ContextReader<'a> {
             }
         }
 
+        // The record keeps one subject, so a late approval of that one must not clear a call that another name denies.
+        let not_granted = answers
+            .iter()
+            .filter(|(rank, ..)| *rank != Severity::Granted);
+        let subjects = BTreeSet::from_iter(not_granted.map(|(_, it, ..)| &it.keys.subject));
+        let has_other_denial = subjects.len() > 1;
+
         let (_, question, name, marks, doubt) =
             answers.into_iter().min_by_key(|(rank, ..)| *rank)?;
-        row.marks = marks;
+        row.marks = marks.with(RecordMark::Doubtful, has_other_denial);
         row.doubt = doubt;
         if question.keys.subject.is_none() {
             row.rename(Cow::Owned(serde_json::json!(name.text).to_string()));

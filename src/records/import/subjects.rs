@@ -113,15 +113,7 @@ impl<'a> KnownNames<'a> {
     }
 
     fn known(&self, name: &str) -> Option<Subject> {
-        if self.kind != RecordKind::Action {
-            return logged_model(self.state, name);
-        }
-        let agent = subject_of(&name.parse().ok()?, self.kind);
-        let has_grants = |kind: &GrantKind| !self.state.grants.of(*kind, &agent).is_empty();
-        grant_kinds(self.kind)
-            .iter()
-            .any(has_grants)
-            .then_some(agent)
+        known_subject(self.state, self.kind, name)
     }
 
     /// Returns every subject of this kind that has had a grant.
@@ -146,6 +138,16 @@ impl<'a> KnownNames<'a> {
                 .cloned()
         })
     }
+}
+
+/// Returns the subject that the group knows under a name from a log.
+pub(crate) fn known_subject(state: &State, kind: RecordKind, name: &str) -> Option<Subject> {
+    if kind != RecordKind::Action {
+        return logged_model(state, name);
+    }
+    let agent = subject_of(&name.parse().ok()?, kind);
+    let has_grants = |kind: &GrantKind| !state.grants.of(*kind, &agent).is_empty();
+    grant_kinds(kind).iter().any(has_grants).then_some(agent)
 }
 
 pub(crate) fn subject_of(name: &SubjectName, kind: RecordKind) -> Subject {

@@ -14,6 +14,7 @@ use crate::records::store::book::RecordBook;
 use crate::records::store::disk::check_reserve;
 use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
+use crate::records::store::restores::RestoreGap;
 use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::Judgement;
 use crate::records::{RecordKind, RecordMark, RecordsError};
@@ -25,6 +26,8 @@ use crate::values::time::Timestamp;
 pub(super) struct PredictionBatch<'a> {
     dir: &'a Path,
     now: Timestamp,
+    /// The date of a prediction without a time.
+    present: Timestamp,
     persons: PersonKeys,
     settings: Settings,
     sealer: Sealer,
@@ -38,6 +41,7 @@ impl<'a> PredictionBatch<'a> {
         Ok(Self {
             dir,
             now,
+            present: now,
             persons: keys_for_writing(dir, &settings)?,
             settings,
             sealer: Sealer::default(),
@@ -50,10 +54,12 @@ impl<'a> PredictionBatch<'a> {
         &mut self,
         prediction: &Prediction,
         authorizer: &Authorizer,
+        restore: Option<RestoreGap>,
     ) -> Result<Option<GrantId>, RecordsError> {
         let context = prediction.judged_context();
-        let ruling = prediction.judge(&context, authorizer);
-        let time = prediction.time.map(|time| time.min(self.now));
+        let ruling = prediction.judge(&context, authorizer, restore);
+        let time = prediction.time(authorizer);
+        self.present = authorizer.present();
         self.push(prediction, time, &context, ruling.judgement, ruling.marks)?;
         Ok(ruling.judgement.allowing_grant())
     }
@@ -106,7 +112,7 @@ impl<'a> PredictionBatch<'a> {
 
         let mut draft = RecordDraft {
             kind: RecordKind::Prediction,
-            happened_at: time.unwrap_or(self.now),
+            happened_at: time.unwrap_or(self.present),
             output: &prediction.output,
             about: None,
             input: Some(prediction.input),

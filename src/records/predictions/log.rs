@@ -9,6 +9,7 @@ use super::retries::{RecentRequests, is_conflict, read_lines};
 use crate::ledger::Ledger;
 use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::book::RecordBook;
+use crate::records::store::restores::RestoreGap;
 use crate::records::{RecordLog, RecordsError, StoredRecord};
 use crate::rules::grants::CheckReason;
 use crate::storage::LockTimeout;
@@ -128,9 +129,10 @@ impl PredictionLog {
             .authorizer()
             .map_err(|error| RecordsError::Ledger(error.into()))?;
         let mut batch = PredictionBatch::begin(&self.dir, authorizer.now())?;
+        let restore = RestoreGap::of(&self.dir, &authorizer);
         let mut grants = Vec::new();
         for prediction in predictions {
-            grants.push(batch.push_judged(prediction, &authorizer)?);
+            grants.push(batch.push_judged(prediction, &authorizer, restore)?);
         }
 
         let written = batch.write(&mut self.book)?.into_iter().zip(grants);

@@ -36,12 +36,16 @@ pub(crate) struct AnchorMemory {
     /// The number of old records that a deletion record was found to account for.
     #[serde(default)]
     pruned: u64,
-    /// The Merkle peaks under the anchored root and under the newest one. Earlier releases drop this field and the next.
+    /// The Merkle peaks under the anchored root and under the newest one. Earlier releases drop this field and those
+    /// below.
     #[serde(default)]
     peaks: BTreeMap<Digest, Vec<Digest>>,
     /// The date of the first anchor that was extended without a full pass, unless there has been one since.
     #[serde(default)]
     resumed_since: Option<Timestamp>,
+    /// The number of anchored records that the last full pass found to be lost in restores.
+    #[serde(default)]
+    lost: u64,
 }
 
 impl AnchorMemory {
@@ -99,6 +103,10 @@ impl AnchorMemory {
         self.pruned
     }
 
+    pub(crate) const fn lost(&self) -> u64 {
+        self.lost
+    }
+
     pub(crate) fn remember_pruned(ledger: &Path, pruned: u64) {
         let latest = Self::load(ledger);
         Self { pruned, ..latest }.save(ledger);
@@ -120,6 +128,7 @@ impl AnchorMemory {
         next.add_root(&audit.merkle, verified.head.hash);
         next.pruned = verified.deleted;
         next.resumed_since = None;
+        next.lost = audit.completeness.lost;
         if next != self {
             next.save(ledger);
         }

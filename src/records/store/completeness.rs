@@ -137,32 +137,38 @@ impl RecordLog {
 
         let mut restores = Restores::load(&self.ledger)?;
         for anchor in self.expected_anchors(state, owners, name, &[])? {
+            if restores.explain_if_cut_off(&anchor) {
+                continue;
+            }
             if anchor.size <= extent.before || self.seems_to_match(&anchor, &extent, &memory)? {
                 account.add_anchor(&anchor);
             } else if !restores.explain(&anchor) {
                 account.add_mismatch(&anchor);
             }
         }
-        account.lost = restores.lost();
+        // Only a full pass shows that a snapshot has lost records which it seems to have.
+        account.lost = restores.lost().max(memory.lost());
         Ok(account)
     }
 
-    /// When the oldest record that no anchor covers was recorded.
+    /// Counts what restores have lost of the records that `member` had anchored. A backup may predate the log's first
+    /// anchor, and then nothing in the directory says whose records these are.
     #[doc(hidden)]
-    pub fn unanchored_since(
+    pub fn count_lost(
         &self,
-        account: &Completeness,
-    ) -> Result<Option<Timestamp>, RecordsError> {
-        if account.not_anchored == 0 {
-            return Ok(None);
+        state: &State,
+        member: impl FnOnce() -> Option<NodeId>,
+        account: &mut Completeness,
+    ) -> Result<(), RecordsError> {
+        let mut restores = Restores::load(&self.ledger)?;
+        if restores.0.is_empty() {
+            return Ok(());
         }
-        let Some(line) = self.line(account.anchored.max(account.pruned) + 1)? else {
-            return Ok(None);
-        };
-        // A damaged record is for `records verify` to explain.
-        Ok(StoredRecord::read(&line)
-            .ok()
-            .map(|record| record.line.timestamp))
+        for anchor in self.expected_anchors(state, member().as_slice(), None, &[])? {
+            restores.explain_if_cut_off(&anchor);
+        }
+        account.lost = account.lost.max(restores.lost());
+        Ok(())
     }
 
     /// Adds what the Python package has spooled below a user's state directory.

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +15,7 @@ use crate::chain::verify::{ChainVerifier, DatedHead};
 use crate::keys::MlDsaVerifier;
 use crate::ledger::{LedgerError, LedgerView};
 use crate::records::{RecordKind, RecordsError, StoredRecord, UseCounts};
+use crate::rules::state::State;
 use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError};
 use crate::values::digest::Digest;
 use crate::values::merkle::{MerkleAccumulator, peak_sizes};
@@ -42,6 +44,8 @@ impl FileEnd {
 pub struct RecordDeletion {
     ledger: PathBuf,
     book: RecordBook,
+    /// `None` if the directory holds only records.
+    state: Option<Arc<State>>,
     files: Vec<FileEnd>,
     /// The number of records that would be deleted.
     pub records: u64,
@@ -73,13 +77,15 @@ impl RecordDeletion {
     ) -> Result<Self, RecordsError> {
         reader(ledger)?;
         // Pruning past an anchor would hide that the records no longer match it.
-        match LedgerView::open(ledger, &MlDsaVerifier) {
-            Ok(view) => drop(crate::records::verify(ledger, &view.state)?),
-            // The directory holds only records.
+        let state = match LedgerView::open(ledger, &MlDsaVerifier) {
+            Ok(view) => Some(view.state),
             Err(LedgerError::Open(
                 OpenError::NotFound { .. } | OpenError::NotInitialized { .. },
-            )) => {}
+            )) => None,
             Err(error) => return Err(RecordsError::Ledger(error.into())),
+        };
+        if let Some(state) = &state {
+            crate::records::verify(ledger, state)?;
         }
 
         let mut book = RecordBook::open(ledger, wait)?;
@@ -92,6 +98,7 @@ impl RecordDeletion {
         let mut found = Self {
             ledger: ledger.to_owned(),
             book,
+            state,
             files: Vec::new(),
             records: 0,
             until: None,
@@ -127,7 +134,8 @@ impl RecordDeletion {
         // The saved counts outlast the records. Pruning has to work without them, as on a full disk, so failures are
         // ignored. The first update may take long, and so comes before the lock.
         let mut counts = UseCounts::default();
-        let _ = counts.update(&self.ledger, now);
+        let state = self.state.as_deref();
+        let _ = counts.update_and_save(&self.ledger, state, now, false);
 
         self.book.lock()?;
         // Write small chunks, so that a deletion record is never too long to be stored whole.
@@ -136,7 +144,7 @@ impl RecordDeletion {
                 .write_note(RecordKind::Deletion, None, &some, now)?;
         }
         // The counts must end at a record that stays, or they would match no log.
-        let _ = counts.update_and_save(&self.ledger, now, true);
+        let _ = counts.update_and_save(&self.ledger, state, now, true);
         self.book.delete_files_before(last + 1)
     }
 }

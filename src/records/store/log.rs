@@ -1,6 +1,7 @@
 //! One machine's record log: verifying, searching with decryption, and erasing.
 
 use std::io::ErrorKind;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use super::anchors::{self, AnchorMemory};
@@ -155,7 +156,7 @@ impl RecordLog {
         Ok(self.audit(state, owners, name)?.verified)
     }
 
-    /// As [`verify`](Self::verify), and also counts the records that are neither granted nor violations, and
+    /// As [`verify`](Self::verify), and also [assesses](crate::records::Assessment) every call by `state`, and
     /// reports what restores have lost.
     ///
     /// # Errors
@@ -166,9 +167,24 @@ impl RecordLog {
         owners: &[NodeId],
         name: Option<&Slug>,
     ) -> Result<RecordAudit, VerifyLogError> {
+        let audit = self.review(state, owners, name, Timestamp::EARLIEST..=Timestamp::MAX)?;
+        audit.require_match()?;
+        Ok(audit)
+    }
+
+    /// As [`audit`](Self::audit), but counts only the calls of `period`, and succeeds even if the records contradict
+    /// their anchors. Call [`RecordAudit::require_match`] before relying on the result.
+    #[doc(hidden)]
+    pub fn review(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+        period: RangeInclusive<Timestamp>,
+    ) -> Result<RecordAudit, VerifyLogError> {
         let earlier = anchors::earlier(&self.ledger, state)?;
         let mut restores = Restores::load(&self.ledger)?;
-        let mut audit = match verify_chain(&self.ledger, state, &earlier) {
+        let mut audit = match verify_chain(&self.ledger, state, &earlier, &period) {
             Err(none @ RecordsError::None(_)) => {
                 // The owners' records may be on another machine, but those that were anchored from here are gone.
                 let expected = self.expected_anchors(state, &[], name, &[])?;
@@ -193,21 +209,27 @@ impl RecordLog {
             .latest(state, &audit.verified.anchors)
             .filter(|anchor| memory.last_hash_of(anchor).is_some());
         for anchor in expected.iter().chain(predecessors).chain(remembered) {
-            if !matching.continues(anchor) && !restores.explain(anchor) {
-                return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
+            if matching.continues(anchor) {
+                audit.matched.push(anchor.clone());
+            } else if !restores.explain(anchor) && !audit.contradicted.contains(anchor) {
+                audit.completeness.add_mismatch(anchor);
+                audit.contradicted.push(anchor.clone());
             }
         }
 
         let held = || expected.iter().filter(|it| matching.continues(it));
         held().for_each(|anchor| audit.completeness.add_anchor(anchor));
-        if let Some(latest) = held().max_by_key(|it| (it.size, it.anchored_at)) {
-            audit.member = Some(latest.node);
-            self.bind(state, latest);
-        }
+        let latest = held().max_by_key(|it| (it.size, it.anchored_at));
+        audit.member = latest.map(|anchor| anchor.node);
         audit.completeness.lost = restores.lost();
         audit.restores = restores.0;
 
-        memory.update(&self.ledger, state, &audit);
+        if audit.contradicted.is_empty() {
+            if let Some(latest) = latest {
+                self.bind(state, latest);
+            }
+            memory.update(&self.ledger, state, &audit);
+        }
         Ok(audit)
     }
 

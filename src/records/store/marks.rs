@@ -22,7 +22,7 @@ named_enum! {
     {
         /// Authorization was unavailable. The stored reason is `frozen`.
         Unavailable = "unavailable",
-        /// An operator had blocked the subject. The stored reason is `frozen`.
+        /// An operator had blocked the subject. The stored reason is `frozen`, unless the ledger denied the call too.
         Blocked = "blocked",
         /// The verdict relies on an operator's override.
         Overridden = "overridden",
@@ -49,6 +49,8 @@ named_enum! {
         Unjudged = "unjudged",
         /// The verdict changes within the day, minute or second that the row's time names.
         CoarseTime = "coarse-time",
+        /// The call was denied, and has a doubt that no other mark names. Had a grant covered it, it would be unjudged.
+        Doubtful = "doubtful",
     }
 }
 
@@ -75,6 +77,14 @@ impl Marks {
             || self.has(RecordMark::Blocked)
             || self.has(RecordMark::Conflict)
             || self.has(RecordMark::Unjudged)
+    }
+
+    /// Returns whether the call would have been unjudged if a grant had covered it.
+    pub(crate) const fn have_doubt(self) -> bool {
+        self.has(RecordMark::Conflict)
+            || self.has(RecordMark::CoarseTime)
+            || self.has(RecordMark::Doubtful)
+            || self.has(RecordMark::DoubtfulAmount)
     }
 
     /// Reads the marks in a context, given as canonical JSON.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::book::{RecordBook, records_dir};
 use super::disk::{self, PrivateDisk, failed};
+use crate::authorization::Authorizer;
 use crate::records::{EventKind, RecordEvent, RecordsError};
 use crate::rules::statements::RecordsAnchor;
 use crate::side_files::RESTORE;
@@ -182,6 +183,45 @@ impl Restores {
             restore.lost_anchors.push(anchor.clone());
         }
         is_lost
+    }
+
+    /// As [`explain`](Self::explain), without comparing any records: it returns true only if the anchor is longer than
+    /// the log was after the next restore. The log may have grown past that length again since.
+    pub(crate) fn explain_if_cut_off(&mut self, anchor: &RecordsAnchor) -> bool {
+        let (_, named_at) = split(&anchor.log);
+        let next = self.0.iter().find(|restore| restore.seconds() > named_at);
+        next.is_some_and(|restore| anchor.size > restore.kept) && self.explain(anchor)
+    }
+}
+
+/// The time of which a restored installation knows nothing while it waits for its peers.
+#[derive(Clone, Copy)]
+pub(crate) struct RestoreGap {
+    known_until: Timestamp,
+    restored_at: Timestamp,
+}
+
+impl RestoreGap {
+    /// `None` unless the installation is waiting. An unreadable list of restores must not cost a record.
+    pub(crate) fn of(ledger: &Path, authorizer: &Authorizer) -> Option<Self> {
+        if !authorizer.is_waiting_after_restore() {
+            return None;
+        }
+        let restore = Restores::load(ledger).ok()?.0.pop()?;
+        Some(Self {
+            known_until: restore.backup_at.unwrap_or(authorizer.view().state.now),
+            restored_at: restore.restored_at,
+        })
+    }
+
+    /// Returns whether a call came before the restore, so that the wait says nothing about it.
+    pub(crate) fn follows(self, call: Timestamp) -> bool {
+        call < self.restored_at
+    }
+
+    /// Returns whether a call came between the backup and the restore.
+    pub(crate) fn contains(self, call: Timestamp) -> bool {
+        (self.known_until..self.restored_at).contains(&call)
     }
 }
 

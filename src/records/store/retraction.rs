@@ -108,7 +108,7 @@ impl Retraction {
 }
 
 /// Calls `see` with each record in a range that is still on disk.
-pub(crate) fn each_record(
+fn each_record(
     ledger: &Path,
     records: RangeInclusive<u64>,
     mut see: impl FnMut(&StoredRecord<'_>),

@@ -24,16 +24,18 @@ pub struct StoredRecord<'a> {
     /// The call's time according to the imported log, or the time of recording if the log has none.
     pub happened_at: Timestamp,
     /// The verdict at the time of recording, which only predictions and actions have. It means nothing in a record that
-    /// is marked [unjudged](RecordMark::Unjudged), where it is never `Granted`.
+    /// is marked [unjudged](RecordMark::Unjudged), where it is never `Granted`. A decision may have arrived since, so
+    /// ask an [`Assessor`](crate::records::Assessor) whether the call was allowed.
     pub reason: Option<CheckReason>,
     // Canonical JSON, so that equal values have equal text.
     pub(crate) about: Option<&'a str>,
     pub(crate) context: Option<&'a str>,
     pub(crate) cut: Option<&'a str>,
+    pub(crate) entry: Option<&'a str>,
     pub(crate) grant: Option<&'a str>,
     pub(crate) model: Option<&'a str>,
     output: &'a str,
-    marks: Marks,
+    pub(crate) marks: Marks,
     pub(crate) person: Option<&'a str>,
     pub(crate) request: Option<&'a str>,
     pub(crate) subject: Option<&'a str>,
@@ -63,10 +65,10 @@ impl<'a> StoredRecord<'a> {
         let cut = data.string("cut");
         let happened_at = data.string("happened_at")?.trim_matches('"');
         let input = data.string("input");
-        let (mut grant, mut reason) = (None, None);
+        let (mut entry, mut grant, mut reason) = (None, None, None);
         if kind.is_judged() {
             data.enter("judgement")?;
-            data.value("entry")?;
+            entry = Some(data.value("entry")?);
             grant = data.string("grant");
             reason = Some(data.string("reason")?.trim_matches('"').parse().ok()?);
             data.leave()?;
@@ -86,6 +88,7 @@ impl<'a> StoredRecord<'a> {
             about,
             context,
             cut,
+            entry,
             grant,
             model: data.string("model"),
             output: data.string("output")?,
@@ -139,8 +142,17 @@ impl<'a> StoredRecord<'a> {
     /// The context that the call was judged by.
     #[must_use]
     pub fn context(&self) -> Context {
-        let stored = marks::strip(self.context.unwrap_or("{}"));
-        serde_json::from_str(&stored).unwrap_or_default()
+        self.readable_context().unwrap_or_default()
+    }
+
+    /// `None` if the stored context is not a valid one.
+    pub(crate) fn readable_context(&self) -> Option<Context> {
+        serde_json::from_str(&marks::strip(self.context.unwrap_or("{}"))).ok()
+    }
+
+    /// The last ledger entry that the verdict rests on.
+    pub(crate) fn entry(&self) -> Option<u64> {
+        self.entry?.parse().ok()
     }
 
     /// The request id.

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::num::NonZeroUsize;
-use std::ops::Range;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
@@ -19,14 +19,15 @@ use std::thread;
 use super::book::records_dir;
 use super::completeness::{Completeness, Omissions};
 use super::deletion::start_of_rest;
-use super::retraction::each_record;
 use super::search::reader;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
-use crate::records::usage::judgement::{self, RecentAnswers};
+use crate::records::usage::assessment::Outcome;
+use crate::records::usage::tally::Tally;
 use crate::records::{
-    RecordLog, RecordMark, RecordRestore, RecordsError, Retraction, StoredRecord, VerifyLogError,
+    Assessor, CallCounts, RecordLog, RecordMark, RecordRestore, RecordsError, Retraction,
+    StoredRecord, VerifyLogError,
 };
 use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
@@ -68,6 +69,10 @@ pub struct RecordAudit {
     pub verified: VerifiedRecords,
     /// The number of calls that could not be judged.
     pub unjudged: u64,
+    /// The predictions and actions, by their [assessment](crate::records::Assessment).
+    pub calls: CallCounts,
+    /// The starts of supervised processes, likewise.
+    pub starts: CallCounts,
     /// The imports that were marked as mistaken.
     pub retractions: Vec<Retraction>,
     /// The restores from backups, with what each has lost.
@@ -78,12 +83,33 @@ pub struct RecordAudit {
     pub member: Option<NodeId>,
     /// The tree over all records, from which the next anchor can resume.
     pub(crate) merkle: MerkleAccumulator,
+    /// The times of the calls and starts that were counted.
+    pub(crate) period: RangeInclusive<Timestamp>,
+    pub(crate) tally: Tally,
+    /// The number of violations that each of the `retractions` has withdrawn.
+    pub(crate) withdrawn: Vec<u64>,
+    /// All anchors of this log that the records match, and not only the latest.
+    pub(crate) matched: Vec<RecordsAnchor>,
+    /// The anchors of this log that the records don't match, and that no restore accounts for.
+    pub(crate) contradicted: Vec<RecordsAnchor>,
+}
+
+impl RecordAudit {
+    /// Fails if the records contradict one of their anchors.
+    #[doc(hidden)]
+    pub fn require_match(&self) -> Result<(), VerifyLogError> {
+        match self.contradicted.first() {
+            Some(anchor) => Err(VerifyLogError::Anchor(Box::new(anchor.clone()))),
+            None => Ok(()),
+        }
+    }
 }
 
 /// The numbers of records that need attention.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecordCounts {
-    /// Calls that were not allowed, according to the ledger at the time of recording.
+    /// Calls that were not allowed, according to the ledger at the time of recording. For those that today's ledger
+    /// does not allow either, see [`RecordAudit::calls`].
     pub denied: u64,
     /// Records that were written more than five minutes after their call.
     pub late: u64,
@@ -109,14 +135,45 @@ pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsEr
         })
 }
 
-/// Verifies the chain. The result lists the anchors that it matches, among those in `state` and the `earlier` ones.
+/// Verifies the chain, and assesses the calls of `period`. The result lists the anchors that it matches, among those in
+/// `state` and the `earlier` ones.
 pub(crate) fn verify_chain(
     ledger: &Path,
     state: &State,
     earlier: &[RecordsAnchor],
+    period: &RangeInclusive<Timestamp>,
+) -> Result<RecordAudit, RecordsError> {
+    // A retraction comes after the records that it covers. Their index saves a second pass, but nobody has signed it.
+    let mut retractions = RecordLog::at(ledger).retractions().unwrap_or_default();
+    loop {
+        let basis = Basis {
+            state,
+            retractions: &retractions,
+            period,
+        };
+        let audit = verify_once(ledger, &basis, earlier)?;
+        if audit.retractions == retractions {
+            return Ok(audit);
+        }
+        retractions = audit.retractions;
+    }
+}
+
+/// What the calls are counted by.
+struct Basis<'a> {
+    state: &'a State,
+    retractions: &'a [Retraction],
+    period: &'a RangeInclusive<Timestamp>,
+}
+
+fn verify_once(
+    ledger: &Path,
+    basis: &Basis<'_>,
+    earlier: &[RecordsAnchor],
 ) -> Result<RecordAudit, RecordsError> {
     let mut anchors = BTreeMap::<u64, Vec<_>>::new();
-    for anchor in state
+    for anchor in basis
+        .state
         .records
         .values()
         .flat_map(BTreeMap::values)
@@ -130,13 +187,13 @@ pub(crate) fn verify_chain(
     let mut joined = Joined {
         chain: ChainVerifier::resume(tip),
         merkle,
-        tally: VerdictCounts::default(),
+        counts: Counts::new(basis),
         retractions: Vec::new(),
         omissions: Omissions::default(),
         anchors,
         held: Vec::new(),
     };
-    check_lines(files.reader(), state, &mut joined)?;
+    check_lines(files.reader(), basis, &mut joined)?;
 
     // The lines alone don't show that a segment is missing, or differs from the segment that was sealed.
     if let Some(refusal) = files.refusal() {
@@ -146,67 +203,81 @@ pub(crate) fn verify_chain(
         }));
     }
 
-    let (all, retracted) = (
-        joined.tally,
-        count_retracted(ledger, &joined.retractions, state)?,
-    );
+    let counts = joined.counts;
+    let calls = counts.tally.calls();
     Ok(RecordAudit {
         verified: VerifiedRecords {
             head: joined.chain.head(),
             tree: joined.merkle.tree_root(),
             deleted: tip.head.seq,
             counts: RecordCounts {
-                denied: all.denied.saturating_sub(retracted.denied),
-                late: all.late,
-                recalled: all.recalled.saturating_sub(retracted.recalled),
+                denied: counts.denied,
+                late: counts.late,
+                recalled: calls.after_stop,
             },
             anchors: joined.held,
         },
-        unjudged: all.unjudged.saturating_sub(retracted.unjudged),
+        unjudged: calls.unjudged,
+        calls,
+        starts: counts.tally.starts(),
         retractions: joined.retractions,
         restores: Vec::new(),
         completeness: Completeness::new(joined.chain.head().seq, tip.head.seq, joined.omissions),
         member: None,
         merkle: joined.merkle,
+        period: basis.period.clone(),
+        tally: counts.tally,
+        withdrawn: counts.withdrawn,
+        matched: Vec::new(),
+        contradicted: Vec::new(),
     })
 }
 
-/// Counts the retracted records, each only once. A retraction comes after the records that it covers, so they have to
-/// be read a second time.
-fn count_retracted(
-    ledger: &Path,
-    retractions: &[Retraction],
-    state: &State,
-) -> Result<VerdictCounts, RecordsError> {
-    let mut tally = VerdictCounts::default();
-    for (index, retraction) in retractions.iter().enumerate() {
-        each_record(ledger, retraction.records(), |record| {
-            if retractions.iter().position(|first| first.covers(record)) == Some(index) {
-                tally.count(record, || was_allowed(record, state).0);
-            }
-        })?;
-    }
-    Ok(tally)
-}
-
-#[derive(Clone, Copy, Default)]
-struct VerdictCounts {
+struct Counts {
+    /// The calls that were recorded as denied.
     denied: u64,
     late: u64,
-    recalled: u64,
-    unjudged: u64,
+    tally: Tally,
+    /// The violations that each retraction has withdrawn.
+    withdrawn: Vec<u64>,
 }
 
-impl VerdictCounts {
-    fn count(&mut self, record: &StoredRecord<'_>, was_allowed: impl FnOnce() -> bool) {
+impl Counts {
+    fn new(basis: &Basis<'_>) -> Self {
+        Self {
+            denied: 0,
+            late: 0,
+            tally: Tally::default(),
+            withdrawn: vec![0; basis.retractions.len()],
+        }
+    }
+
+    /// `assessor` knows no retractions, so that it shows what they have withdrawn.
+    fn count(&mut self, record: &StoredRecord<'_>, assessor: &mut Assessor<'_>, basis: &Basis<'_>) {
         self.late += u64::from(record.is_late());
-        match record.reason {
-            None => {}
-            Some(CheckReason::Granted) => {
-                self.recalled += u64::from(!was_allowed() && !judgement::has_earlier_grant(record));
-            }
-            Some(_) if record.has(RecordMark::Unjudged) => self.unjudged += 1,
-            Some(_) => self.denied += 1,
+        if !basis.period.contains(&record.happened_at) {
+            return;
+        }
+        let Some(assessed) = assessor.assess(record) else {
+            return;
+        };
+
+        let mut retractions = basis.retractions.iter().zip(&mut self.withdrawn);
+        if let Some((_, withdrawn)) = retractions.find(|(it, _)| it.covers(record)) {
+            *withdrawn += u64::from(assessed.outcome == Outcome::NotAllowed);
+            return self.tally.count(record, Outcome::Retracted);
+        }
+        let is_denial = record.reason.is_some_and(|it| it != CheckReason::Granted);
+        self.denied += u64::from(is_denial && !record.has(RecordMark::Unjudged));
+        self.tally.count(record, assessed.outcome);
+    }
+
+    fn add(&mut self, other: Self) {
+        self.denied += other.denied;
+        self.late += other.late;
+        self.tally.add(other.tally);
+        for (withdrawn, more) in self.withdrawn.iter_mut().zip(other.withdrawn) {
+            *withdrawn += more;
         }
     }
 }
@@ -215,7 +286,7 @@ impl VerdictCounts {
 struct Joined<'a> {
     chain: ChainVerifier,
     merkle: MerkleAccumulator,
-    tally: VerdictCounts,
+    counts: Counts,
     retractions: Vec<Retraction>,
     omissions: Omissions,
     /// Every anchor in the ledger, by its size.
@@ -226,7 +297,7 @@ struct Joined<'a> {
 
 impl Joined<'_> {
     /// Adds the next chunk, and verifies that its lines continue the chain.
-    fn take(&mut self, chunk: &CheckedChunk) -> Result<(), RecordsError> {
+    fn take(&mut self, chunk: CheckedChunk) -> Result<(), RecordsError> {
         for (line, leaf) in &chunk.lines {
             self.chain.link(line).map_err(VerifyError::from)?;
             self.merkle.push_leaf(*leaf);
@@ -237,10 +308,7 @@ impl Joined<'_> {
             }
         }
 
-        self.tally.denied += chunk.tally.denied;
-        self.tally.late += chunk.tally.late;
-        self.tally.recalled += chunk.tally.recalled;
-        self.tally.unjudged += chunk.tally.unjudged;
+        self.counts.add(chunk.counts);
         self.omissions.add(chunk.omissions);
         self.retractions.extend_from_slice(&chunk.retractions);
 
@@ -254,10 +322,9 @@ impl Joined<'_> {
 }
 
 /// Lines that were each parsed and hashed, but not yet checked against their neighbours.
-#[derive(Default)]
 struct CheckedChunk {
     lines: Vec<(Line<'static>, LeafHash)>,
-    tally: VerdictCounts,
+    counts: Counts,
     retractions: Vec<Retraction>,
     omissions: Omissions,
     /// The first line that is not a record or has the wrong hash.
@@ -265,8 +332,15 @@ struct CheckedChunk {
 }
 
 impl CheckedChunk {
-    fn of(chunk: &[u8], state: &State) -> Self {
-        let (mut found, mut answers) = (Self::default(), RecentAnswers::new());
+    fn of(chunk: &[u8], basis: &Basis<'_>) -> Self {
+        let mut found = Self {
+            lines: Vec::new(),
+            counts: Counts::new(basis),
+            retractions: Vec::new(),
+            omissions: Omissions::default(),
+            bad: None,
+        };
+        let mut assessor = Assessor::new(basis.state, &[]);
         let mut rest = chunk;
         while !rest.is_empty() {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
@@ -280,11 +354,7 @@ impl CheckedChunk {
                 return found;
             };
 
-            found.tally.count(record, || {
-                let question = (record.kind, record.subject, record.context);
-                let ask = || (question, was_allowed(record, state));
-                *answers.answer(|it| *it == question, record.happened_at, ask)
-            });
+            found.counts.count(record, &mut assessor, basis);
             if let Some(event) = record.event() {
                 found.omissions.count(&event);
             }
@@ -297,19 +367,6 @@ impl CheckedChunk {
         }
         found
     }
-}
-
-/// Returns whether today's ledger allows a recorded call, and the period for which that answer is valid. A record
-/// without a readable subject or context counts as not allowed.
-fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timestamp>) {
-    let at = record.happened_at;
-    let context = serde_json::from_str(&super::marks::strip(record.context.unwrap_or("{}")));
-    let (Ok(context), Some(Ok(subject))) = (context, record.subject.map(serde_json::from_str))
-    else {
-        return (false, at..at);
-    };
-
-    judgement::in_history(state, record.kind, &subject, &context, at)
 }
 
 /// Bytes that one thread checks at a time: the longest line with its line feed.
@@ -350,7 +407,7 @@ impl<R: Read> Chunks<R> {
 
 fn check_lines(
     source: impl Read + Send,
-    state: &State,
+    basis: &Basis<'_>,
     joined: &mut Joined<'_>,
 ) -> Result<(), RecordsError> {
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
@@ -364,7 +421,7 @@ fn check_lines(
         let (sender, checked) = sync_channel(threads);
         for _ in 0..threads {
             let (sender, chunks) = (sender.clone(), &chunks);
-            scope.spawn(move || check_chunks(chunks, state, &sender));
+            scope.spawn(move || check_chunks(chunks, basis, &sender));
         }
         drop(sender);
 
@@ -373,7 +430,7 @@ fn check_lines(
         for (number, chunk) in checked {
             waiting.insert(number, chunk);
             while let Some(chunk) = waiting.remove(&next) {
-                joined.take(&chunk.map_err(ReadLineError::Io)?)?;
+                joined.take(chunk.map_err(ReadLineError::Io)?)?;
                 next += 1;
             }
         }
@@ -385,7 +442,7 @@ type NumberedChunk = (u64, io::Result<CheckedChunk>);
 
 fn check_chunks<R: Read>(
     chunks: &Mutex<Chunks<R>>,
-    state: &State,
+    basis: &Basis<'_>,
     sender: &SyncSender<NumberedChunk>,
 ) {
     let mut buffer = vec![0; CHUNK];
@@ -396,7 +453,7 @@ fn check_chunks<R: Read>(
 
         let checked = match lines {
             Ok([]) => return,
-            lines => lines.map(|lines| CheckedChunk::of(lines, state)),
+            lines => lines.map(|lines| CheckedChunk::of(lines, basis)),
         };
         // The receiver hangs up after the first error.
         if sender.send((number, checked)).is_err() {

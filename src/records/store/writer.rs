@@ -415,7 +415,10 @@ impl WriterTurn<'_> {
         while let Some(it) = next.take() {
             let report = match (&it.content, &authorizer) {
                 (SubmissionContent::Events(events), _) => {
-                    events.iter().for_each(|event| self.reader.add_event(event));
+                    let state = authorizer.as_ref().ok().map(|it| &**it.state());
+                    for event in events {
+                        self.reader.add_event(event, state);
+                    }
                     Ok(RecordedLog {
                         recorded: events.len() as u64,
                         ..RecordedLog::default()

@@ -11,6 +11,8 @@ use crate::records::store::book::RecordBook;
 use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
 use crate::records::{RecordKind, RecordMark, RecordsError};
+use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
 use crate::storage::LockTimeout;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::Context;
@@ -146,7 +148,7 @@ impl RecordEvent {
         self
     }
 
-    /// Sets what was denied. It is recorded unencrypted.
+    /// Sets what was denied, or what a process was started with. It is recorded unencrypted.
     #[doc(hidden)]
     #[must_use]
     pub fn with_request(mut self, request: Option<DeniedRequest>) -> Self {
@@ -166,7 +168,39 @@ impl RecordEvent {
         self.ended_grant
     }
 
-    /// What was denied. An event that a client has posted may hold more than the limit.
+    /// Whether the subject is a model or an agent. Without a request, only its name can tell.
+    pub(super) fn subject_kind(&self) -> GrantKind {
+        let is_agent = match (&self.request, &self.subject) {
+            (Some(request), _) => request.kind != GrantKind::Model,
+            (None, subject) => subject
+                .iter()
+                .any(|it| it.as_str().starts_with("urn:agent:")),
+        };
+        if is_agent {
+            GrantKind::Agent
+        } else {
+            GrantKind::Model
+        }
+    }
+
+    /// Leaves out the context values that may name a person, because no erasure would reach them. Those of a start that
+    /// grants name stay readable, as in the record of a call.
+    pub(crate) fn without_private_context(
+        mut self,
+        state: Option<&State>,
+        is_erasable: bool,
+    ) -> Self {
+        if self.event == EventKind::Started {
+            let named =
+                |request: DeniedRequest| Some(request.named_by(state?, self.subject.as_ref()?));
+            self.request = self.request.take().and_then(named);
+        } else if is_erasable {
+            self.request = None;
+        }
+        self
+    }
+
+    /// What was denied or started. An event that a client has posted may hold more than the limit.
     pub(super) fn request(&self) -> Option<DeniedRequest> {
         let request = self.request.as_ref()?;
         DeniedRequest::new(request.kind, &request.context)

@@ -4,13 +4,14 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use crate::authorization::{Answer, Authorizer, LocalDenial, Question, RevokedAgents, Unavailable};
+use super::obeyed::Yes;
+use crate::authorization::{Answer, Authorizer, LocalDenial, Question, Unavailable};
 use crate::records::import::row::Doubt;
 use crate::records::store::marks::Marks;
-use crate::records::{RecordKind, RecordMark, StoredRecord};
+use crate::records::store::restores::RestoreGap;
+use crate::records::{RecordKind, RecordMark, StoredRecord, is_late};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
-use crate::rules::state::State;
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
@@ -54,6 +55,20 @@ impl Ruling {
         }
     }
 
+    /// The ruling that a caller's yes gives, at any time for which that yes holds.
+    pub(crate) const fn of_yes(yes: &Yes, marks: Marks) -> Self {
+        Self {
+            judgement: Judgement {
+                entry: yes.as_of_seq,
+                grant: Some(yes.grant),
+                reason: CheckReason::Granted,
+            },
+            marks: marks.with(RecordMark::Overridden, yes.overridden),
+            unavailable: None,
+            period: Timestamp::EARLIEST..Timestamp::MAX,
+        }
+    }
+
     /// Marks the call as unjudged if the doubt could change its verdict. Released readers don't know that mark, so the
     /// stored reason is never `granted`.
     pub(crate) fn with_doubt(mut self, doubt: Option<Doubt>) -> Self {
@@ -62,9 +77,24 @@ impl Ruling {
             if self.judgement.reason == CheckReason::Granted {
                 self.judgement.reason = CheckReason::OutOfScope;
             }
+        } else if doubt.is_some() && !self.marks.have_doubt() {
+            // An approval that arrives late must not clear the call.
+            self.marks = self.marks.with(RecordMark::Doubtful, true);
         }
         self
     }
+}
+
+/// Returns whether the installation can't know what a call at `at` would have been told. An outage of today says nothing
+/// about a call of last week, and a backup says nothing about the time after it was made.
+pub(crate) fn is_beyond_knowledge(
+    at: Timestamp,
+    is_unavailable: bool,
+    restore: Option<RestoreGap>,
+    now: Timestamp,
+) -> bool {
+    let predates_outage = is_late(at, now) || restore.is_some_and(|gap| gap.follows(at));
+    is_unavailable && predates_outage || restore.is_some_and(|gap| gap.contains(at))
 }
 
 /// Returns the kinds of grant that can allow a record. An agent may also act by delegation.
@@ -88,49 +118,10 @@ pub(crate) const fn question<'a>(
     Question::new(kind, subject, context).with_delegations()
 }
 
-/// Returns whether the group's history allows a call, and the period for which that answer is valid. It asks the same
-/// question as recording does, but the installation's present health plays no part.
-pub(crate) fn in_history(
-    state: &State,
-    kind: RecordKind,
-    subject: &Subject,
-    context: &Context,
-    at: Timestamp,
-) -> (bool, Range<Timestamp>) {
-    let (_, verdict) = question(kind, subject, context).in_history(state, at);
-
-    let mut changes = Vec::new();
-    for kind in grant_kinds(kind) {
-        changes.extend(state.grants.changes(*kind, subject));
-    }
-    // Revoking an agent as a whole ends delegations without changing them.
-    let delegations = state.grants.of(GrantKind::Delegation, subject);
-    if !delegations.is_empty() {
-        let revoked = RevokedAgents::of(state);
-        let endings = delegations
-            .iter()
-            .filter_map(|id| revoked.ending(*id, state));
-        changes.extend(endings.map(|(_, time)| time));
-    }
-
-    let mut period = Timestamp::EARLIEST..Timestamp::MAX;
-    for change in changes {
-        if change <= at {
-            period.start = period.start.max(change);
-        } else {
-            period.end = period.end.min(change);
-        }
-    }
-    (verdict.is_allowed(), period)
-}
-
 /// Returns whether a record was imported with a grant of an earlier ledger, which this ledger does not know. Only such
 /// records name a grant as of entry 1, the founding.
 pub(crate) fn has_earlier_grant(record: &StoredRecord<'_>) -> bool {
-    record
-        .line
-        .data
-        .contains(r#""judgement":{"entry":1,"grant":"#)
+    record.entry() == Some(1) && record.grant.is_some()
 }
 
 impl Judgement {
@@ -178,7 +169,13 @@ impl Judgement {
         };
 
         match question.map(|question| authorizer.authorize_at(question, at)) {
-            Some(Ok(answer)) => return Ruling::of_answer(&answer, marks, ruling.period),
+            Some(Ok(answer)) => {
+                // A denial by the ledger hides a block, which must still count if an approval arrives late.
+                let is_blocked = !answer.is_allowed()
+                    && subject.is_some_and(|subject| authorizer.had_block(subject, at));
+                let marks = marks.with(RecordMark::Blocked, is_blocked);
+                return Ruling::of_answer(&answer, marks, ruling.period);
+            }
             Some(Err(cause)) => {
                 ruling.judgement.reason = CheckReason::Frozen;
                 ruling.marks = marks.with(RecordMark::Unavailable, true);

@@ -1,14 +1,16 @@
 //! The requests that were denied lately, summed by subject and context.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::event::RecordEvent;
 use super::uses::day_before;
 use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
+use crate::values::artifact_scope::ARTIFACT;
 use crate::values::id::{GrantId, Subject};
-use crate::values::scope::Context;
+use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
 /// The most requests that are counted, since callers choose the names and contexts.
@@ -35,6 +37,27 @@ impl DeniedRequest {
             kind,
             context: context.clone(),
         })
+    }
+
+    /// Keeps only the values that a verdict about `subject` can depend on.
+    pub(super) fn named_by(self, state: &State, subject: &Subject) -> Self {
+        let ids = GrantKind::ALL
+            .iter()
+            .flat_map(|kind| state.grants.of(*kind, subject));
+        let grants = ids.filter_map(|id| state.grants.get(*id));
+        let dimensions = grants.flat_map(|grant| grant.terms.scope.dimensions());
+        let named: BTreeSet<_> = dimensions.map(|(key, _)| key).collect();
+
+        // Files that no grant names are outside every grant.
+        let unnamed = self
+            .context
+            .keys()
+            .filter(|key| key.as_str() != ARTIFACT && !named.iter().any(|named| named.covers(key)));
+        let unnamed = Vec::from_iter(unnamed.map(ScopeKey::as_str));
+        Self {
+            kind: self.kind,
+            context: self.context.without(&unnamed),
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
 mod cache;
+mod corrections;
 mod lasting;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,13 +19,15 @@ use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
 use crate::records::store::completeness::Omissions;
 use crate::records::{
-    Enforcement, EventKind, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
+    Enforcement, EventKind, Finding, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
 };
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
 use crate::storage::{LedgerFiles, SegmentInfo};
 use crate::values::id::{GrantId, Subject};
 use crate::values::time::{Seconds, Timestamp};
+use corrections::{Corrections, Source};
 
 /// The number of days that are counted, today included.
 pub const USED_DAYS: u32 = 90;
@@ -33,7 +36,8 @@ pub const USED_DAYS: u32 = 90;
 const MOST_FILES: usize = 64;
 
 /// The most models and agents that are counted separately. All others are counted together.
-const MOST_NAMES: usize = 1_000;
+pub(super) const MOST_NAMES: usize = 1_000;
+pub(super) const OTHER_NAMES: &str = "others";
 
 /// The counts are saved once this many records were added.
 const SAVE_AFTER: u64 = 5_000;
@@ -49,6 +53,32 @@ pub struct UsedName {
     pub name: String,
 }
 
+/// The stored form of a [`UsedName`], which has none in the public API.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "UsedName")]
+pub(super) struct StoredName {
+    kind: GrantKind,
+    name: String,
+}
+
+impl UsedName {
+    /// The name in the record of a call or a start.
+    pub(super) fn of(record: &StoredRecord<'_>) -> Self {
+        let kind = match record.kind {
+            RecordKind::Prediction => GrantKind::Model,
+            RecordKind::Action => GrantKind::Agent,
+            _ => record
+                .event()
+                .map_or(GrantKind::Model, |start| start.subject_kind()),
+        };
+        let name = record.subject.or(record.model).unwrap_or("without a name");
+        Self {
+            kind,
+            name: unquoted(name).into_owned(),
+        }
+    }
+}
+
 /// The uses of one model or agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DailyUses {
@@ -59,6 +89,9 @@ pub struct DailyUses {
 }
 
 /// All uses of the last 90 days, as far as the newest gigabyte of records goes back.
+///
+/// [`update`](Self::update) counts by the stored verdicts, which say only what each record's writer knew. To learn what
+/// the group had allowed, use [`assessed`](Self::assessed).
 ///
 /// [`switch_offs`](Self::switch_offs) and [`is_connected`](Self::is_connected) cover the whole log, because a
 /// revocation lasts longer. Pruning changes none of the counts.
@@ -85,6 +118,7 @@ pub struct UseCounts {
     refusals: Refusals,
     first_uses: BTreeMap<GrantId, Timestamp>,
     last_uses: BTreeMap<GrantId, Timestamp>,
+    corrections: Corrections,
 }
 
 /// Batches of spans that the server refused, and that their exporters have therefore dropped.
@@ -108,6 +142,9 @@ pub struct SetAside {
     pub unjudged: u64,
     /// The number of calls in imports that were marked as mistaken.
     pub retracted: u64,
+    /// The number of calls after a stop that had not arrived. Only [assessed](UseCounts::assessed) counts have any.
+    #[serde(default)]
+    pub after_stop: u64,
     /// When the last unjudged call was recorded.
     pub last_recorded: Option<Timestamp>,
 }
@@ -134,13 +171,29 @@ impl UseCounts {
     /// # Errors
     /// If the records can't be read.
     pub fn update(&mut self, ledger: &Path, now: Timestamp) -> io::Result<()> {
-        self.update_and_save(ledger, now, false)
+        self.update_and_save(ledger, None, now, false)
     }
 
-    /// As [`update`](Self::update). With `must_save`, it saves the counts however few records are new.
+    /// Updates these counts, and returns a copy in which each call counts by its
+    /// [assessment](crate::records::Assessment). Keep `self` for the next call, which reads only the new records, and
+    /// those that a late or dropped decision can affect.
+    ///
+    /// # Errors
+    /// If the records can't be read.
+    pub fn assessed(&mut self, ledger: &Path, state: &State, now: Timestamp) -> io::Result<Self> {
+        self.update_and_save(ledger, Some(state), now, false)?;
+        let first_day = day_before(now, USED_DAYS - 1);
+        let mut assessed = self.clone().corrected(&(first_day..Timestamp::MAX));
+        assessed.drop_set_aside_before(first_day);
+        Ok(assessed)
+    }
+
+    /// As [`update`](Self::update), and assesses the records if there is a `state`. With `must_save`, it saves the
+    /// counts however few records are new.
     pub(crate) fn update_and_save(
         &mut self,
         ledger: &Path,
+        state: Option<&State>,
         now: Timestamp,
         must_save: bool,
     ) -> io::Result<()> {
@@ -162,6 +215,11 @@ impl UseCounts {
         let (older, newest) = segments.split_at(segments.len().saturating_sub(MOST_FILES));
         let days = first_day..Timestamp::MAX;
         self.count_from(&files, newest, Timestamp::EARLIEST, &days)?;
+        let mut assessed = 0;
+        if let Some(state) = state {
+            let first = newest.first().map_or(1, |segment| segment.first_seq);
+            assessed = self.assess_from(first, &files, state)?;
+        }
         self.drop_days_before(first_day);
 
         let must_search = !self.has_older_events && !older.is_empty();
@@ -170,7 +228,7 @@ impl UseCounts {
         }
         self.has_older_events = true;
 
-        if must_save || must_search || self.next - self.saved > SAVE_AFTER {
+        if must_save || must_search || assessed.max(self.next - self.saved) > SAVE_AFTER {
             self.saved = self.next;
             cache::save(self, &files, first, first_day);
         }
@@ -183,14 +241,43 @@ impl UseCounts {
     /// # Errors
     /// If the records cannot be read.
     pub fn between(ledger: &Path, since: Timestamp, until: Timestamp) -> io::Result<Self> {
+        Self::in_range(ledger, None, since, until)
+    }
+
+    /// As [`between`](Self::between), with each call counted by its [assessment](crate::records::Assessment).
+    ///
+    /// # Errors
+    /// If the records cannot be read.
+    pub fn assessed_between(
+        ledger: &Path,
+        state: &State,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> io::Result<Self> {
+        Self::in_range(ledger, Some(state), since, until)
+    }
+
+    fn in_range(
+        ledger: &Path,
+        state: Option<&State>,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> io::Result<Self> {
         let (mut counts, files) = (Self::default(), LedgerFiles::of_dir(&records_dir(ledger)));
         let segments = match files.segments() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(counts),
             segments => segments?,
         };
         // The clock of the program that wrote the log may be ahead of ours.
+        let recorded_since = day_before(since, 1);
         let days = day_before(since, 0)..until;
-        counts.count_from(&files, &segments, day_before(since, 1), &days)?;
+        counts.count_from(&files, &segments, recorded_since, &days)?;
+        if let Some(state) = state {
+            let first = first_of(&files, &segments, recorded_since)?;
+            counts.assess_from(first, &files, state)?;
+            counts = counts.corrected(&days);
+        }
+
         counts.set_aside.retain(|_, counted| {
             counted.retain(|day, _| days.contains(day));
             !counted.is_empty()
@@ -198,7 +285,30 @@ impl UseCounts {
         Ok(counts)
     }
 
-    /// Returns the unjudged and retracted calls of each model or agent, by the day on which they happened.
+    /// Brings the corrections of the counted records from `first` on up to date. Returns how many records it has read.
+    fn assess_from(&mut self, first: u64, files: &LedgerFiles, state: &State) -> io::Result<u64> {
+        // Files may have been added or deleted while the records were counted.
+        let segments = files.segments()?;
+        let oldest = segments.first().map_or(1, |segment| segment.first_seq);
+        self.corrections.update(&Source {
+            files,
+            segments: &segments,
+            records: first.max(oldest)..=self.next.saturating_sub(1),
+            state,
+            retractions: &self.retractions,
+        })
+    }
+
+    /// Returns the findings about calls and starts around a stop that happened or were recorded at `since` or later.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn around_stops(&self, since: Timestamp) -> Vec<Finding> {
+        let mut findings = Finding::of_calls(&self.corrections.tally(since));
+        findings.retain(Finding::is_about_stop);
+        findings
+    }
+
+    /// Returns the calls that are unjudged, retracted or after a stop, by name and by the day on which they happened.
     /// [`names`](Self::names) does not count them.
     pub fn set_aside(&self) -> impl Iterator<Item = (&UsedName, &BTreeMap<Timestamp, SetAside>)> {
         self.set_aside.iter()
@@ -290,11 +400,16 @@ impl UseCounts {
         self.details.get(name)?.last_local_denial
     }
 
-    fn drop_days_before(&mut self, first_day: Timestamp) {
+    fn drop_set_aside_before(&mut self, first_day: Timestamp) {
         self.set_aside.retain(|_, days| {
             days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
             !days.is_empty()
         });
+    }
+
+    fn drop_days_before(&mut self, first_day: Timestamp) {
+        self.drop_set_aside_before(first_day);
+        self.corrections.drop_days_before(first_day);
         self.refused_batches = self.refused_batches.split_off(&first_day);
 
         for uses in self.names.values_mut() {
@@ -476,7 +591,7 @@ impl UseCounts {
 /// Returns the entry for a name or, once the map is full, the shared entry `others`.
 fn bounded_entry<T: Default>(map: &mut BTreeMap<UsedName, T>, mut name: UsedName) -> &mut T {
     if map.len() >= MOST_NAMES && !map.contains_key(&name) {
-        name.name = "others".to_owned();
+        name.name = OTHER_NAMES.to_owned();
     }
     map.entry(name).or_default()
 }
@@ -497,17 +612,11 @@ struct CountedUse {
 impl CountedUse {
     /// The use that a record describes; `None` unless it is a prediction or an action.
     fn of(record: &StoredRecord<'_>, is_retracted: bool) -> Option<Self> {
-        let kind = match record.kind {
-            RecordKind::Prediction => GrantKind::Model,
-            RecordKind::Action => GrantKind::Agent,
-            _ => return None,
-        };
-        let name = record.subject.or(record.model).unwrap_or("without a name");
-        let name = unquoted(name).into_owned();
+        let reason = record.reason?;
         Some(Self {
-            name: UsedName { kind, name },
+            name: UsedName::of(record),
             at: record.happened_at,
-            reason: record.reason?,
+            reason,
             grant: record.grant(),
             backfilled_at: record.is_late().then_some(record.line.timestamp),
             recorded_at: record.line.timestamp,

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::Proposals;
-use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::action::{Action, FreezeTarget, Matter};
 use crate::rules::kind::ProposalKind;
 use crate::rules::state::{ProposalState, ProposalStatus, VoteEnd};
 use crate::rules::statements::Proposal;
@@ -93,6 +93,16 @@ impl Proposals {
         let subject = subject.to_owned();
         let tagged = self.tagged(tag(field, &subject));
         tagged.filter(move |vote| subject_of(&vote.content.action) == subject)
+    }
+
+    /// The grants, revocations, freezes and lifts that have passed, the latest first.
+    pub fn decisions_on_use(&self) -> impl Iterator<Item = (ProposalId, &VoteEnd)> {
+        let ended = self.ended.iter().rev();
+        let votes = ended.filter_map(|(_, place)| self.at(*place));
+        votes
+            .filter(|vote| vote.status == ProposalStatus::Passed)
+            .filter(|vote| vote.content.action.matter() != Matter::Order)
+            .filter_map(|vote| Some((vote.id, vote.ended.as_ref()?)))
     }
 
     /// The proposals whose [subject](Action::subject) is this text, oldest first.

@@ -152,7 +152,9 @@ fn a_prediction_gets_the_verdict_of_its_answer_even_if_the_hosts_clock_is_faster
             .map(|it| it.grant.is_some())
             .eq([true, false, false])
     );
-    assert_eq!(machine.column("happened_at"), vec![json!(now); 3]);
+    // By the slow clock, the denied calls would seem to precede the revocation.
+    let times = [before.at(), after.at(), after.at()];
+    assert_eq!(machine.column("happened_at"), times.map(|at| json!(at)));
 }
 
 #[test]

@@ -11,9 +11,9 @@
 use super::overdue::has_lasted;
 use super::{Alert, Cause, ExpiringToken, Interruption, Status};
 use althing::GrantId;
+use althing::records::Finding;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::sections::{List, Section, Urgency, lists};
-use althing_views::wording::completeness::RecordGap;
 
 #[derive(Clone, Copy)]
 pub struct AgendaItem<'a> {
@@ -96,7 +96,8 @@ impl<'a> Agenda<'a> {
             Alert::Conflict(_) => Section::Conflicts,
             Alert::Unauthorized(_) => Section::Unauthorized,
             Alert::Unjudged(_) => Section::Unjudged,
-            Alert::RecordGap(RecordGap::Unanchored { .. }) => Section::Upkeep,
+            Alert::AroundStop(_) => Section::AroundStops,
+            Alert::RecordGap(Finding::NotAnchored { .. }) => Section::Upkeep,
             _ => Section::Attention,
         }
     }
@@ -156,6 +157,7 @@ const fn urgency(alert: Alert<'_>) -> Urgency {
         | Alert::RefusedToken(_)
         | Alert::UnreadableTokens(_)
         | Alert::NotSwitchedOff(_) => Urgency::Alarm,
+        Alert::AroundStop(finding) if finding.is_routine() => Urgency::Information,
         _ => Urgency::Task,
     }
 }

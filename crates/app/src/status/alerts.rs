@@ -12,7 +12,7 @@ use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
-use althing::records::RefusedBatches;
+use althing::records::{Finding, RefusedBatches};
 use althing::{NodeId, Subject, Timestamp};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{
@@ -22,7 +22,6 @@ use althing_views::evidence::EvidenceSummary;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
-use althing_views::wording::completeness::RecordGap;
 
 /// Something that is wrong, stopped or waiting.
 #[derive(Clone, Copy)]
@@ -72,11 +71,12 @@ pub enum Alert<'a> {
     DroppedStatement(&'a str),
     /// An installation in this role can't deliver the statement yet.
     Kept(&'a SentStatement, Role),
-    RecordGap(RecordGap),
+    RecordGap(&'a Finding),
     RefusedBatches(&'a RefusedBatches),
     NotSwitchedOff(&'a StoppedUse),
     Conflict(&'a EvidenceSummary),
     Unauthorized(&'a UnauthorizedUse),
+    AroundStop(&'a Finding),
     Unjudged(&'a UnjudgedCalls),
     Notice(&'a Notice),
 }
@@ -182,9 +182,18 @@ impl Status<'_> {
 
         // The records.
         alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
-        alerts.extend(own.record_gaps.iter().copied().map(Alert::RecordGap));
+        alerts.extend(own.record_gaps.iter().map(Alert::RecordGap));
         alerts.extend(own.refused_batches.iter().map(Alert::RefusedBatches));
         alerts.extend(own.unauthorized.iter().map(Alert::Unauthorized));
+        for finding in own.around_stops.iter().flatten() {
+            // Every stop of a busy service leaves a few calls within a second of it.
+            if !finding
+                .calls()
+                .is_some_and(|calls| calls.is_within_a_second)
+            {
+                alerts.push(Alert::AroundStop(finding));
+            }
+        }
         alerts.extend(own.unjudged.iter().map(Alert::Unjudged));
         alerts
     }
@@ -245,6 +254,7 @@ impl Alert<'_> {
             Self::NotSwitchedOff(_) => "not_switched_off",
             Self::Conflict(_) => "conflict",
             Self::Unauthorized(_) => "unauthorized_use",
+            Self::AroundStop(_) => "calls_after_stop",
             Self::Unjudged(_) => "unjudged_calls",
             Self::Notice(_) => "notice",
         }
@@ -276,6 +286,7 @@ impl Alert<'_> {
             Self::LostLease(subjects) => subjects.contains(subject),
             Self::NotSwitchedOff(stop) => stop.stopped.subject == *subject,
             Self::Unauthorized(found) => found.name == subject.as_str(),
+            Self::AroundStop(found) => found.calls().is_some_and(|it| it.name == subject.as_str()),
             Self::Unjudged(found) => found.name == subject.as_str(),
             Self::Notice(notice) => match &notice.subject {
                 Some(about) => about == subject,
@@ -330,7 +341,7 @@ impl Alert<'_> {
             }
             Self::Unconfirmed(overdue) => overdue.stop.proposal.to_string(),
             Self::OriginalNotRetired(id) | Self::DatabaseNotRetired(id) => id.to_string(),
-            Self::RecordGap(RecordGap::Damaged) => "damaged".to_owned(),
+            Self::RecordGap(Finding::Damaged) => "damaged".to_owned(),
             Self::TooManyLeases | Self::UnreadableTokens(_) => String::new(),
             Self::AbandonedDatabase(database) => database.name.clone(),
             Self::WebhookFailing(StuckWebhook { failure, .. })

@@ -4,6 +4,7 @@
 
 use serde::Serialize;
 
+use super::after_stop::AfterStopView;
 use super::alerts::AlertView;
 use super::sentences::statement;
 use super::{ExpiringToken, Status};
@@ -68,6 +69,8 @@ pub struct StatusDocument<'a> {
     notices: Vec<Notice>,
     /// The recorded calls that count as neither allowed nor denied.
     unjudged: &'a [UnjudgedCalls],
+    /// The recorded calls and starts of the last 30 days that came after a stop; `null` if the records were not read.
+    after_stop: Option<Vec<AfterStopView>>,
     /// The stopped uses that nobody has declared switched off.
     not_switched_off: &'a [StoppedUse],
     /// How complete this member's records are.
@@ -157,6 +160,7 @@ impl Status<'_> {
                 .map(|notice| notice.with_warnings(state, names))
                 .collect(),
             unjudged: &self.own.unjudged,
+            after_stop: self.own.around_stops.as_deref().map(AfterStopView::all),
             not_switched_off: &self.not_switched_off,
             completeness: self.own.completeness.as_ref(),
             refused_batches: self.own.refused_batches.as_ref(),

@@ -4,6 +4,7 @@ use super::{Alert, OverdueStop, certificate_warning};
 use crate::mail::MailFailure;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, Health, Role};
+use althing::records::Finding;
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
 use althing_hosting::SentStatement;
@@ -11,10 +12,9 @@ use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
 use althing_views::layout::{argument, shell_word, time};
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
-use althing_views::wording::completeness::RecordGap;
 use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
-use althing_views::wording::{answers, members, owners, words};
+use althing_views::wording::{answers, findings, members, owners, words};
 
 impl Alert<'_> {
     /// A few words for the subject line of a mail, if the alert has them.
@@ -22,7 +22,7 @@ impl Alert<'_> {
         match self {
             Self::Outage(work) => Some(work.outage_subject(names)),
             Self::WorkEnding(work) => Some(work.ending_subject(names)),
-            Self::RecordGap(RecordGap::Damaged) => Some("a record is damaged".to_owned().into()),
+            Self::RecordGap(Finding::Damaged) => Some("a record is damaged".to_owned().into()),
             Self::RefusedToken(token) => {
                 Some(format!("the clients of the token {} are refused", token.name).into())
             }
@@ -80,10 +80,10 @@ impl Alert<'_> {
             Self::AwaitsTime => {
                 "No stop can be recorded until an operator confirms this server's time."
             }
-            Self::RecordGap(RecordGap::Damaged | RecordGap::Missing(_)) => {
+            Self::RecordGap(Finding::Damaged | Finding::Missing { .. }) => {
                 "The records of use are damaged."
             }
-            Self::RecordGap(RecordGap::Unanchored { .. }) => {
+            Self::RecordGap(Finding::NotAnchored { .. }) => {
                 "Some records of use could be changed without a trace."
             }
             Self::RecordGap(_) => "Some calls are missing from the records of use.",
@@ -235,7 +235,9 @@ impl Alert<'_> {
             ),
             Self::DroppedStatement(dropped) => format!("A statement was dropped: {dropped}."),
             Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
-            Self::RecordGap(gap) => gap.sentence(),
+            Self::RecordGap(finding) | Self::AroundStop(finding) => {
+                findings::sentence(finding, &|name| names.identifier(name))
+            }
             Self::RefusedBatches(refused) => format!(
                 "The server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
                  The last error was {}, on {}.",

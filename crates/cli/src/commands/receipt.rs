@@ -20,7 +20,7 @@ use crate::exit::{ExitReason, help};
 use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
-use crate::session::CliSession;
+use crate::session::{CliSession, PastArgs};
 use crate::statement_file::write_text;
 use althing::Checkpoint;
 use althing::codes;
@@ -31,7 +31,7 @@ use althing::receipts::{
     VerifiedReceipt, VerifiedReceiptFile,
 };
 use althing::records;
-use althing::records::{RecordKey, RecordLog};
+use althing::records::{Assessment, Assessor, RecordKey, RecordLog, RecordMark, StoredRecord};
 use althing::replay::UncheckedSignatures;
 use althing::rules::State;
 use althing::rules::action::GrantTerms;
@@ -169,13 +169,14 @@ impl CommandReport for ShownReceipt {
         }
         lines.extend(self.trust.fields());
 
+        let mut caveat = None;
         if let Some(it) = &self.record {
             let anchored = format!("by {}, {}", it.anchored_by, layout::time(it.anchored_at));
             let marks = it.data["context"]["althing.ext"]
                 .as_str()
                 .unwrap_or_default();
             let is_unjudged = marks.split(' ').any(|mark| mark == "unjudged");
-            let verdict = match it.data["judgement"]["reason"].as_str() {
+            let mut verdict = match it.data["judgement"]["reason"].as_str() {
                 Some("granted") => "allowed".to_owned(),
                 _ if is_unjudged => "unjudged: neither allowed nor a violation".to_owned(),
                 None if it.data.get("judgement").is_none() => {
@@ -183,6 +184,15 @@ impl CommandReport for ShownReceipt {
                 }
                 reason => format!("NOT allowed: {}", escaped(reason.unwrap_or("not judged"))),
             };
+
+            // A receipt has no ledger, so it can't show a decision that the member had not heard of.
+            if let Some(entry) = it.data["judgement"]["entry"].as_u64() {
+                verdict += &format!(", by what {} knew at entry {entry}", it.anchored_by);
+                caveat = Some(
+                    "The verdict is the member's own. Only the ledger shows whether a decision had passed that the \
+                     member had not heard of: see `assessment` in `althing records find`.",
+                );
+            }
 
             lines.extend([
                 (
@@ -194,7 +204,12 @@ impl CommandReport for ShownReceipt {
                 ("says", escaped(&it.data.to_string())),
             ]);
         }
-        fields(&lines).append(self.trust.caveats()).to_string()
+        let mut text = fields(&lines);
+        text.append(self.trust.caveats());
+        if let Some(caveat) = caveat {
+            text.line(caveat);
+        }
+        text.to_string()
     }
 }
 
@@ -411,7 +426,7 @@ fn record(
     })?;
 
     let shown = records::prove(dir, number, anchor.size)?;
-    let stored = records::StoredRecord::read(shown.line.as_bytes())?;
+    let stored = StoredRecord::read(shown.line.as_bytes())?;
     let grant = stored.grant().or_else(|| stored.event()?.grant());
     let grant = grant.ok_or_else(|| {
         let message = "this record has no grant, and a receipt needs one";
@@ -421,7 +436,35 @@ fn record(
             "show the record itself: `althing records find`",
         )
     })?;
+    warn_of_assessment(&stored, session)?;
     Ok((grant, shown, anchor))
+}
+
+/// Warns if a receipt is going to show another verdict than today's ledger gives.
+fn warn_of_assessment(record: &StoredRecord<'_>, session: &CliSession) -> Result<(), CliError> {
+    let state = session.state(PastArgs::default())?.current;
+    let retractions = RecordLog::at(session.dir()?).retractions()?;
+    let Some(found) = Assessor::new(&state, &retractions).assess(record) else {
+        return Ok(());
+    };
+
+    let stored = match record.reason {
+        _ if record.has(RecordMark::Unjudged) => Assessment::Unjudged,
+        None | Some(CheckReason::Granted) => Assessment::Allowed,
+        Some(_) => Assessment::NotAllowed,
+    };
+    let today = match found.assessment {
+        same if same == stored => return Ok(()),
+        Assessment::Allowed => "the group had allowed the call",
+        Assessment::AfterStop => "it came after a stop that had not arrived here",
+        Assessment::Retracted => "its import was retracted",
+        _ => "today's ledger can't judge it",
+    };
+    session.warn(&format!(
+        "the receipt shows record {} as it was stored, and does not show that {today}",
+        record.line.seq
+    ));
+    Ok(())
 }
 
 /// Verifies a receipt of any kind, and prints what it proves.

@@ -22,8 +22,7 @@ use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
 pub use logs::LogSettingsArgs;
 use logs::LogsArgs;
-use verify::VerifiedLog;
-pub use verify::verify_all;
+pub use verify::{FindingView, add_findings, verify_all};
 
 /// Looks at what `althing record` recorded.
 #[derive(Debug, Subcommand)]

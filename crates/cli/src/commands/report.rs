@@ -11,11 +11,13 @@ use crate::output::{self, CliOutput};
 use crate::session::CliSession;
 use crate::statement_file::write_text;
 use althing::Timestamp;
+use althing::records::Finding;
 use althing_app::{Access, report};
 use althing_views::SettledState;
 use althing_views::input;
 use althing_views::layout::escaped;
 use althing_views::pages::report::Period;
+use althing_views::wording::findings;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -61,14 +63,16 @@ pub fn run(
     .map_err(|error| CliError::file(dir, &error))?;
     write_text(&arguments.out, &report.file(), output)?;
 
-    let integrity = report.integrity.unwrap_or_default();
-    for warning in &integrity.warnings {
+    let mut integrity = report.integrity.unwrap_or_default();
+    let matters = |it: &Finding| !it.is_routine() || matches!(it, Finding::Pruned { .. });
+    integrity.findings.retain(matters);
+    for line in findings::lines(&integrity.findings, &str::to_owned) {
         // Warn even under `--quiet`, or the report could be mistaken for a complete one.
-        let _ = write!(io::stderr(), "{}", output::warning(&escaped(warning)));
+        let _ = write!(io::stderr(), "{}", output::warning(&escaped(&line.text)));
     }
     integrity.failure.map_or(Ok(ExitReason::Ok), |failure| {
         Err(
-            CliError::new(ExitReason::Mismatch, "report.records", failure)
+            CliError::new(ExitReason::Mismatch, "report.records", findings::failure(&failure))
                 .hint("the report says so too. If another machine of this member anchors under the same name, give this \
                  one its own with `althing serve --record-log NAME`; otherwise restore the records from a backup"),
         )

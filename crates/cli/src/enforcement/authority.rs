@@ -25,6 +25,9 @@ use althing_hosting::Node;
 use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, Replication, WaitingWrapper};
 use althing_views::answer::AnswerView;
 
+/// The field of a row that holds the answer which its call obeyed.
+const ANSWER: &str = "althing_answer";
+
 /// How a wrapper logs in to the server in `ALTHING_URL`.
 #[derive(Debug, Args)]
 pub struct TokenArgs {
@@ -279,17 +282,30 @@ impl Authority {
         }
     }
 
-    /// Records a tool call durably.
+    /// Records a tool call durably, with the decision that allowed it.
     pub fn record_action(
         &self,
-        agent: &Subject,
+        yes: &Decision,
+        at: Timestamp,
         context: Context,
         arguments: Option<Digest>,
     ) -> Result<(), CliError> {
+        let agent = &yes.subject;
         // Take the tool from the context, because a different tool would mark the record as a conflict.
         let tool = context.keys().find(|key| key.as_str() == "tool");
         let tool = tool.and_then(|key| context.get(key));
-        let line = json!({"timestamp": self.now(), "tool": tool, "arguments_sha256": arguments});
+        let mut line = json!({"timestamp": at, "tool": tool, "arguments_sha256": arguments});
+        let mut parameters = query(None, agent, &context);
+        if let Some(overridden) = yes.overridden {
+            line[ANSWER] = json!({
+                "as_of_seq": yes.as_of_seq,
+                "at": yes.at,
+                "grant": yes.grant,
+                "overridden": overridden,
+            });
+            // An older server would store the field as content.
+            parameters.push(("drop", ANSWER.to_owned()));
+        }
 
         match self {
             Self::Local { records, .. } => {
@@ -303,11 +319,7 @@ impl Authority {
                 })
             }
             Self::Remote(server) => server
-                .send(
-                    "/v1/records/action",
-                    &query(None, agent, &context),
-                    Some(&line),
-                )
+                .send("/v1/records/action", &parameters, Some(&line))
                 .map(drop),
         }
     }

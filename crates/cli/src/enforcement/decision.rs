@@ -30,8 +30,8 @@ pub struct Decision {
     #[serde(default, deserialize_with = "known_denial")]
     pub local_denial: Option<LocalDenial>,
     pub host_age_seconds: Option<Seconds>,
-    #[serde(default)]
-    pub overridden: bool,
+    /// `None` in the answer of a server so old that it can't drop a field from a record either.
+    pub overridden: Option<bool>,
     staleness_seconds: Option<Seconds>,
     override_until: Option<Timestamp>,
     /// The query parameters of the check, if a server answered it. Empty otherwise.
@@ -57,6 +57,10 @@ impl Decision {
         self.local_denial == Some(LocalDenial::Blocked)
     }
 
+    pub const fn is_overridden(&self) -> bool {
+        matches!(self.overridden, Some(true))
+    }
+
     pub fn is_out_of_scope(&self) -> bool {
         self.local_denial.is_none() && self.reason == CheckReason::OutOfScope
     }
@@ -70,7 +74,7 @@ impl Decision {
     /// Returns whether an operator has suspended `--max-staleness`. Older servers report an override only if it changed
     /// the answer.
     pub const fn has_override(&self) -> bool {
-        self.override_until.is_some() || self.overridden
+        self.override_until.is_some() || self.is_overridden()
     }
 
     /// How much longer a wrapper may rely on this decision under the grant's and the operator's freshness limits;
@@ -85,7 +89,7 @@ impl Decision {
                 let suspended = end.as_micros().saturating_sub(self.at.as_micros());
                 max_staleness.map(|limit| rest_of(limit).max(Duration::from_micros(suspended)))
             }
-            None if self.overridden => None,
+            None if self.is_overridden() => None,
             None => max_staleness.map(rest_of),
         };
         let of_grant = self.fresh_within.map(rest_of);
@@ -113,7 +117,7 @@ impl From<&CheckView> for Decision {
             fresh_within: view.fresh_within,
             local_denial: None,
             host_age_seconds: None,
-            overridden: false,
+            overridden: None,
             staleness_seconds: None,
             override_until: None,
             query: Box::default(),
@@ -127,7 +131,7 @@ impl From<&AnswerView> for Decision {
             local_denial: answer.local_denial,
             ended_grant: answer.ended_grant,
             host_age_seconds: answer.host_age_seconds,
-            overridden: answer.overridden,
+            overridden: Some(answer.overridden),
             staleness_seconds: answer.staleness_seconds,
             override_until: answer.override_until,
             ..Self::from(&answer.view)

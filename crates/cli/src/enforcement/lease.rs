@@ -111,7 +111,9 @@ impl Holder {
                 }) if code == UNLISTED => {
                     return Err(unavailable(&code, detail, hint.as_deref()));
                 }
-                Err(error) if error.is_unknown_route() => server.record(holder.lease.start_event()),
+                Err(error) if error.is_unknown_route() => {
+                    server.record(holder.lease.start_event(None))
+                }
                 _ => {}
             },
         }

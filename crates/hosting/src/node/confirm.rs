@@ -453,7 +453,7 @@ impl Node {
             self.confirming.lease_count.store(leases.len(), Relaxed);
             let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
             progress.recorded.retain(|id, _| ids.contains(id));
-            let queued = queue_events(&leases, progress);
+            let queued = queue_events(&leases, authorizer.state(), progress);
 
             let mut kept = BTreeSet::new();
             let signed = self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut kept);
@@ -695,12 +695,16 @@ fn count_replicas(
 }
 
 /// Queues the starts and ends that are new, and returns the ids of their leases.
-fn queue_events(leases: &[Stored], progress: &mut ConfirmationProgress) -> Vec<Uuid> {
+fn queue_events(
+    leases: &[Stored],
+    state: &State,
+    progress: &mut ConfirmationProgress,
+) -> Vec<Uuid> {
     let mut queued = Vec::new();
     for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
         let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
         if had_ended.is_none() {
-            progress.unrecorded.extend(lease.start_event());
+            progress.unrecorded.extend(lease.start_event(Some(state)));
         }
         if had_ended != Some(true) {
             progress.unrecorded.extend(lease.stop_event());

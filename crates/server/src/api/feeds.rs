@@ -95,7 +95,7 @@ pub(crate) async fn inventory(
             }
         };
 
-        let uses = reader.uses().transpose()?;
+        let uses = reader.uses(&authorizer).transpose()?;
         if is_by_use {
             let situation = reader.service.situation(&authorizer);
             let state = &situation.state;
@@ -120,13 +120,14 @@ pub(crate) async fn inventory(
 
 /// Returns the member's recorded uses as CSV.
 pub(crate) async fn uses(asker: Asker) -> Result<Response, HttpError> {
+    let authorizer = asker.service.authorizer_or_last().await?;
     let it = asker.clone();
     let table = asker.read(move || {
         let foreign = || {
             let message = "this server's records are visible only to its own users";
             HttpError::new(StatusCode::FORBIDDEN, "records.foreign", message)
         };
-        let uses = it.uses().ok_or_else(foreign)??;
+        let uses = it.uses(&authorizer).ok_or_else(foreign)??;
         Ok(uses::table(&uses))
     });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())

@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
 use althing::receipts::confirmation::Outcome;
+use althing::records::Finding;
 use althing::values::time::Seconds;
 use althing_app::status::{Alert, Cause, Status};
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
@@ -293,6 +294,19 @@ pub(crate) fn unjudged(calls: &[althing_views::uses::UnjudgedCalls]) -> String {
         help,
         calls.iter().map(|it| it.calls).sum::<u64>(),
     )
+}
+
+/// The calls after a stop that had not arrived. There is no gauge if the records were not read.
+pub(crate) fn after_stop(findings: Option<&[Finding]>) -> String {
+    let Some(findings) = findings else {
+        return String::new();
+    };
+    let counts = findings.iter().map(|finding| match finding {
+        Finding::AfterStop(calls) => calls.count,
+        _ => 0,
+    });
+    let help = "Recent recorded calls that came after a stop that had not arrived.";
+    gauge("calls_after_stop", help, counts.sum::<u64>())
 }
 
 fn header(name: &str, kind: &str, help: &str) -> String {

@@ -134,7 +134,12 @@ impl Listener {
         besides.spawn(anchors::run(Arc::clone(&service)));
         // The first request need not wait until all records are counted.
         let counting = Arc::clone(&service);
-        besides.spawn_blocking(move || drop(counting.uses()));
+        besides.spawn_blocking(move || {
+            if let Ok(authorizer) = counting.ledger.authorizer_or_last() {
+                // The first request that needs the counts reports any error.
+                drop(counting.uses(&authorizer));
+            }
+        });
         match webhook {
             Some(webhook) => drop(besides.spawn(webhook::run(Arc::clone(&service), webhook))),
             // Without a webhook, clear any failure that the previous server left behind.

@@ -106,6 +106,7 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
             Ok(metrics::attention(&status)
                 + &metrics::waiting(&status.view(Some(u64::MAX)))
                 + &metrics::unjudged(&status.own.unjudged)
+                + &metrics::after_stop(status.own.around_stops.as_deref())
                 + &metrics::health(&authorizer, &status.node)
                 + &cluster.map_or_else(String::new, |status| metrics::cluster(status.ok()))
                 + &metrics::stops(&status.confirmations, &reader.leases()?))

@@ -125,7 +125,7 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
         let entry = entry_with(source, &hash)?;
         found.extend(entry.map(|seq| Hit::from(search::entry(seq, LINKS))));
     }
-    if let Some(Ok(uses)) = source.asker.uses() {
+    if let Some(Ok(uses)) = source.asker.uses(source.authorizer) {
         let mut used = search::used(&uses, &text, LINKS);
         used.retain(|it| found.iter().all(|known| known.link() != it.link));
         found.extend(used.into_iter().map(Hit::from));

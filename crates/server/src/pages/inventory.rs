@@ -34,7 +34,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
     let selection = selection(parameters)?;
 
-    let uses = source.asker.uses().and_then(Result::ok);
+    let uses = source.asker.uses(source.authorizer).and_then(Result::ok);
     let mut systems = by_use(
         source.authorizer,
         &source.names,

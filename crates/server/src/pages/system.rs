@@ -69,7 +69,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let other_day = take_other_day(parameters, state.at)?;
     let skipped_versions = parameters.take("from")?.unwrap_or(0);
 
-    let uses = source.asker.uses().and_then(Result::ok);
+    let uses = source.asker.uses(source.authorizer).and_then(Result::ok);
     let found = systems(
         source.authorizer,
         uses.as_deref(),

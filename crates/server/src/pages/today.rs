@@ -21,10 +21,12 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let mut listed = Vec::new();
     let mut local = Vec::new();
     let mut upkeep = Vec::new();
+    let mut around_stops = Vec::new();
     for list in agenda.lists() {
         for item in list.items {
             match item.alert {
                 Alert::Notice(notice) => listed.push(notice),
+                Alert::AroundStop(finding) => around_stops.push(finding),
                 // The page has a layout of its own for each of these.
                 Alert::Unhealthy(..)
                 | Alert::PendingStop(_)
@@ -62,6 +64,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         conflicts: &status.conflicts,
         unauthorized: &status.own.unauthorized,
         unjudged: &status.own.unjudged,
+        around_stops: &around_stops,
         refused: &refused,
         needs_attention: agenda.needs_attention(),
         local: notices,

@@ -1,123 +1,85 @@
-//! Verifies the records that a report counts. `wording::integrity` puts the findings into words.
+//! Whether the records that a report counts can be relied on.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
-use althing::records::{
-    Completeness, RecordAudit, RecordLog, RecordRestore, RecordsError, StoredRecord, UseCounts,
-    VerifiedRecords, VerifyLogError,
-};
-use althing::rules::statements::RecordsAnchor;
-use althing::storage::LedgerFiles;
+use althing::records::{Completeness, Finding, RecordLog, RecordsError, VerifyLogError};
 use althing::{NodeId, State, Timestamp};
 
-/// What verification found out about the records of a report's period.
-#[derive(Default)]
-pub(crate) struct RecordFindings {
+/// The result of verifying an installation's records against the ledger.
+#[derive(Debug, Default)]
+pub struct Integrity {
     /// Why the records must not be counted.
-    pub(crate) failure: Option<VerifyLogError>,
+    pub failure: Option<VerifyLogError>,
+    pub findings: Vec<Finding>,
     /// `None` if there is nothing to count, or the records are too damaged.
-    pub(crate) completeness: Option<Completeness>,
-    /// The restores from a backup within the period.
-    pub(crate) restores: Vec<RecordRestore>,
-    /// The anchors of logs that were deleted, or are on another machine.
-    pub(crate) missing_logs: Vec<RecordsAnchor>,
-    /// The time of the first remaining record, if pruning reached into the period.
-    pub(crate) pruned_before: Option<Timestamp>,
+    pub completeness: Option<Completeness>,
 }
 
-impl RecordFindings {
-    /// Verifies the records in `dir`, for a period that starts at `since`. `owner` is the installation's member.
-    pub(crate) fn of(dir: &Path, state: &State, owner: Option<NodeId>, since: Timestamp) -> Self {
-        let log = RecordLog::at(dir);
-        match log.audit(state, owner.as_slice(), None) {
-            Ok(audit) => Self {
-                failure: None,
-                missing_logs: missing_logs(&log, state, owner, Some(&audit)),
-                pruned_before: pruned_before(dir, state, &audit.verified).filter(|at| *at > since),
-                completeness: Some(audit.completeness),
-                restores: audit
-                    .restores
-                    .into_iter()
-                    .filter(|restore| restore.restored_at() > since)
-                    .collect(),
-            },
-            Err(VerifyLogError::Records(RecordsError::None(_))) => Self {
-                missing_logs: missing_logs(&log, state, owner, None),
-                ..Self::default()
-            },
-            Err(error) => Self {
-                completeness: completeness_despite(&error, dir, state, owner),
-                failure: Some(error),
-                ..Self::default()
-            },
+/// The records that a report is about.
+pub struct ReportedRecords<'a> {
+    pub dir: &'a Path,
+    /// Where the Python package keeps the records that it has not delivered.
+    pub state_directory: Option<&'a Path>,
+    /// The installation's member.
+    pub owner: Option<NodeId>,
+    pub period: RangeInclusive<Timestamp>,
+}
+
+impl ReportedRecords<'_> {
+    pub fn verify(&self, state: &State, now: Timestamp) -> Integrity {
+        let log = RecordLog::at(self.dir);
+        self.review(&log, state, now)
+            .unwrap_or_else(|error| self.without_audit(&log, error, state))
+    }
+
+    fn review(
+        &self,
+        log: &RecordLog,
+        state: &State,
+        now: Timestamp,
+    ) -> Result<Integrity, VerifyLogError> {
+        let owners = self.owner.as_slice();
+        let mut audit = log.review(state, owners, None, self.period.clone())?;
+        log.count_spool(self.state_directory, &mut audit.completeness);
+        let absent = log.absent_logs(state, owners, Some(&audit));
+        Ok(Integrity {
+            failure: audit.require_match().err(),
+            findings: log.findings(&audit, Finding::of_absent_logs(&absent, state), now)?,
+            completeness: Some(audit.completeness),
+        })
+    }
+
+    /// What can be said of records that are damaged, gone, or were never made.
+    fn without_audit(&self, log: &RecordLog, error: VerifyLogError, state: &State) -> Integrity {
+        let owners = self.owner.as_slice();
+        let mut integrity = Integrity::default();
+        let mut account = Completeness::default();
+        match &error {
+            VerifyLogError::Records(RecordsError::None(_)) => {
+                let absent = log.absent_logs(state, owners, None);
+                integrity.findings = Finding::of_absent_logs(&absent, state);
+            }
+            VerifyLogError::Anchor(anchor) => {
+                account.add_mismatch(anchor);
+                integrity.failure = Some(error);
+            }
+            _ => integrity.failure = Some(error),
         }
+
+        log.count_spool(self.state_directory, &mut account);
+        let gaps = Finding::of_gaps(&account, *self.period.start());
+        integrity.findings.extend(gaps);
+        integrity.completeness = (account != Completeness::default()).then_some(account);
+        integrity
     }
 }
 
-/// A chain that is intact can still be accounted for, even though it does not match its anchor.
-fn completeness_despite(
-    error: &VerifyLogError,
-    dir: &Path,
-    state: &State,
-    owner: Option<NodeId>,
-) -> Option<Completeness> {
-    let VerifyLogError::Anchor(anchor) = error else {
-        return None;
-    };
-    let mut uses = UseCounts::default();
-    let uses = uses.update(dir, state.now).ok().map(|()| &uses);
-    let mut account = RecordLog::at(dir)
-        .completeness(state, owner.as_slice(), None, uses)
-        .ok()?;
-    account.add_mismatch(anchor);
-    Some(account)
-}
-
-/// The member's anchors that neither these records nor a restore account for. `audit` is `None` without records.
-fn missing_logs(
-    log: &RecordLog,
-    state: &State,
-    owner: Option<NodeId>,
-    audit: Option<&RecordAudit>,
-) -> Vec<RecordsAnchor> {
-    let matching = audit.map_or(&[][..], |audit| &audit.verified.anchors);
-    let restores = audit.map_or(&[][..], |audit| &audit.restores);
-    let own_name = audit.and_then(|_| log.name(state).ok());
-    let inherited = log.inherited(state).unwrap_or_default();
-
-    // If the installation's member is unknown, only a matching anchor shows whose records these are.
-    let longest = matching.iter().max_by_key(|anchor| anchor.size);
-    let owner = owner.or(longest.map(|anchor| anchor.node));
-
-    let is_own = |anchor: &RecordsAnchor| {
-        owner.is_none_or(|owner| owner == anchor.node) || inherited.contains(anchor)
-    };
-    let is_here = |anchor: &RecordsAnchor| {
-        let has_own_name = owner.is_some() && own_name.as_ref() == Some(&anchor.log);
-        has_own_name || matching.contains(anchor)
-    };
-    let is_lost = |anchor: &RecordsAnchor| {
-        let mut lost = restores.iter().flat_map(RecordRestore::lost_anchors);
-        lost.any(|lost| lost == anchor)
-    };
-
-    let anchors = state.records.values().flat_map(|logs| logs.values());
-    anchors
-        .filter(|anchor| is_own(anchor) && !is_here(anchor) && !is_lost(anchor))
-        .cloned()
-        .collect()
-}
-
-fn pruned_before(dir: &Path, state: &State, verified: &VerifiedRecords) -> Option<Timestamp> {
-    if verified.deleted == 0 {
-        return None;
+impl Integrity {
+    /// Returns whether there are records, so that a count of 0 means something.
+    pub fn has_records(&self) -> bool {
+        self.completeness
+            .iter()
+            .any(|account| account.records() > 0)
     }
-    Some(recorded_at(dir, verified.deleted + 1).unwrap_or(state.now))
-}
-
-fn recorded_at(dir: &Path, record: u64) -> Option<Timestamp> {
-    let (_, line) = LedgerFiles::of_dir(&dir.join("records"))
-        .find(record)
-        .ok()??;
-    Some(StoredRecord::read(&line).ok()?.line.timestamp)
 }

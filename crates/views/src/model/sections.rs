@@ -23,6 +23,8 @@ pub enum Section {
     Alarms(Topic),
     Conflicts,
     Unauthorized,
+    /// Calls that came after a stop, or were recorded long after one.
+    AroundStops,
     /// Votes that the reader has approved, and a colleague has rejected.
     Disputed,
     YourVotes,
@@ -49,6 +51,7 @@ impl Section {
             Self::Alarms(topic) | Self::Tasks(topic) => topic.heading(),
             Self::Conflicts => "Double signing",
             Self::Unauthorized => "Used without being allowed",
+            Self::AroundStops => "Calls around a stop",
             Self::Disputed => "A colleague objects to what you approved",
             Self::YourVotes => "Waiting for your vote",
             Self::OpenVotes => Topic::Vote.heading(),

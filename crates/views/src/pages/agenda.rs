@@ -21,10 +21,12 @@ use crate::text::{calendar_distance, distance, escaped, time_between};
 use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
 use crate::wording::effect::Label;
 use crate::wording::endings;
+use crate::wording::findings;
 use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::warnings::Warnings;
 use crate::wording::words::{capitalized, shortened};
+use althing::records::Finding;
 use althing::rules::state::ProposalState;
 use althing::{Grant, NodeId, ProposalId};
 
@@ -45,6 +47,8 @@ pub struct Today<'a> {
     pub conflicts: &'a [EvidenceSummary],
     pub unauthorized: &'a [UnauthorizedUse],
     pub unjudged: &'a [UnjudgedCalls],
+    /// The findings about calls around a stop that the agenda lists.
+    pub around_stops: &'a [&'a Finding],
     pub refused: &'a [Refusal],
     pub needs_attention: bool,
     /// Alerts that only this server knows about, such as pending stops.
@@ -110,6 +114,7 @@ impl Today<'_> {
                 }
                 aside aria-label="The last 30 days" {
                     (self.unauthorized())
+                    (self.around_stops())
                     (self.unjudged())
                     (super::today::refused(self.names, self.refused))
                     (self.decided())
@@ -288,6 +293,20 @@ impl Today<'_> {
             div.label { h3 { "Decided" } a.link href="/proposals" { "All decisions" } }
             @if cards.is_empty() { p.card.soft { "Nothing in the last 30 days." } }
             @else { ul.cards.recent { @for card in &cards { (card.recent()) } } }
+        }
+    }
+
+    fn around_stops(&self) -> Markup {
+        html! {
+            @if !self.around_stops.is_empty() {
+                h3.label { (Section::AroundStops.heading()) ", last 30 days" }
+                ul.cards {
+                    @for finding in self.around_stops.iter().take(MOST) {
+                        li { (escaped(&findings::sentence(finding, &|name| self.names.system(name)))) }
+                    }
+                }
+                (more(self.around_stops.len(), uses::TABLE))
+            }
         }
     }
 

@@ -1,9 +1,24 @@
-//! The report's section on what the records have and what they lack.
+//! What the report says about the records themselves: the findings, and what the records have and lack.
 
 use maud::{Markup, html};
 
+use crate::model::integrity::Integrity;
+use crate::text::escaped;
 use crate::wording::completeness::{coverage, summary};
-use crate::wording::integrity::Integrity;
+use crate::wording::findings;
+use crate::wording::names::Names;
+
+pub(super) fn findings(integrity: &Integrity, names: &Names<'_>) -> Markup {
+    html! {
+        @if let Some(error) = &integrity.failure {
+            p.notice.bad { strong { "Warning: " } (escaped(&findings::failure(error))) "." }
+        }
+        @for line in findings::lines(&integrity.findings, &|name| names.system(name)) {
+            @if line.is_routine { p.quiet { (escaped(&line.text)) } }
+            @else { p.notice.bad { strong { "Warning: " } (escaped(&line.text)) } }
+        }
+    }
+}
 
 pub(super) fn section(integrity: &Integrity) -> Markup {
     html! {

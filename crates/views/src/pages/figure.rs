@@ -7,7 +7,7 @@ use crate::pages::uses::{TABLE, summary};
 use crate::uses::{ChartDay, DayStanding, chart_of};
 use crate::wording::words;
 use althing::Timestamp;
-use althing::records::{DailyUses, UsedName};
+use althing::records::{UseCounts, UsedName};
 use althing::values::time::Seconds;
 
 /// The width of the axis. Positions are drawn as percentages, so that text keeps its size on a phone.
@@ -56,10 +56,11 @@ fn percent(x: u64) -> String {
 pub(crate) fn figure(
     state: &SettledState<'_>,
     changes: &[Change],
-    uses: Option<(&UsedName, &DailyUses)>,
+    uses: Option<(&UsedName, &UseCounts)>,
     may_be_running: bool,
 ) -> Markup {
-    let days = uses.map_or_else(Vec::new, |(name, uses)| chart_of(state, name, uses));
+    let daily = uses.and_then(|(name, uses)| uses.names.get_key_value(name));
+    let days = daily.map_or_else(Vec::new, |(name, daily)| chart_of(state, name, daily));
     let (start, end) = match (days.first(), days.last(), changes.first()) {
         (Some(first), Some(last), _) => (first.day, last.day.saturating_add(Seconds::DAY)),
         (_, _, Some(first)) => (first.at, state.at),
@@ -78,7 +79,7 @@ pub(crate) fn figure(
 
     let top = if days.is_empty() { 4 } else { LINE + BARS + 12 };
     let (labels, lines) = labels(&axis, changes, top + STRIP);
-    let total = uses.map(|(name, uses)| summary(name.kind, uses));
+    let total = uses.map(|(name, uses)| summary(name, uses));
 
     html! {
         figure.uses {

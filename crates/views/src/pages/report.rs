@@ -7,6 +7,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::card::{Card, NOT_ENFORCED};
 use super::table::{sort, table};
 use crate::SettledState;
+use crate::model::integrity::Integrity;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
@@ -14,8 +15,7 @@ use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE, icons};
 use crate::text::{escaped, plural};
-use crate::uses::{ChartDay, by_reason, date, denied_of, sum};
-use crate::wording::integrity::Integrity;
+use crate::uses::{ChartDay, by_reason, date, denied_of, set_aside_of, sum};
 use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::versions::revoked_version;
@@ -65,7 +65,8 @@ impl Period {
     }
 }
 
-/// A report. `uses` covers its period, and is `None` if the records are not for the reader, or are not intact.
+/// A report. `uses` covers its period, and is `None` if there are no records, if they are not for the reader, or if they
+/// fail verification.
 pub struct Report<'a> {
     pub authorizer: &'a Authorizer,
     pub names: Names<'a>,
@@ -130,14 +131,13 @@ impl Report<'_> {
         mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);
+        let has_bad_records = self.integrity.iter().any(|it| it.failure.is_some());
 
         html! {
             div.report {
                 p { "Made on " (parts::utc(self.authorizer.now())) ". All times are UTC." }
                 @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
-                @for problem in self.integrity.iter().flat_map(|it| it.failure.iter().chain(&it.warnings)) {
-                    p.notice.bad { strong { "Warning: " } (escaped(problem)) "." }
-                }
+                @if let Some(integrity) = &self.integrity { (super::completeness::findings(integrity, &self.names)) }
 
                 h3 { "Summary" }
                 (self.summary(&systems, &decided))
@@ -164,7 +164,8 @@ impl Report<'_> {
                 h3 { "Use" }
                 @match &self.uses {
                     Some(uses) => (usage(uses, &self.names, self.period)),
-                    None if self.integrity.is_some() => p.notice.bad { "Use is not included, because the records fail verification." },
+                    None if has_bad_records => p.notice.bad { "Use is not included, because the records fail verification." },
+                    None if self.integrity.is_some() => p.notice.open { "Use is unknown, because there are no records here." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },
                 }
 
@@ -461,24 +462,37 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
     let (all, denied) = by_day
         .values()
         .fold((0, 0), |sum, day| (sum.0 + day.0, sum.1 + day.1));
-    let summary = format!("Recorded uses: {all}. Not allowed: {denied}.");
+    let after_stop_of = |name| set_aside_of(uses, name).after_stop;
+    let after_stop: u64 = uses.names.keys().map(after_stop_of).sum();
+    let total = all + after_stop;
+    let summary =
+        format!("Recorded uses: {total}. Not allowed: {denied}. After a stop: {after_stop}.");
 
     let rows = html! {
         @for (name, used) in &uses.names {
             @let reasons = sum(used.days.values());
-            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (by_reason(&denied_of(&reasons), "approval")) } }
+            @let after_stop = after_stop_of(name);
+            tr {
+                th scope="row" { (said(&names.system(&name.name))) }
+                td { (reasons.values().sum::<u64>() + after_stop) }
+                td { (by_reason(&denied_of(&reasons), "approval")) }
+                td { @if after_stop > 0 { (after_stop) } }
+            }
         }
     };
 
     html! {
-        p { strong { (summary) } " These come from this installation's records; other members keep their own." }
+        p {
+            strong #use-totals data-uses=(total) data-not-allowed=(denied) data-after-stop=(after_stop) { (summary) }
+            " These come from this installation's records; other members keep their own."
+        }
         @if all > 0 {
             figure.uses {
                 (pages::uses::chart(&days, &summary))
                 figcaption { "Uses per day." @if all > denied { " Those below the line were not allowed." } }
             }
-            (parts::table("Use", &["System", "Uses", "Not allowed"], &rows))
         }
+        @if total > 0 { (parts::table("Use", &["System", "Uses", "Not allowed", "After a stop"], &rows)) }
         (pages::uses::set_aside(uses))
     }
 }

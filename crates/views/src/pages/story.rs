@@ -320,7 +320,8 @@ impl<'a> Story<'a> {
             kind: system_kind(kind),
             name: self.subject.to_string(),
         };
-        let uses = uses.and_then(|uses| uses.names.get_key_value(&name));
+        let uses = uses.filter(|uses| uses.names.contains_key(&name));
+        let uses = uses.map(|uses| (&name, uses));
         figure(self.state, &changes, uses, may_be_running)
     }
 

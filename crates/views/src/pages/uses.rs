@@ -7,10 +7,10 @@ use super::parts::said;
 use crate::SettledState;
 use crate::uses::{
     ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of, chart_of_denied, denied_of,
-    plural_uses, sum,
+    plural_uses, set_aside_of, sum,
 };
 use crate::wording::words;
-use althing::records::{DailyUses, UseCounts, UsedName};
+use althing::records::{UseCounts, UsedName};
 use althing::{GrantKind, Subject, Timestamp};
 
 /// The path of the CSV download of all uses.
@@ -45,7 +45,7 @@ pub fn subject(
         return html! {};
     };
 
-    let (words, days) = (summary(kind, found), chart_of(state, &name, found));
+    let (words, days) = (summary(&name, uses), chart_of(state, &name, found));
     html! {
         figure.uses {
             p.label { "Use by day" }
@@ -99,8 +99,8 @@ pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
     }
 }
 
-/// Lists the calls that count as neither allowed nor denied: those with an uncertain name or value, and those from
-/// retracted imports. Empty if there are none.
+/// Lists the calls that count as neither allowed nor denied: those after a stop, those with an uncertain name or value,
+/// and those from retracted imports. Empty if there are none.
 pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
     let sentences = crate::uses::set_aside(uses);
     html! { @if !sentences.is_empty() {
@@ -109,18 +109,35 @@ pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
     } }
 }
 
-pub(crate) fn summary(kind: GrantKind, uses: &DailyUses) -> String {
-    let all = sum(uses.days.values());
+pub(crate) fn summary(name: &UsedName, uses: &UseCounts) -> String {
+    let days = uses
+        .names
+        .get(name)
+        .into_iter()
+        .flat_map(|it| it.days.values());
+    let all = sum(days);
     let denied = denied_of(&all);
-    let made = plural_uses(kind, all.values().sum());
-    match denied.is_empty() {
-        true => format!("{made} in the last 90 days, all of them allowed."),
-        false => {
-            let count: u64 = denied.values().sum();
-            let why = by_reason(&denied, "approval");
-            format!("{made} in the last 90 days; {count} were not allowed: {why}.")
-        }
+    let set_aside = set_aside_of(uses, name);
+
+    let mut exceptions = Vec::new();
+    if !denied.is_empty() {
+        let count: u64 = denied.values().sum();
+        let why = by_reason(&denied, "approval");
+        exceptions.push(format!("{count} were not allowed: {why}"));
     }
+    if let count @ 1.. = set_aside.after_stop {
+        exceptions.push(format!("{count} came after a stop that had not arrived"));
+    }
+    if let count @ 1.. = set_aside.unjudged {
+        exceptions.push(format!("{count} could not be judged"));
+    }
+
+    let total = all.values().sum::<u64>() + set_aside.after_stop + set_aside.unjudged;
+    let made = plural_uses(name.kind, total);
+    if exceptions.is_empty() {
+        return format!("{made} in the last 90 days, all of them allowed.");
+    }
+    format!("{made} in the last 90 days; {}.", exceptions.join("; "))
 }
 
 /// A bar chart by day, with allowed use above the line and denied use below it.

@@ -68,6 +68,7 @@ pub(super) fn today(group: &TestGroup) -> String {
         conflicts: &[],
         unauthorized: &[],
         unjudged: &[],
+        around_stops: &[],
         refused: &[],
         needs_attention: !notices.is_empty(),
         local: maud::html! {},

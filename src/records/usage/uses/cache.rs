@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::corrections::Corrections;
 use super::{DailyUses, Details, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
 use crate::records::store::completeness::Omissions;
 use crate::records::store::disk;
@@ -45,6 +46,9 @@ struct Saved {
     last_uses: BTreeMap<GrantId, Timestamp>,
     #[serde(default)]
     has_older_events: bool,
+    /// Earlier releases drop this field. The records that remain are then assessed again.
+    #[serde(default)]
+    corrections: Corrections,
 }
 
 pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts> {
@@ -76,6 +80,7 @@ pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts>
         first_uses: saved.first_uses,
         last_uses: saved.last_uses,
         has_older_events: saved.has_older_events,
+        corrections: saved.corrections,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -101,6 +106,7 @@ pub(super) fn save(
         first_uses,
         last_uses,
         has_older_events,
+        corrections,
         next,
         ..
     } = counts.clone();
@@ -130,6 +136,7 @@ pub(super) fn save(
         first_uses,
         last_uses,
         has_older_events,
+        corrections,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

@@ -5,23 +5,23 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::segments;
-use crate::commands::records::{RecordsOwnerArgs, verify_all};
+use crate::commands::records::{FindingView, RecordsOwnerArgs, add_findings, verify_all};
 use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::Timestamp;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
-use althing::records::{Completeness, RecordLog};
+use althing::records::{Completeness, Finding, RecordLog};
 use althing::values::slug::Slug;
 use althing_views::layout::{Text, escaped};
-use althing_views::wording::completeness::{self, RecordGap};
+use althing_views::wording::completeness;
 
 #[derive(Serialize)]
 struct ExportReport {
     directory: PathBuf,
     log: Slug,
     completeness: Completeness,
+    findings: Vec<FindingView>,
 }
 
 impl CommandReport for ExportReport {
@@ -41,9 +41,7 @@ impl CommandReport for ExportReport {
                  or restart the server if it anchors them. Then export to a new directory.",
             );
         }
-        for gap in RecordGap::all(&self.completeness, Timestamp::EARLIEST) {
-            text.warning(gap.sentence());
-        }
+        add_findings(&mut text, &self.findings);
         text.line("The auditor runs, in that directory: althing records verify --ledger .");
         text.to_string()
     }
@@ -67,13 +65,17 @@ pub(super) fn run(dir: &Path, session: &CliSession, output: &CliOutput) -> Resul
     let state = LedgerView::open(dir, &MlDsaVerifier)?.state;
     let owners = Vec::from_iter(verified.iter().filter_map(|log| log.audit.member));
     let copy = RecordLog::at(dir);
-    let mut completeness = copy.audit(&state, &owners, None)?.completeness;
-    log.count_spool(session.memory().dir(), &mut completeness);
+    let mut audit = copy.audit(&state, &owners, None)?;
+    log.count_spool(session.memory().dir(), &mut audit.completeness);
+    // The member should know what the auditor is going to read.
+    let absent = Finding::of_absent_logs(&copy.absent_logs(&state, &owners, Some(&audit)), &state);
+    let findings = copy.findings(&audit, absent, session.now())?;
 
     output.report(&ExportReport {
         directory: dir.to_owned(),
         log: copy.name(&state)?,
-        completeness,
+        completeness: audit.completeness,
+        findings: FindingView::all(&findings),
     });
     Ok(())
 }

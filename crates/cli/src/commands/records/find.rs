@@ -1,23 +1,28 @@
 //! `althing records find` and `export`: records as JSON Lines, or as a table.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
 
-use super::{LogsArgs, RecordsOwnerArgs, VerifiedLog, verify_all};
+use super::{LogsArgs, RecordsOwnerArgs, verify_all};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use althing::records::{OpenedRecord, RecordLog, RecordQuery, Retraction, flat};
+use althing::records::{Assessor, OpenedRecord, RecordLog, RecordQuery, Retraction, flat};
 use althing::values::slug::Slug;
-use althing::{Digest, GrantKind, SubjectName, Timestamp};
-use althing_views::text::csv_line;
+use althing::{Digest, GrantKind, State, SubjectName, Timestamp};
+use althing_views::text::{csv_line, escaped};
+use althing_views::wording::findings;
 
 /// The maximum number of CSV columns, which is the limit of common spreadsheets.
 const MAX_COLUMNS: usize = 16_384;
+
+/// The field with what today's ledger says about a call.
+const ASSESSMENT: &str = "assessment";
 
 /// Arguments of `records find`.
 #[derive(Debug, Args)]
@@ -86,13 +91,20 @@ pub fn export(
 ) -> Result<(), CliError> {
     let verified = verify_all(&export.find.logs.dirs(session)?, &export.owner, session)?;
     let mut selection = Selection::new(&export.find, session)?;
-    for (log, VerifiedLog { name, audit, .. }) in selection.logs.iter_mut().zip(verified) {
-        let verified = audit.verified;
-        log.retractions = audit.retractions;
-        log.last = verified.head.seq;
-        log.anchored = Some(audit.completeness.anchored);
-        if let deleted @ 1.. = verified.deleted {
-            session.warn(&format!("in the log `{name}`, records up to number {deleted} were pruned and are not exported"));
+    let has_several = verified.len() > 1;
+    for (selected, log) in selection.logs.iter_mut().zip(verified) {
+        selected.retractions = log.audit.retractions;
+        selected.last = log.audit.verified.head.seq;
+        selected.anchored = Some(log.audit.completeness.anchored);
+        for line in findings::lines(&log.findings, &str::to_owned) {
+            if has_several {
+                session.warn(&escaped(&format!(
+                    "in the log `{}`: {}",
+                    log.name, line.text
+                )));
+            } else {
+                session.warn(&escaped(&line.text));
+            }
         }
     }
     match export.format {
@@ -107,6 +119,8 @@ struct Selection<'a> {
     query: RecordQuery,
     person: Option<&'a str>,
     hash: Option<Digest>,
+    /// `None` if the ledger can't be read. Records can still be searched then.
+    state: Option<Arc<State>>,
 }
 
 struct SelectedLog {
@@ -177,7 +191,19 @@ impl<'a> Selection<'a> {
             until: find.until,
         };
 
+        let state = match session.state(PastArgs::default()) {
+            Ok(present) => Some(present.current),
+            Err(error) => {
+                let cause = escaped(&error.message);
+                session.warn(&format!(
+                    "the calls have no assessment, because the ledger can't be read: {cause}"
+                ));
+                None
+            }
+        };
+
         Ok(Self {
+            state,
             logs,
             query,
             person,
@@ -192,6 +218,8 @@ impl<'a> Selection<'a> {
     ) -> Result<(), CliError> {
         let mut is_found = false;
         for selected in &self.logs {
+            let state = self.state.as_deref();
+            let mut assessor = state.map(|state| Assessor::new(state, &selected.retractions));
             selected.log.search(&self.query, self.person, |record| {
                 let line = &record.stored().line;
                 let has_hash = |hash| hash == line.entry_hash || record.has_input(hash);
@@ -199,7 +227,7 @@ impl<'a> Selection<'a> {
                     return Ok(());
                 }
                 is_found = true;
-                see(self.json(selected, record), record)
+                see(self.json(selected, record, assessor.as_mut()), record)
             })?;
         }
 
@@ -215,7 +243,12 @@ impl<'a> Selection<'a> {
         }
     }
 
-    fn json(&self, selected: &SelectedLog, record: &OpenedRecord<'_>) -> String {
+    fn json(
+        &self,
+        selected: &SelectedLog,
+        record: &OpenedRecord<'_>,
+        assessor: Option<&mut Assessor<'_>>,
+    ) -> String {
         let stored = record.stored();
         let mut json = record.to_json();
         let mut append = |field: String| json.insert_str(json.len() - 1, &format!(",{field}"));
@@ -225,6 +258,9 @@ impl<'a> Selection<'a> {
         }
         if let (Some(_), Some(anchored)) = (self.hash, selected.anchored) {
             append(format!("\"anchored\":{}", stored.line.seq <= anchored));
+        }
+        if let Some(found) = assessor.and_then(|assessor| assessor.assess(stored)) {
+            append(format!("\"{ASSESSMENT}\":\"{}\"", found.assessment));
         }
 
         if let Some(name) = &selected.name {
@@ -264,6 +300,10 @@ impl<'a> Selection<'a> {
                 .hint("ask for fewer records, or for --format jsonl"))
         })?;
 
+        // It goes last, so that the other columns are where earlier releases put them.
+        if columns.shift_remove(ASSESSMENT) {
+            columns.insert(ASSESSMENT.to_owned());
+        }
         output.text(&csv_line(columns.iter().map(String::as_str)))?;
         self.print(output, |json, record| {
             let cells: BTreeMap<String, String> = cells(&json, record).collect();

@@ -1,29 +1,30 @@
 //! `althing records verify`, and the verification that exporting and pruning begin with.
 
+mod report;
+
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-
-use serde::Serialize;
 
 use super::{LogsArgs, RecordsOwnerArgs};
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::output::{CliOutput, CommandReport, warning};
+use crate::output::{CliOutput, warning};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::records::{
-    Completeness, RecordAudit, RecordCounts, RecordLog, RecordRestore, RecordsError, Retraction,
-    UseCounts, VerifyLogError,
+    Completeness, Finding, RecordAudit, RecordLog, RecordsError, UseCounts, VerifyLogError,
 };
 use althing::rules::State;
-use althing::values::digest::Digest;
 use althing::values::id::NodeId;
 use althing::values::key::PublicKey;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
-use althing_views::layout::{Text, dim, escaped, fields, green};
+use althing_views::layout::escaped;
 use althing_views::moment::MomentViews as _;
-use althing_views::wording::completeness::{self, RecordGap};
+use althing_views::wording::completeness;
+use report::{LastEntry, VerifyReport};
+
+pub use report::{FindingView, add_findings};
 
 /// A log that has passed verification.
 pub struct VerifiedLog {
@@ -31,124 +32,8 @@ pub struct VerifiedLog {
     /// The member whose anchor it matches.
     member: Option<String>,
     pub audit: RecordAudit,
-}
-
-#[derive(Serialize)]
-struct VerifyReport {
-    log: Slug,
-    member: Option<String>,
-    records: u64,
-    head: Digest,
-    root: Digest,
-    denied: u64,
-    late: u64,
-    recalled: u64,
-    unjudged: u64,
-    retracted: u64,
-    deleted: u64,
-    /// The number of records whose head was signed into the ledger.
-    anchored: u64,
-    anchored_at: Option<Timestamp>,
-    completeness: Completeness,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    key_warnings: Vec<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    restores: Vec<RestoreView>,
-}
-
-#[derive(Serialize)]
-struct RestoreView {
-    restored_at: Timestamp,
-    backup_at: Option<Timestamp>,
-    kept: u64,
-    /// The number of records that had been anchored, if some of them were lost.
-    anchored: Option<u64>,
-    sentence: String,
-}
-
-impl RestoreView {
-    fn of(restore: &RecordRestore) -> Self {
-        let sizes = restore.lost_anchors().iter().map(|anchor| anchor.size);
-        Self {
-            restored_at: restore.restored_at(),
-            backup_at: restore.backup_at(),
-            kept: restore.kept(),
-            anchored: sizes.max(),
-            sentence: restore.to_string(),
-        }
-    }
-}
-
-impl VerifyReport {
-    fn of(log: VerifiedLog, key_warnings: Vec<String>) -> Self {
-        let audit = log.audit;
-        let RecordCounts {
-            denied,
-            late,
-            recalled,
-        } = audit.verified.counts;
-        Self {
-            log: log.name,
-            member: log.member,
-            records: audit.verified.head.seq,
-            head: audit.verified.head.hash,
-            root: audit.verified.tree.root,
-            denied,
-            late,
-            recalled,
-            unjudged: audit.unjudged,
-            retracted: audit.retractions.iter().map(Retraction::count).sum(),
-            deleted: audit.verified.deleted,
-            anchored: audit.completeness.anchored,
-            anchored_at: audit.completeness.anchored_at,
-            completeness: audit.completeness,
-            key_warnings,
-            restores: audit.restores.iter().map(RestoreView::of).collect(),
-        }
-    }
-}
-
-impl CommandReport for VerifyReport {
-    const SCHEMA: &'static str = "althing.records/1";
-
-    fn text(&self) -> String {
-        let mut lines = vec![("log", self.log.to_string())];
-        lines.extend(self.member.clone().map(|name| ("member", name)));
-        lines.extend([
-            ("records", self.records.to_string()),
-            ("head", self.head.to_string()),
-            ("root", self.root.to_string()),
-        ]);
-        for (name, count) in [
-            ("not allowed", self.denied),
-            ("unjudged", self.unjudged),
-            ("retracted", self.retracted),
-            ("late", self.late),
-            ("after a revocation or freeze", self.recalled),
-        ] {
-            if count > 0 {
-                lines.push((name, count.to_string()));
-            }
-        }
-
-        let gaps = RecordGap::all(&self.completeness, Timestamp::EARLIEST);
-        let has_losses = self.completeness.lost > 0 || self.completeness.refused_batches > 0;
-        let mut text = if gaps.is_empty() && !has_losses {
-            Text::of(green("The records are intact."))
-        } else {
-            Text::of("The records verify, but they may lack some calls.")
-        };
-        text.append(fields(&lines)).gap();
-        text.line(completeness::summary(&self.completeness));
-        text.line(completeness::coverage(&self.completeness));
-        for restore in &self.restores {
-            text.hanging(dim("note:") + " ", Text::of(&restore.sentence));
-        }
-        for gap in gaps {
-            text.warning(gap.sentence());
-        }
-        text.to_string()
-    }
+    pub findings: Vec<Finding>,
+    assessed_as_of: LastEntry,
 }
 
 /// Runs `althing records verify`.
@@ -160,7 +45,8 @@ pub fn run(
 ) -> Result<(), CliError> {
     let dirs = logs.dirs(session)?;
     for (dir, log) in dirs.iter().zip(verify_all(&dirs, owner, session)?) {
-        output.show(&VerifyReport::of(log, check_keys(dir, session)))?;
+        let has_spool = dir == session.ledger_dir() && !RecordLog::at(dir).is_export();
+        output.show(&VerifyReport::of(log, check_keys(dir, session), has_spool))?;
     }
     Ok(())
 }
@@ -190,19 +76,24 @@ pub fn verify_all(
     let present = session.state(PastArgs::default())?;
     let state = &*present.settled();
     let mut owners = owners(state, asked, session)?;
+    let assessed_as_of = LastEntry {
+        entry: present.head.seq,
+        at: present.state.now,
+    };
 
-    let mut all = Vec::new();
+    let mut audits = Vec::new();
     for (index, dir) in dirs.iter().enumerate() {
         let name = asked.log.as_ref().filter(|_| index == 0);
         let verified = verify(dir, state, &owners, name, session).map_err(|mut error| {
             error.message = format!("{}: {}", dir.display(), error.message);
             error
         });
-        all.push(verified?);
+        let log = RecordLog::at(dir);
+        audits.push((verified?, log.name_or(name, state)?, log));
     }
 
     if let Some(named) = &asked.member {
-        let signers = all.iter().filter_map(|log| log.audit.member);
+        let signers = audits.iter().filter_map(|(audit, ..)| audit.member);
         for signer in signers.filter(|signer| !owners.contains(signer)) {
             let signer = state.members.name_of(signer);
             session.warn(&escaped(&format!(
@@ -211,12 +102,34 @@ pub fn verify_all(
         }
     }
     if owners.is_empty() {
-        owners.extend(all.iter().find_map(|log| log.audit.member));
+        owners.extend(audits.iter().find_map(|(audit, ..)| audit.member));
     }
     if owners.is_empty() && !state.records.is_empty() {
         session.warn("nothing says whose records these are, so no anchor was checked; name their member with --member");
     }
-    warn_of_other_logs(&all, state, &owners, session);
+
+    // A log is absent only if it is none of these. The first log's findings say so.
+    let absent_from = |(audit, _, log): &(RecordAudit, Slug, RecordLog)| {
+        log.absent_logs(state, &owners, Some(audit))
+    };
+    let absent = audits.iter().map(absent_from).reduce(|mut absent, others| {
+        absent.retain(|anchor| others.contains(anchor));
+        absent
+    });
+    let mut absent = absent.unwrap_or_default();
+    absent.retain(|anchor| asked.log.as_ref() != Some(&anchor.log));
+    let mut absent = Finding::of_absent_logs(&absent, state);
+
+    let mut all = Vec::new();
+    for (audit, name, log) in audits {
+        all.push(VerifiedLog {
+            name,
+            member: audit.member.map(|node| state.members.name_of(node)),
+            findings: log.findings(&audit, std::mem::take(&mut absent), session.now())?,
+            audit,
+            assessed_as_of,
+        });
+    }
     Ok(all)
 }
 
@@ -247,20 +160,32 @@ fn verify(
     owners: &[NodeId],
     name: Option<&Slug>,
     session: &CliSession,
-) -> Result<VerifiedLog, CliError> {
+) -> Result<RecordAudit, CliError> {
     let log = RecordLog::at(dir);
-    let mut audit = match log.audit(state, owners, name) {
+    let mut audit = match log.review(state, owners, name, Timestamp::EARLIEST..=Timestamp::MAX) {
         Ok(audit) => audit,
         Err(error) => return Err(explain(error, dir, state, owners, name, session)),
     };
     if dir == session.ledger_dir() {
         log.count_spool(session.memory().dir(), &mut audit.completeness);
     }
-    Ok(VerifiedLog {
-        name: log.name_or(name, state)?,
-        member: audit.member.map(|node| state.members.name_of(node)),
-        audit,
-    })
+    let Err(mismatch) = audit.require_match() else {
+        return Ok(audit);
+    };
+
+    let views = FindingView::all(&log.findings(&audit, Vec::new(), session.now())?);
+    let mut failure = CliError::from(mismatch);
+    for view in &views {
+        if let Finding::ContradictedAnchors { count: 2.., .. } = view.finding {
+            failure.causes.push(view.sentence.clone());
+        }
+    }
+    failure
+        .causes
+        .push(completeness::summary(&audit.completeness));
+    Err(failure
+        .detail("completeness", serde_json::json!(audit.completeness))
+        .detail("findings", serde_json::json!(views)))
 }
 
 /// Converts a failed verification to an error, with a completeness summary where that is reliable.
@@ -303,23 +228,6 @@ fn explain(
         failure.causes.push(completeness::summary(&account));
     }
     failure.detail("completeness", serde_json::json!(account))
-}
-
-fn warn_of_other_logs(all: &[VerifiedLog], state: &State, owners: &[NodeId], session: &CliSession) {
-    let logs = owners.iter().filter_map(|node| state.records.get(node));
-    for name in logs.flat_map(|logs| logs.keys()) {
-        let is_included = |log: &VerifiedLog| {
-            let restores = log.audit.restores.iter();
-            let lost = restores.flat_map(RecordRestore::lost_anchors);
-            let mut anchors = log.audit.verified.anchors.iter().chain(lost);
-            log.name == *name || anchors.any(|anchor| anchor.log == *name)
-        };
-        if !all.iter().any(is_included) {
-            session.warn(&format!(
-                "this member also anchors the log `{name}`, which is not included"
-            ));
-        }
-    }
 }
 
 impl From<VerifyLogError> for CliError {

@@ -42,6 +42,12 @@ pub struct Guard {
     pub examined: Mutex<BTreeSet<String>>,
 }
 
+/// A context, and the decision that allows it.
+pub struct Allowed {
+    pub context: Context,
+    pub decision: Decision,
+}
+
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -80,7 +86,7 @@ impl Guard {
         Ok(context)
     }
 
-    /// Returns the context in which a request is allowed, or the text of its denial.
+    /// Returns the context in which a request is allowed, with that decision, or the text of its denial.
     ///
     /// Only a decision tells which limits apply, and an amount can select another grant with other limits, so this
     /// checks repeatedly until no new limit appears. `declared` is called once, and only if the arguments matter.
@@ -89,7 +95,7 @@ impl Guard {
         base: &Context,
         mut input: Input<'_>,
         declared: impl FnOnce() -> Option<Declared>,
-    ) -> Result<Context, String> {
+    ) -> Result<Allowed, String> {
         let (mut limits, mut allowed) = (BTreeSet::new(), None::<(Context, Decision)>);
         let mut declared = Some(declared);
         if let Some(declared) = declared.take_if(|_| !self.mappings.is_empty()) {
@@ -104,7 +110,7 @@ impl Guard {
                 let is_new = self.hold(&context, &decision);
                 // A stop that was confirmed before a new lease existed did not wait for that lease, so check again.
                 if !is_new.map_err(|error| failed("check", &with_hint(&error)))? {
-                    return Ok(context);
+                    return Ok(Allowed { context, decision });
                 }
             }
 

@@ -1,5 +1,6 @@
 //! From the client to the server: each request is checked, recorded once, and only then forwarded.
 
+use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -11,12 +12,12 @@ use serde_json::{Map, Value, json};
 use super::arguments::Input;
 use super::calls::Call;
 use super::catalog::Declared;
-use super::guard::{Guard, failed, lock};
+use super::guard::{Allowed, Guard, failed, lock};
 use super::message::{Object, check_keys, single_line};
 use super::questions::Answers;
 use super::reply::Refusal;
 use althing::storage::stalls;
-use althing::{Context, Digest};
+use althing::{Context, Digest, Timestamp};
 
 const MAX_MESSAGE_BYTES: usize = 32 << 20;
 
@@ -44,6 +45,8 @@ pub struct Requests {
     pages: Receiver<Option<Value>>,
     own_requests: u64,
     is_awaiting_page: bool,
+    /// The time of the last recorded call's decision, and the time that its record got.
+    last_recorded: Cell<Option<(Timestamp, Timestamp)>>,
 }
 
 impl Requests {
@@ -53,6 +56,7 @@ impl Requests {
             pages,
             own_requests: 0,
             is_awaiting_page: false,
+            last_recorded: Cell::new(None),
         }
     }
 
@@ -155,20 +159,20 @@ impl Requests {
         let mut changed = Vec::new();
         for call in calls {
             let answers = lock(&self.guard.questions).answers_by(id, &result)?;
-            let context = self
+            let allowed = self
                 .judge_answers(&call.with_answers, answers)
                 .map_err(Refusal::Denied)?;
-            if context != call.with_answers {
-                changed.push((call, context));
+            if allowed.context != call.with_answers {
+                changed.push((call, allowed));
             }
         }
 
-        if let Some((call, context)) = changed.last().cloned() {
-            let recorded = self.record(&Call { context, ..call }, result.get("content")?);
+        if let Some((_, allowed)) = changed.last() {
+            let recorded = self.record(allowed, result.get("content")?);
             recorded.map_err(Refusal::Denied)?;
         }
-        for (call, context) in &changed {
-            lock(&self.guard.calls).note_answers(call, context);
+        for (call, allowed) in &changed {
+            lock(&self.guard.calls).note_answers(call, &allowed.context);
         }
         Ok(())
     }
@@ -222,20 +226,20 @@ impl Requests {
 
         let answers = message.object("params")?.get("inputResponses")?;
         let read = lock(&self.guard.questions).answers_in(origin.identity, answers)?;
-        let context = self
+        let allowed = self
             .judge_answers(&origin.with_answers, read)
             .map_err(Refusal::Denied)?;
         let call = Call {
             method: method.to_owned(),
-            with_answers: context.clone(),
-            context,
+            with_answers: allowed.context.clone(),
+            context: allowed.context.clone(),
             identity: origin.identity,
             takes_tool_result: false,
         };
 
         // The answers state a value that the original call's record lacks, so record the call again.
         if call.context != origin.with_answers {
-            self.record(&call, answers).map_err(Refusal::Denied)?;
+            self.record(&allowed, answers).map_err(Refusal::Denied)?;
             lock(&self.guard.calls).note_answers(&origin, &call.context);
         }
         Ok(call)
@@ -254,7 +258,7 @@ impl Requests {
     }
 
     /// Judges answers together with `base`, which is the context of their call and its earlier answers.
-    fn judge_answers(&self, base: &Context, answers: Answers<'_>) -> Result<Context, String> {
+    fn judge_answers(&self, base: &Context, answers: Answers<'_>) -> Result<Allowed, String> {
         let mut input = Input::default();
         if answers.whole.is_some() || !answers.omitted.is_empty() {
             let decision = self
@@ -267,18 +271,18 @@ impl Requests {
         self.guard.judge(base, input, || Some(Declared::default()))
     }
 
-    /// Takes a request that is allowed in `context`, judges its answers if it is a retry, and records what is new.
+    /// Takes a request that is allowed, judges its answers if it is a retry, and records what is new.
     fn accept(
         &self,
         method: &str,
-        context: Context,
+        mut allowed: Allowed,
         params: &Object<'_>,
         input: Option<&RawValue>,
     ) -> Result<Call, Refusal> {
         let mut call = Call {
             method: method.to_owned(),
-            with_answers: context.clone(),
-            context,
+            with_answers: allowed.context.clone(),
+            context: allowed.context.clone(),
             identity: identity(params)?,
             takes_tool_result: takes_tool_result(method, params),
         };
@@ -297,30 +301,35 @@ impl Requests {
                 _ => call.context.clone(),
             };
             let read = lock(&self.guard.questions).answers_in(call.identity, answers)?;
-            call.with_answers = self.judge_answers(&before, read).map_err(deny)?;
+            allowed = self.judge_answers(&before, read).map_err(deny)?;
+            call.with_answers = allowed.context.clone();
             has_new_answer = call.with_answers != before;
             is_new = !lock(&self.guard.calls).use_retry(state.as_deref(), &call);
         }
 
         if is_new || has_new_answer {
-            let answered = Call {
-                context: call.with_answers.clone(),
-                ..call.clone()
-            };
             let input = if is_new { input } else { answers };
-            self.record(&answered, input).map_err(deny)?;
+            self.record(&allowed, input).map_err(deny)?;
         }
         Ok(call)
     }
 
     /// Records a call. This happens before forwarding, so that a crash can't leave an action without a record.
-    fn record(&self, call: &Call, input: Option<&RawValue>) -> Result<(), String> {
-        let Guard {
-            authority, agent, ..
-        } = &*self.guard;
+    fn record(&self, allowed: &Allowed, input: Option<&RawValue>) -> Result<(), String> {
+        let Allowed { context, decision } = allowed;
+        // Decisions can share a time, and equal calls of one time would count as duplicates.
+        let at = match self.last_recorded.get() {
+            Some((decided_at, dated)) if decided_at == decision.at => dated.next(),
+            _ => decision.at,
+        };
+        self.last_recorded.set(Some((decision.at, at)));
+
         let digest = input.map(|input| Digest::of(input.get().as_bytes()));
         let began = Instant::now();
-        let recorded = authority.record_action(agent, call.context.clone(), digest);
+        let recorded = self
+            .guard
+            .authority
+            .record_action(decision, at, context.clone(), digest);
         recorded.map_err(|error| failed("record", &error.message))?;
 
         // The agent may have been stopped since the check, and a process on a stalled disk hears of that late.

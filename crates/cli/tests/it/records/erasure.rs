@@ -175,14 +175,16 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
         .inherit(&view.state, former)
         .unwrap();
     let integrity = || {
-        althing_views::wording::integrity::Integrity::of(
-            &dir,
-            &view.state,
-            Some(host),
-            view.state.now,
-        )
+        let records = althing_views::model::integrity::ReportedRecords {
+            dir: &dir,
+            state_directory: None,
+            owner: Some(host),
+            period: view.state.now..=althing::Timestamp::MAX,
+        };
+        records.verify(&view.state, view.state.now)
     };
-    assert_eq!((integrity().failure, integrity().warnings.len()), (None, 0));
+    assert!(integrity().failure.is_none());
+    assert!(integrity().findings.iter().all(|it| it.is_routine()));
     fs::remove_dir_all(dir.join("records")).unwrap();
     assert_eq!(integrity().completeness.unwrap().missing, 4);
     assert!(integrity().failure.is_some());

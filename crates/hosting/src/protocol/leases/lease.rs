@@ -9,8 +9,8 @@ use uuid::Uuid;
 use super::LeaseNotes;
 use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
-use althing::records::{EventKind, RecordEvent};
-use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
+use althing::records::{DeniedRequest, EventKind, RecordEvent};
+use althing::{Context, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The silence after which a point is lost. It is also the margin between a lease's term and its expiry, which covers
 /// the time between two renewals and the time that a holder needs to notice an outage.
@@ -189,8 +189,22 @@ impl Lease {
 
     /// The record of its start. Only processes get one, because calls and streams are recorded as uses.
     #[must_use]
-    pub fn start_event(&self) -> Option<RecordEvent> {
-        (self.point == Point::Run).then(|| self.event(EventKind::Started, self.started_at, "run"))
+    pub fn start_event(&self, state: Option<&State>) -> Option<RecordEvent> {
+        if self.point != Point::Run {
+            return None;
+        }
+        // By a slow clock, a process that resumes at once would seem to start before the lift that allowed it.
+        let decisions = state.iter().flat_map(|it| it.proposals.decisions_on_use());
+        let mut known = decisions.skip_while(|(_, end)| end.entry > self.entry);
+        let at = known
+            .next()
+            .map_or(self.started_at, |(_, end)| end.at.max(self.started_at));
+
+        let request = DeniedRequest::new(self.kind, &Self::context_from(&self.context));
+        Some(
+            self.event(EventKind::Started, at, "run")
+                .with_request(request),
+        )
     }
 
     /// The record of its end, if it is a process or was denied.

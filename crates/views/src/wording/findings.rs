@@ -1,0 +1,242 @@
+//! The findings about a record log, in words. `records verify`, the exports, the status and the report share them.
+
+use althing::records::{Finding, FoundCalls, VerifyLogError};
+use althing::{GrantKind, Timestamp};
+
+use super::completeness::AFTER_DAMAGE;
+use crate::layout::{log_time, time};
+use crate::text::plural;
+
+/// The most findings of one kind that a text lists. A log can name a thousand models.
+const MOST_OF_A_KIND: usize = 10;
+
+/// A line of a list of findings. Its text is not escaped.
+pub struct Line {
+    pub text: String,
+    pub is_routine: bool,
+}
+
+/// Lays out findings, with `name_of` as the name for a subject.
+pub fn lines(findings: &[Finding], name_of: &dyn Fn(&str) -> String) -> Vec<Line> {
+    let is_alike = |one: &Finding, next: &Finding| {
+        std::mem::discriminant(one) == std::mem::discriminant(next)
+            && one.is_routine() == next.is_routine()
+    };
+
+    let mut lines = Vec::new();
+    for alike in findings.chunk_by(is_alike) {
+        lines.extend(alike.iter().take(MOST_OF_A_KIND).map(|finding| Line {
+            text: sentence(finding, name_of),
+            is_routine: finding.is_routine(),
+        }));
+        if let Some(next) = alike.get(MOST_OF_A_KIND) {
+            let more = alike.len() - MOST_OF_A_KIND;
+            lines.push(Line {
+                text: format!(
+                    "And {more} more of this kind. `althing records verify --json` lists all."
+                ),
+                is_routine: next.is_routine(),
+            });
+        }
+    }
+    lines
+}
+
+pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
+    let calls_of = |calls: &FoundCalls| {
+        let made = plural_uses(calls.grant_kind, calls.count);
+        format!("{made} of {}", name_of(&calls.name))
+    };
+    let starts_of = |starts: &FoundCalls| {
+        format!(
+            "{} of {}",
+            many(starts.count, "start"),
+            name_of(&starts.name)
+        )
+    };
+
+    match finding {
+        Finding::NotAllowed(calls) => {
+            let verb = if calls.count == 1 { "was" } else { "were" };
+            format!("{} {verb} not allowed, {}.", calls_of(calls), when(calls))
+        }
+        Finding::AfterStop(calls) => after_stop(&calls_of(calls), calls),
+        Finding::StartedAfterStop(starts) => after_stop(&starts_of(starts), starts),
+        Finding::Unjudged(calls) => {
+            format!("{} could not be judged, {}.", calls_of(calls), when(calls))
+        }
+        Finding::UnjudgedStarts(starts) => {
+            format!(
+                "{} could not be judged, {}.",
+                starts_of(starts),
+                when(starts)
+            )
+        }
+        Finding::RecordedAfterStop(calls) => {
+            let (is, was) = if calls.count == 1 {
+                ("is", "was")
+            } else {
+                ("are", "were")
+            };
+            format!(
+                "{} {is} dated before a stop, {}, but {was} recorded more than five minutes after that stop. \
+                 A late import does that, and so does a service that reuses an old answer.",
+                calls_of(calls),
+                when(calls)
+            )
+        }
+        Finding::Retracted {
+            count,
+            violations,
+            at,
+            reason,
+        } => format!(
+            "An import of {} was retracted on {}, which withdrew {}. The reason given: {reason}",
+            many(*count, "record"),
+            time(*at),
+            many(*violations, "violation")
+        ),
+
+        Finding::Damaged => format!(
+            "A record is damaged, so nothing can be recorded, backed up or erased here. `althing records verify` \
+             names it. To go on, {AFTER_DAMAGE}."
+        ),
+        Finding::ContradictedAnchors {
+            count,
+            first_at,
+            has_restore,
+        } => contradicted(*count, *first_at, *has_restore),
+        Finding::Missing { count } => format!(
+            "The records are damaged: {} missing or replaced. Run `althing records verify` for \
+             the cause. To go on, restore a backup, or anchor a new log with \
+             `althing records anchor --log NEW-NAME`.",
+            records_are(*count)
+        ),
+        Finding::AbsentLog { count, member, log } => format!(
+            "The log `{log}` of {member} is not here, so its {} not counted. It is on another machine, or was deleted.",
+            records_are(*count)
+        ),
+        Finding::Lost { count } => {
+            format!(
+                "A restore lost at least {}.",
+                many(*count, "anchored record")
+            )
+        }
+        Finding::Restored {
+            restored_at,
+            backup_at,
+        } => {
+            let source = match backup_at {
+                Some(at) => format!("a backup of {}", time(*at)),
+                None => "a snapshot".to_owned(),
+            };
+            format!(
+                "The records were restored on {} from {source}, and whatever was recorded after it is lost.",
+                time(*restored_at)
+            )
+        }
+        Finding::AnchoredLate {
+            count,
+            first_at,
+            anchored_at,
+        } => format!(
+            "{} waited over a week for an anchor that can still be checked, and could have been changed until \
+             then. The first was recorded on {}, and anchored on {}.",
+            many(*count, "record"),
+            time(*first_at),
+            time(*anchored_at)
+        ),
+        Finding::NotAnchored {
+            count, first_at, ..
+        } => format!(
+            "{} not anchored, the oldest since {}. They log what ran or was denied here, and could be \
+             changed without a trace. To anchor them: althing records anchor",
+            records_are(*count),
+            time(*first_at)
+        ),
+        Finding::Waiting { count } => format!(
+            "{} waiting in the Python package's spool on this machine. The program delivers \
+             its spool when it reaches its server; `althing_ledger.deliver()` does so now.",
+            records_are(*count)
+        ),
+        Finding::Refused { count } => format!(
+            "{} not in the log, because a server refused the request. The files are in \
+             `spool/*/refused` in the state directory; correct them and move them to `waiting`.",
+            records_are(*count)
+        ),
+        Finding::Skipped { count, last_at } => format!(
+            "Imports have skipped {} that they could not read, most recently on {}. The output \
+             of `althing record` has the cause.",
+            many(*count, "row"),
+            time(*last_at)
+        ),
+        Finding::RefusedBatches { count } => {
+            let batches = if *count == 1 { "batch" } else { "batches" };
+            format!(
+                "The server refused {count} {batches} of spans, so calls may be missing from the records."
+            )
+        }
+        Finding::Pruned { count, kept_since } => format!(
+            "The records up to number {count} were pruned, and are not counted. The first that remains is from {}.",
+            time(*kept_since)
+        ),
+    }
+}
+
+/// Why a report counts nothing.
+pub fn failure(error: &VerifyLogError) -> String {
+    format!("the records fail verification, so nothing is counted: {error}")
+}
+
+fn after_stop(what: &str, calls: &FoundCalls) -> String {
+    if calls.is_within_a_second {
+        return format!(
+            "{what} came within a second after a stop, {}. A stop takes that long to arrive.",
+            when(calls)
+        );
+    }
+    format!(
+        "{what} came after a stop that had not arrived here, {}.",
+        when(calls)
+    )
+}
+
+fn contradicted(count: u64, first_at: Timestamp, has_restore: bool) -> String {
+    let anchors = match count {
+        1 => format!("their anchor of {}", time(first_at)),
+        _ => format!("{count} of their anchors, the first of {}", time(first_at)),
+    };
+    if has_restore {
+        format!("Since a restore, the records no longer match {anchors}.")
+    } else {
+        format!("The records don't match {anchors}.")
+    }
+}
+
+fn when(calls: &FoundCalls) -> String {
+    let first = log_time(calls.first_at);
+    let last = log_time(calls.last_at);
+    if first == last {
+        format!("on {first}")
+    } else {
+        format!("from {first} to {last}")
+    }
+}
+
+/// A number of predictions or actions.
+#[must_use]
+pub fn plural_uses(kind: GrantKind, uses: u64) -> String {
+    match kind {
+        GrantKind::Model => many(uses, "prediction"),
+        GrantKind::Agent | GrantKind::Delegation => many(uses, "action"),
+    }
+}
+
+fn many(count: u64, noun: &str) -> String {
+    plural(usize::try_from(count).unwrap_or(usize::MAX), noun)
+}
+
+fn records_are(count: u64) -> String {
+    let verb = if count == 1 { "is" } else { "are" };
+    format!("{} {verb}", many(count, "record"))
+}

@@ -1,0 +1,436 @@
+//! What the reader of a record log has to know, worst first (REC-17).
+//!
+//! The commands, the report and the JSON lay out this list, and decide nothing themselves.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::records::usage::assessment::Outcome;
+use crate::records::usage::tally::{Group, Tally};
+use crate::records::{
+    Completeness, RecordAudit, RecordLog, RecordRestore, RecordsError, StoredRecord,
+};
+use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
+use crate::rules::statements::RecordsAnchor;
+use crate::values::id::NodeId;
+use crate::values::slug::Slug;
+use crate::values::time::{Seconds, Timestamp};
+
+/// How long records may wait for an anchor. A server signs one every day by default.
+const ANCHOR_DUE: Seconds = Seconds::days(7);
+
+/// One thing that the reader has to know. The variants are in the order of the list.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Finding {
+    /// A damaged record keeps all later ones out.
+    Damaged,
+    /// Anchors of this log that the records don't match. If `has_restore`, a restore accounts for all of them.
+    ContradictedAnchors {
+        count: u64,
+        first_at: Timestamp,
+        has_restore: bool,
+    },
+    Missing {
+        count: u64,
+    },
+    NotAllowed(FoundCalls),
+    AfterStop(FoundCalls),
+    StartedAfterStop(FoundCalls),
+    /// An anchored log that was not read. `count` is the number of its records.
+    AbsentLog {
+        count: u64,
+        member: String,
+        log: Slug,
+    },
+    Lost {
+        count: u64,
+    },
+    Restored {
+        restored_at: Timestamp,
+        backup_at: Option<Timestamp>,
+    },
+    /// `violations` of the `count` records would not be allowed, had they not been retracted.
+    Retracted {
+        count: u64,
+        violations: u64,
+        at: Timestamp,
+        reason: String,
+    },
+    Unjudged(FoundCalls),
+    UnjudgedStarts(FoundCalls),
+    /// Records that waited over a week for the first anchor that can still be checked.
+    AnchoredLate {
+        count: u64,
+        first_at: Timestamp,
+        anchored_at: Timestamp,
+    },
+    Waiting {
+        count: u64,
+    },
+    Refused {
+        count: u64,
+    },
+    Skipped {
+        count: u64,
+        last_at: Timestamp,
+    },
+    RefusedBatches {
+        count: u64,
+    },
+    NotAnchored {
+        count: u64,
+        first_at: Timestamp,
+        is_overdue: bool,
+    },
+    /// Allowed calls that are dated before a stop, but were recorded more than five minutes after it.
+    RecordedAfterStop(FoundCalls),
+    /// `kept_since` is when the first remaining record was written.
+    Pruned {
+        count: u64,
+        kept_since: Timestamp,
+    },
+}
+
+/// Calls or starts of one model or agent.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct FoundCalls {
+    pub name: String,
+    pub grant_kind: GrantKind,
+    pub count: u64,
+    pub first_at: Timestamp,
+    pub last_at: Timestamp,
+    /// True if all of them came within a second of a stop.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_within_a_second: bool,
+}
+
+#[doc(hidden)]
+impl Finding {
+    /// Returns whether it is normal, and asks nothing of anyone.
+    #[must_use]
+    pub const fn is_routine(&self) -> bool {
+        match self {
+            Self::AfterStop(calls) | Self::StartedAfterStop(calls) => calls.is_within_a_second,
+            Self::NotAnchored { is_overdue, .. } => !*is_overdue,
+            Self::RecordedAfterStop(_) | Self::Pruned { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Returns whether a log with these findings can be called intact. What its calls did plays no part in that.
+    #[must_use]
+    pub fn are_intact(findings: &[Self]) -> bool {
+        findings.iter().all(|finding| {
+            let is_about_calls =
+                finding.calls().is_some() || matches!(finding, Self::Retracted { .. });
+            is_about_calls || finding.is_routine()
+        })
+    }
+
+    #[must_use]
+    pub const fn calls(&self) -> Option<&FoundCalls> {
+        match self {
+            Self::NotAllowed(calls)
+            | Self::AfterStop(calls)
+            | Self::StartedAfterStop(calls)
+            | Self::Unjudged(calls)
+            | Self::UnjudgedStarts(calls)
+            | Self::RecordedAfterStop(calls) => Some(calls),
+            _ => None,
+        }
+    }
+
+    pub(crate) const fn is_about_stop(&self) -> bool {
+        matches!(
+            self,
+            Self::AfterStop(_) | Self::StartedAfterStop(_) | Self::RecordedAfterStop(_)
+        )
+    }
+
+    const fn rank(&self) -> u8 {
+        match self {
+            Self::Damaged => 0,
+            Self::ContradictedAnchors { .. } => 1,
+            Self::Missing { .. } => 2,
+            Self::NotAllowed(_) => 3,
+            Self::AfterStop(_) => 4,
+            Self::StartedAfterStop(_) => 5,
+            Self::AbsentLog { .. } => 6,
+            Self::Lost { .. } => 7,
+            Self::Restored { .. } => 8,
+            Self::Retracted { .. } => 9,
+            Self::Unjudged(_) => 10,
+            Self::UnjudgedStarts(_) => 11,
+            Self::AnchoredLate { .. } => 12,
+            Self::Waiting { .. } => 13,
+            Self::Refused { .. } => 14,
+            Self::Skipped { .. } => 15,
+            Self::RefusedBatches { .. } => 16,
+            Self::NotAnchored { .. } => 17,
+            Self::RecordedAfterStop(_) => 18,
+            Self::Pruned { .. } => 19,
+        }
+    }
+
+    fn sort(findings: &mut [Self]) {
+        findings.sort_by_key(|finding| {
+            let count = finding.calls().map(|calls| calls.count);
+            (finding.is_routine(), finding.rank(), Reverse(count))
+        });
+    }
+
+    pub(crate) fn of_calls(tally: &Tally) -> Vec<Self> {
+        // The calls after a stop are one finding, however soon after it they came.
+        let mut groups = BTreeMap::new();
+        for (group, series) in &tally.groups {
+            let mut group = group.clone();
+            if group.outcome == Outcome::JustAfterStop {
+                group.outcome = Outcome::AfterStop;
+            }
+            series.add_to(&mut groups, group);
+        }
+
+        let mut findings = Vec::new();
+        for (group, series) in groups {
+            let is_within_a_second = !tally.groups.contains_key(&group);
+            let Group {
+                outcome,
+                is_start,
+                name,
+            } = group;
+            let calls = FoundCalls {
+                name: name.name,
+                grant_kind: name.kind,
+                count: series.count,
+                first_at: series.first_at,
+                last_at: series.last_at,
+                is_within_a_second,
+            };
+            findings.push(match outcome {
+                Outcome::NotAllowed => Self::NotAllowed(calls),
+                Outcome::AfterStop if is_start => Self::StartedAfterStop(calls),
+                Outcome::AfterStop => Self::AfterStop(calls),
+                Outcome::Unjudged if is_start => Self::UnjudgedStarts(calls),
+                Outcome::Unjudged => Self::Unjudged(calls),
+                Outcome::RecordedAfterStop => Self::RecordedAfterStop(calls),
+                _ => continue,
+            });
+        }
+        Self::sort(&mut findings);
+        findings
+    }
+
+    /// The calls that should be in a log and are not. The count of skipped rows never resets, so it is a finding only
+    /// if a row was skipped at or after `since`.
+    #[must_use]
+    pub fn of_gaps(account: &Completeness, since: Timestamp) -> Vec<Self> {
+        let mut gaps = Vec::new();
+        if let count @ 1.. = account.missing {
+            gaps.push(Self::Missing { count });
+        }
+        if let count @ 1.. = account.waiting {
+            gaps.push(Self::Waiting { count });
+        }
+        if let count @ 1.. = account.refused {
+            gaps.push(Self::Refused { count });
+        }
+        if let Some(last_at) = account.last_skipped_at.filter(|at| *at >= since) {
+            let count = account.skipped;
+            gaps.push(Self::Skipped { count, last_at });
+        }
+        gaps
+    }
+
+    /// The finding about each of these anchored logs, which were not read.
+    #[must_use]
+    pub fn of_absent_logs(anchors: &[RecordsAnchor], state: &State) -> Vec<Self> {
+        let absent = anchors.iter().map(|anchor| Self::AbsentLog {
+            count: anchor.size,
+            member: state.members.name_of(anchor.node),
+            log: anchor.log.clone(),
+        });
+        absent.collect()
+    }
+
+    fn of_contradictions(audit: &RecordAudit) -> Option<Self> {
+        let lost = audit.restores.iter().flat_map(RecordRestore::lost_anchors);
+        let dates = Vec::from_iter(lost.chain(&audit.contradicted).map(|it| it.anchored_at));
+        Some(Self::ContradictedAnchors {
+            count: dates.len() as u64,
+            first_at: dates.into_iter().min()?,
+            has_restore: audit.contradicted.is_empty(),
+        })
+    }
+}
+
+#[doc(hidden)]
+impl RecordLog {
+    /// The findings of a [review](Self::review) of this log. `absent` are the member's logs that were not read.
+    pub fn findings(
+        &self,
+        audit: &RecordAudit,
+        absent: Vec<Finding>,
+        now: Timestamp,
+    ) -> Result<Vec<Finding>, RecordsError> {
+        let account = &audit.completeness;
+        let since = *audit.period.start();
+        let mut findings = absent;
+        findings.extend(Finding::of_contradictions(audit));
+        findings.extend(Finding::of_gaps(account, since));
+
+        // Records that contradict an anchor prove nothing about their calls.
+        if audit.contradicted.is_empty() {
+            findings.extend(Finding::of_calls(&audit.tally));
+            for (retraction, violations) in audit.retractions.iter().zip(&audit.withdrawn) {
+                findings.push(Finding::Retracted {
+                    count: retraction.count(),
+                    violations: *violations,
+                    at: retraction.at(),
+                    reason: retraction.reason().to_owned(),
+                });
+            }
+            findings.extend(self.late_anchors(audit)?);
+            findings.extend(self.not_anchored(account, now)?);
+        }
+
+        if let count @ 1.. = account.lost {
+            findings.push(Finding::Lost { count });
+        }
+        for restore in audit.restores.iter().filter(|it| it.restored_at() > since) {
+            findings.push(Finding::Restored {
+                restored_at: restore.restored_at(),
+                backup_at: restore.backup_at(),
+            });
+        }
+        if let count @ 1.. = account.refused_batches {
+            findings.push(Finding::RefusedBatches { count });
+        }
+        if let count @ 1.. = account.pruned {
+            let kept_since = self.recorded_at(count + 1)?.unwrap_or(now);
+            if kept_since > since {
+                findings.push(Finding::Pruned { count, kept_since });
+            }
+        }
+
+        Finding::sort(&mut findings);
+        Ok(findings)
+    }
+
+    /// The finding about the records that no anchor covers, if there are any.
+    pub fn not_anchored(
+        &self,
+        account: &Completeness,
+        now: Timestamp,
+    ) -> Result<Option<Finding>, RecordsError> {
+        if account.not_anchored == 0 {
+            return Ok(None);
+        }
+        let first_at = self.recorded_at(account.anchored.max(account.pruned) + 1)?;
+        Ok(first_at.map(|first_at| Finding::NotAnchored {
+            count: account.not_anchored,
+            first_at,
+            is_overdue: first_at.saturating_add(ANCHOR_DUE) <= now,
+        }))
+    }
+
+    /// The anchored logs of `owners` that are neither this log nor an earlier name of it. `audit` is `None` if there
+    /// are no records here. If nothing says whose records these are, every member's logs count.
+    #[must_use]
+    pub fn absent_logs(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        audit: Option<&RecordAudit>,
+    ) -> Vec<RecordsAnchor> {
+        let matching = audit.map_or(&[][..], |audit| &audit.verified.anchors);
+        let own_name = audit.and_then(|_| self.name(state).ok());
+        let inherited = self.inherited(state).unwrap_or_default();
+
+        let mut owners = owners.to_vec();
+        if owners.is_empty() {
+            let longest = matching.iter().max_by_key(|anchor| anchor.size);
+            owners.extend(longest.map(|anchor| anchor.node));
+        }
+
+        let is_own = |anchor: &RecordsAnchor| {
+            owners.is_empty() || owners.contains(&anchor.node) || inherited.contains(anchor)
+        };
+        let is_here = |anchor: &RecordsAnchor| {
+            let has_own_name = !owners.is_empty() && own_name.as_ref() == Some(&anchor.log);
+            has_own_name || matching.contains(anchor)
+        };
+        let is_accounted_for = |anchor: &RecordsAnchor| {
+            audit.is_some_and(|audit| {
+                let lost = audit.restores.iter().flat_map(RecordRestore::lost_anchors);
+                let mut known = lost.chain(&audit.contradicted).chain(&audit.matched);
+                known.any(|known| known == anchor)
+            })
+        };
+
+        let anchors = state.records.values().flat_map(BTreeMap::values);
+        anchors
+            .filter(|anchor| is_own(anchor) && !is_here(anchor) && !is_accounted_for(anchor))
+            .cloned()
+            .collect()
+    }
+
+    /// Until its first anchor, a record could have been changed without a trace.
+    fn late_anchors(&self, audit: &RecordAudit) -> Result<Option<Finding>, RecordsError> {
+        let mut anchors = Vec::from_iter(&audit.matched);
+        anchors.sort_by_key(|anchor| (anchor.size, anchor.anchored_at));
+
+        let mut count = 0;
+        let mut first = None;
+        let mut covered = audit.verified.deleted;
+        let mut last_anchored_at = Timestamp::EARLIEST;
+        for anchor in anchors {
+            // The records after an anchor are newer than it, so anchors that follow closely need no search.
+            let may_be_late = last_anchored_at.saturating_add(ANCHOR_DUE) < anchor.anchored_at;
+            if may_be_late && anchor.size > covered {
+                let late = self.count_overdue(covered, anchor)?;
+                if late > 0 && first.is_none() {
+                    first = self.recorded_at(covered + 1)?.zip(Some(anchor.anchored_at));
+                }
+                count += late;
+            }
+            covered = covered.max(anchor.size);
+            last_anchored_at = anchor.anchored_at;
+        }
+
+        Ok(first.map(|(first_at, anchored_at)| Finding::AnchoredLate {
+            count,
+            first_at,
+            anchored_at,
+        }))
+    }
+
+    /// Counts the records after `covered` that had waited over a week when `anchor` was signed.
+    fn count_overdue(&self, covered: u64, anchor: &RecordsAnchor) -> Result<u64, RecordsError> {
+        // A binary search, because the times of recording never go back.
+        let mut overdue_until = covered;
+        let mut timely_from = anchor.size + 1;
+        while overdue_until + 1 < timely_from {
+            let middle = overdue_until.midpoint(timely_from);
+            let recorded_at = self.recorded_at(middle)?;
+            if recorded_at.is_some_and(|at| at.saturating_add(ANCHOR_DUE) < anchor.anchored_at) {
+                overdue_until = middle;
+            } else {
+                timely_from = middle;
+            }
+        }
+        Ok(overdue_until - covered)
+    }
+
+    /// `None` if the record is absent or damaged, which is for verification to explain.
+    fn recorded_at(&self, record: u64) -> Result<Option<Timestamp>, RecordsError> {
+        let line = self.line(record)?;
+        let record = line.as_deref().map(StoredRecord::read);
+        Ok(record.and_then(Result::ok).map(|it| it.line.timestamp))
+    }
+}

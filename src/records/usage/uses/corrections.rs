@@ -1,0 +1,371 @@
+//! How the assessments of the counted records differ from their stored verdicts.
+//!
+//! The counts by stored verdict never change, and earlier releases read them too. The corrections do change when a
+//! decision arrives late or is dropped. They are kept by spans of records, so that only the spans which reach past that
+//! decision's date are read again, and those of pruned records stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::ops::{Range, RangeInclusive};
+
+use serde::{Deserialize, Serialize};
+
+use super::{MOST_NAMES, OTHER_NAMES, UseCounts, UsedName, bounded_entry, day_before};
+use crate::records::usage::assessment::Outcome;
+use crate::records::usage::tally::{Group, Series, Tally};
+use crate::records::{Assessor, RecordMark, Retraction, StoredRecord};
+use crate::rules::grants::CheckReason;
+use crate::rules::state::State;
+use crate::storage::{LedgerFiles, SegmentInfo};
+use crate::values::id::ProposalId;
+use crate::values::time::Timestamp;
+
+/// The most records in a new span, and so the most that are read again needlessly after a recent decision.
+const SPAN_RECORDS: u64 = 1_024;
+
+/// The number of latest spans that stay short. The others are joined into one for each file.
+const SHORT_SPANS: usize = 32;
+
+/// The number of latest decisions that are remembered. If all of them were dropped, every record is read again.
+const KNOWN_DECISIONS: usize = 16;
+
+type Decisions = BTreeSet<(Timestamp, ProposalId)>;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Corrections {
+    /// The latest decisions of the ledger that the records were assessed by.
+    decisions: Decisions,
+    spans: Vec<Span>,
+}
+
+/// Consecutive records in one file.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Span {
+    /// The number of the file's first record.
+    file: u64,
+    first: u64,
+    last: u64,
+    /// The latest time of a call or of a recording. A decision after it changes no assessment.
+    latest: Timestamp,
+    #[serde(with = "as_pairs")]
+    calls: BTreeMap<Correction, Series>,
+    /// The calls that were not allowed. They need no correction, but give the time of the last one that remains.
+    #[serde(with = "as_pairs")]
+    violations: BTreeMap<Group, Series>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Correction {
+    group: Group,
+    day: Timestamp,
+    /// `None` for a start.
+    stored: Option<CheckReason>,
+    is_late: bool,
+}
+
+impl Span {
+    const fn empty(file: u64, first: u64) -> Self {
+        Self {
+            file,
+            first,
+            last: first,
+            latest: Timestamp::EARLIEST,
+            calls: BTreeMap::new(),
+            violations: BTreeMap::new(),
+        }
+    }
+
+    fn add(&mut self, record: &StoredRecord<'_>, assessor: &mut Assessor<'_>) {
+        self.last = record.line.seq;
+        self.latest = (self.latest.max(record.happened_at)).max(record.line.timestamp);
+
+        let Some(assessed) = assessor.assess(record) else {
+            return;
+        };
+        let group = || Group::of(record, assessed.outcome);
+        match assessed.outcome {
+            Outcome::Allowed | Outcome::Retracted => {}
+            Outcome::Unjudged if record.has(RecordMark::Unjudged) => {}
+            Outcome::NotAllowed => self.add_violations(group(), Series::of(record)),
+            _ => {
+                let correction = Correction {
+                    group: group(),
+                    day: day_before(record.happened_at, 0),
+                    stored: record.reason,
+                    is_late: record.is_late(),
+                };
+                Series::of(record).add_to(&mut self.calls, correction);
+            }
+        }
+    }
+
+    fn add_violations(&mut self, group: Group, series: Series) {
+        if self.violations.len() < MOST_NAMES || self.violations.contains_key(&group) {
+            series.add_to(&mut self.violations, group);
+        }
+    }
+
+    fn join(&mut self, next: Self) {
+        self.last = next.last;
+        self.latest = self.latest.max(next.latest);
+        for (correction, series) in next.calls {
+            series.add_to(&mut self.calls, correction);
+        }
+        for (group, series) in next.violations {
+            self.add_violations(group, series);
+        }
+    }
+}
+
+/// The counted records that are on disk, and what they are assessed by.
+pub(super) struct Source<'a> {
+    pub(super) files: &'a LedgerFiles,
+    pub(super) segments: &'a [SegmentInfo],
+    pub(super) records: RangeInclusive<u64>,
+    pub(super) state: &'a State,
+    pub(super) retractions: &'a [Retraction],
+}
+
+impl Source<'_> {
+    /// Returns the spans of some records.
+    fn read(&self, records: RangeInclusive<u64>) -> io::Result<Vec<Span>> {
+        let mut spans = Vec::<Span>::new();
+        if records.is_empty() {
+            return Ok(spans);
+        }
+
+        let mut assessor = Assessor::new(self.state, self.retractions);
+        for line in self.files.range(*records.start(), *records.end())? {
+            let line = line?;
+            let record = StoredRecord::unhashed(&line).ok_or(io::ErrorKind::InvalidData)?;
+            let seq = record.line.seq;
+            let file = self.file_of(seq);
+            let has_room = |span: &Span| span.file == file && seq < span.first + SPAN_RECORDS;
+            if !spans.last().is_some_and(has_room) {
+                spans.push(Span::empty(file, seq));
+            }
+            if let Some(span) = spans.last_mut() {
+                span.add(&record, &mut assessor);
+            }
+        }
+        Ok(spans)
+    }
+
+    fn file_of(&self, record: u64) -> u64 {
+        let mut firsts = self.segments.iter().map(|segment| segment.first_seq);
+        firsts.rfind(|first| *first <= record).unwrap_or_default()
+    }
+}
+
+impl Corrections {
+    /// Assesses the new records, and those that a change of the ledger can affect. Returns how many it has read.
+    pub(super) fn update(&mut self, source: &Source<'_>) -> io::Result<u64> {
+        let changed_at = self.first_change(source.state);
+        let assessed = self.spans.last().map_or(0, |span| span.last);
+        let new = (assessed + 1).max(*source.records.start())..=*source.records.end();
+
+        // Read everything before changing anything, so that an error leaves the corrections as they were.
+        let is_outdated = |span: &Span| {
+            changed_at.is_some_and(|at| at <= span.latest) && source.records.contains(&span.first)
+        };
+        let mut fresh = Vec::new();
+        for span in self.spans.iter().filter(|span| is_outdated(span)) {
+            fresh.extend(source.read(span.first..=span.last)?);
+        }
+        fresh.extend(source.read(new)?);
+        let read = fresh.iter().map(|span| span.last + 1 - span.first).sum();
+
+        self.spans.retain(|span| !is_outdated(span));
+        self.spans.extend(fresh);
+        self.spans.sort_by_key(|span| span.first);
+        self.join_spans();
+        self.decisions = latest_decisions(source.state);
+        Ok(read)
+    }
+
+    /// The date of the first decision that `state` has gained or lost since the last update.
+    fn first_change(&self, state: &State) -> Option<Timestamp> {
+        let Some(oldest) = self.decisions.first() else {
+            let has_any = state.proposals.decisions_on_use().next().is_some();
+            return has_any.then_some(Timestamp::EARLIEST);
+        };
+        let current = decisions_since(state, oldest.0);
+        if !current.contains(oldest) {
+            return Some(Timestamp::EARLIEST);
+        }
+        let mut changes = current.symmetric_difference(&self.decisions);
+        changes.next().map(|(at, _)| *at)
+    }
+
+    fn join_spans(&mut self) {
+        let old = self.spans.len().saturating_sub(SHORT_SPANS);
+        let mut joined = Vec::<Span>::new();
+        for (index, span) in std::mem::take(&mut self.spans).into_iter().enumerate() {
+            match joined.last_mut() {
+                Some(last)
+                    if last.file == span.file
+                        && (index < old || span.last < last.first + SPAN_RECORDS) =>
+                {
+                    last.join(span);
+                }
+                _ => joined.push(span),
+            }
+        }
+        self.spans = joined;
+    }
+
+    /// The last span stays, because it says how far the records were assessed.
+    pub(super) fn drop_days_before(&mut self, first_day: Timestamp) {
+        let last = self.spans.pop();
+        self.spans.retain(|span| span.latest >= first_day);
+        self.spans.extend(last);
+    }
+
+    /// The corrected calls and starts that happened or were recorded at `since` or later.
+    pub(super) fn tally(&self, since: Timestamp) -> Tally {
+        let mut tally = Tally::default();
+        for (correction, series) in self.spans.iter().flat_map(|span| &span.calls) {
+            if series.last_at.max(series.last_recorded) >= since {
+                tally.add_series(correction.group.clone(), *series);
+            }
+        }
+        tally
+    }
+}
+
+fn decisions_since(state: &State, since: Timestamp) -> Decisions {
+    let all = state.proposals.decisions_on_use();
+    let recent = all.take_while(|(_, end)| end.at >= since);
+    recent.map(|(id, end)| (end.at, id)).collect()
+}
+
+/// Decisions of the same instant stay together, so that the set can be compared by date.
+fn latest_decisions(state: &State) -> Decisions {
+    let oldest = state
+        .proposals
+        .decisions_on_use()
+        .take(KNOWN_DECISIONS)
+        .last();
+    oldest.map_or_else(Decisions::new, |(_, end)| decisions_since(state, end.at))
+}
+
+impl UseCounts {
+    /// Turns these counts by stored verdict into counts by assessment. `days` are the days that they cover.
+    pub(super) fn corrected(mut self, days: &Range<Timestamp>) -> Self {
+        let corrections = std::mem::take(&mut self.corrections);
+        let mut excused = BTreeSet::new();
+        for (correction, series) in corrections.spans.iter().flat_map(|span| &span.calls) {
+            if let Some(stored) = correction.stored
+                && correction.group.outcome != Outcome::RecordedAfterStop
+            {
+                self.correct(correction, stored, series, days);
+                if stored != CheckReason::Granted {
+                    excused.insert(&correction.group.name);
+                }
+            }
+        }
+
+        for name in excused {
+            let violations = corrections.spans.iter().flat_map(|span| &span.violations);
+            let own = violations.filter(|(group, _)| group.name == *name);
+            self.redate_denials(name, own.map(|(_, series)| series.last_at).max());
+        }
+        self.corrections = corrections;
+        self
+    }
+
+    fn correct(
+        &mut self,
+        correction: &Correction,
+        stored: CheckReason,
+        series: &Series,
+        days: &Range<Timestamp>,
+    ) {
+        let Correction { group, day, .. } = correction;
+        if days.contains(day)
+            && let Some(uses) = counted_under(&mut self.names, &group.name)
+            && let Some(reasons) = uses.days.get_mut(day)
+        {
+            subtract(reasons, stored, series.count);
+            if group.outcome == Outcome::Cleared {
+                *reasons.entry(CheckReason::Granted).or_default() += series.count;
+            }
+        }
+        if correction.is_late
+            && let Some(details) = counted_under(&mut self.details, &group.name)
+            && let Some(backfill) = details.backfilled.get_mut(day)
+        {
+            subtract(&mut backfill.reasons, stored, series.count);
+            details.backfilled.retain(|_, day| !day.reasons.is_empty());
+        }
+
+        if group.outcome != Outcome::Cleared {
+            let by_day = bounded_entry(&mut self.set_aside, group.name.clone());
+            let calls = by_day.entry(*day).or_default();
+            if group.outcome == Outcome::Unjudged {
+                calls.unjudged += series.count;
+                calls.last_recorded = calls.last_recorded.max(Some(series.last_recorded));
+            } else {
+                calls.after_stop += series.count;
+            }
+        }
+    }
+
+    /// Sets the time of a name's last violation, after some of its denials have turned out to be none.
+    fn redate_denials(&mut self, name: &UsedName, last_violation: Option<Timestamp>) {
+        // Of records that were pruned before they were assessed, only the day is known.
+        if let Some(uses) = self.names.get_mut(name) {
+            let mut days = uses.days.iter();
+            let is_denied = |reason: &CheckReason| *reason != CheckReason::Granted;
+            let last_day = days.rfind(|(_, reasons)| reasons.keys().any(is_denied));
+            uses.last_denied =
+                last_day.map(|(day, _)| last_violation.map_or(*day, |at| at.max(*day)));
+        }
+        if let Some(details) = self.details.get_mut(name) {
+            for (day, backfill) in &mut details.backfilled {
+                backfill.last_happened = backfill.last_happened.min(last_violation).or(Some(*day));
+            }
+        }
+    }
+}
+
+/// The entry in which a name's calls were counted.
+fn counted_under<'a, T>(map: &'a mut BTreeMap<UsedName, T>, name: &UsedName) -> Option<&'a mut T> {
+    if map.contains_key(name) {
+        return map.get_mut(name);
+    }
+    map.get_mut(&UsedName {
+        kind: name.kind,
+        name: OTHER_NAMES.to_owned(),
+    })
+}
+
+fn subtract(reasons: &mut BTreeMap<CheckReason, u64>, reason: CheckReason, count: u64) {
+    if let Some(known) = reasons.get_mut(&reason) {
+        *known = known.saturating_sub(count);
+    }
+    reasons.retain(|_, count| *count > 0);
+}
+
+/// Stores a map as a list of pairs, because the keys of a JSON object can only be text.
+mod as_pairs {
+    use std::collections::BTreeMap;
+
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
+        map: &BTreeMap<K, V>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(map)
+    }
+
+    pub(super) fn deserialize<'de, K, V, D>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+    where
+        K: Deserialize<'de> + Ord,
+        V: Deserialize<'de>,
+        D: Deserializer<'de>,
+    {
+        Ok(Vec::deserialize(deserializer)?.into_iter().collect())
+    }
+}
