@@ -10,6 +10,7 @@
 )]
 
 mod aging;
+mod assessments;
 mod builds;
 mod clients;
 mod cluster;
@@ -60,8 +61,8 @@ How long Althing takes beside programs that do a part of its work, as a table.
 Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, footprint, growth, aging, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
-pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers`, `stops`, `urgent`, `estates`, `fan-out` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+pages, plans, formats, records, assessments or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+`ledgers`, `stops`, `urgent`, `estates`, `fan-out`, `inventory` and `assessments` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -120,6 +121,7 @@ fn run() -> Outcome {
         ("inventory", inventory::show),
         ("formats", records::formats),
         ("records", records::log),
+        ("assessments", assessments::measure),
         ("builds", builds::measure),
     ];
 
