@@ -96,7 +96,8 @@ impl Prediction {
     ///
     /// Without an [answer](Self::with_answer), the call is then judged as of that time. It is not linked to a person who
     /// has been forgotten since. A call with neither counts as made when it is written. The record is never dated
-    /// later than that, unless its answer or the ledger's last entry is.
+    /// later than that, unless its answer or the ledger's last entry is, and never before a decision that its answer
+    /// knew.
     #[must_use]
     pub fn with_time(self, time: Timestamp) -> Self {
         Self {
@@ -144,15 +145,20 @@ impl Prediction {
 
     /// When the call was made, if the caller has said so.
     fn time(&self, authorizer: &Authorizer) -> Option<Timestamp> {
-        // An answer is never dated before the last entry, which may come from a slightly faster clock. By our own
-        // clock, the call would precede the approval that allowed it.
-        let answered_at = self.answer.as_ref().map(Answer::at);
-        let known = self
-            .answer
-            .iter()
-            .filter(|it| it.entry() <= authorizer.view().head.seq);
-        let latest = known.map(Answer::at).fold(authorizer.present(), Ord::max);
-        self.time.or(answered_at).map(|time| time.min(latest))
+        let answer = self.answer.as_ref();
+        let time = self.time.or(answer.map(Answer::at))?;
+        let is_usable =
+            |it: &&Answer| obeyed::check_usable(it.entry(), it.at(), time, authorizer).is_ok();
+        let Some(answer) = answer.filter(is_usable) else {
+            return Some(time.min(authorizer.present()));
+        };
+
+        // The answer's entry may come from a slightly faster clock. By our own, the call would precede the approval
+        // that allowed it.
+        let proposals = &authorizer.state().proposals;
+        let earliest = proposals.last_decision_by(answer.entry()).min(answer.at());
+        let latest = authorizer.present().max(answer.at());
+        Some(time.clamp(earliest, latest))
     }
 
     /// The answer, unless the context was changed afterwards, or a call at `at` can't have obeyed it.
@@ -168,11 +174,11 @@ impl Prediction {
                 };
                 let context = self.judged_context();
                 let asked = question(RecordKind::Prediction, &self.subject, &context);
-                yes.holds(asked, at, authorizer)
+                yes.check(asked, at, authorizer).is_ok()
             }
             // A grant that this ledger lacks shows that the denial comes from another ledger.
             grant => {
-                obeyed::is_usable(answer.entry(), answer.at(), at, authorizer)
+                obeyed::check_usable(answer.entry(), answer.at(), at, authorizer).is_ok()
                     && grant.is_none_or(|id| authorizer.state().grants.get(id).is_some())
             }
         };

@@ -248,7 +248,7 @@ pub fn set_aside(uses: &UseCounts) -> Vec<String> {
         let after_stop = days.values().map(|day| day.after_stop).sum();
         if after_stop > 0 {
             sentences.push(format!(
-                "{}: {} after a stop that had not arrived.",
+                "{}: {} after a stop.",
                 name.name,
                 plural_uses(name.kind, after_stop)
             ));

@@ -28,7 +28,7 @@ use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::{
     self, Judgement, RecentAnswers, Ruling, is_beyond_knowledge,
 };
-use crate::records::usage::obeyed;
+use crate::records::usage::obeyed::Disregarded;
 use crate::records::{
     CallGroup, LogOptions, LogReport, RecordEvent, RecordKind, RecordMark, RecordsError, is_late,
 };
@@ -143,21 +143,14 @@ impl<'a> Judge<'a> {
         let CallQuestion { keys, values } = question;
         let (context, _) = keys.merge(&self.options.form.context, values, false);
         let at = row.time.unwrap_or(self.authorizer.now());
-        let holds = keys.subject.as_ref().is_some_and(|subject| {
+        let checked = keys.subject.as_ref().map(|subject| {
             let asked = judgement::question(row.kind, subject, &context);
-            yes.holds(asked, at, self.authorizer)
+            yes.check(asked, at, self.authorizer)
         });
-        if holds {
-            row.yes = Some(yes);
-            return;
+        match checked.unwrap_or(Err(Disregarded::NotGiven)) {
+            Ok(()) => row.yes = Some(yes),
+            Err(why) => report.note_answer(why),
         }
-        report.note(Problem::Answer, "unconfirmed", || {
-            format!(
-                "{} is disregarded, so the ledger judges the call; it counts only if this installation would have given \
-                 that yes for the row's subject and context, within a minute of the row's time",
-                obeyed::FIELD
-            )
-        });
     }
 
     /// Returns the index of a call's verdict among the recent answers.

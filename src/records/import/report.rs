@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::chain::line::Head;
 use crate::codes;
+use crate::records::usage::obeyed::{self, Disregarded};
 use crate::records::{RecordKind, RecordedLog};
 use crate::rules::grants::CheckReason;
 
@@ -291,6 +292,16 @@ impl LogReport {
             };
             applies.then_some(warning)
         })
+    }
+
+    pub(crate) fn note_answer(&mut self, why: Disregarded) {
+        let why = why.to_string();
+        self.note(Problem::Answer, &why, || {
+            format!(
+                "the ledger judges this call, and not its {}, because {why}",
+                obeyed::FIELD
+            )
+        });
     }
 
     /// Returns a problem for which a file should be refused. Unless the report `is_complete`,

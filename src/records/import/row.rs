@@ -16,7 +16,7 @@ use super::report::{Problem, excerpt};
 use super::times::Precision;
 use crate::records::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
 use crate::records::store::marks::Marks;
-use crate::records::usage::obeyed::{self, Yes};
+use crate::records::usage::obeyed::{self, Disregarded, Yes};
 use crate::records::{LogOptions, LogReport, Preset, RecordEvent, RecordKind, RecordMark};
 use crate::rules::grants::CheckReason;
 use crate::values::time::Timestamp;
@@ -257,12 +257,7 @@ impl<'a> Row<'a> {
         self.filter.remove.push(obeyed::FIELD);
         match serde_json::from_str(field.value) {
             Ok(yes) => self.yes = yes,
-            Err(_) => report.note(Problem::Answer, "", || {
-                format!(
-                    "{} is disregarded, so the ledger judges the call; copy as_of_seq, at, grant and overridden from the check's answer",
-                    obeyed::FIELD
-                )
-            }),
+            Err(_) => report.note_answer(Disregarded::Malformed),
         }
     }
 

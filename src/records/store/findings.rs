@@ -47,19 +47,24 @@ pub enum Finding {
         member: String,
         log: Slug,
     },
-    Lost {
-        count: u64,
-    },
+    /// `lost` counts only anchored records, because nothing shows how many others there were.
     Restored {
+        lost: u64,
         restored_at: Timestamp,
         backup_at: Option<Timestamp>,
     },
-    /// `violations` of the `count` records would not be allowed, had they not been retracted.
+    /// Had the `count` records not been retracted, `violations` would not be allowed, and `after_stop` be after a stop.
     Retracted {
         count: u64,
         violations: u64,
+        after_stop: u64,
         at: Timestamp,
         reason: String,
+    },
+    /// Calls in a copy that came after its ledger's last entry. The copy may lack a decision about them.
+    NewerThanLedger {
+        count: u64,
+        last_entry_at: Timestamp,
     },
     Unjudged(FoundCalls),
     UnjudgedStarts(FoundCalls),
@@ -127,8 +132,11 @@ impl Finding {
     #[must_use]
     pub fn are_intact(findings: &[Self]) -> bool {
         findings.iter().all(|finding| {
-            let is_about_calls =
-                finding.calls().is_some() || matches!(finding, Self::Retracted { .. });
+            let is_about_calls = finding.calls().is_some()
+                || matches!(
+                    finding,
+                    Self::Retracted { .. } | Self::NewerThanLedger { .. }
+                );
             is_about_calls || finding.is_routine()
         })
     }
@@ -162,9 +170,9 @@ impl Finding {
             Self::AfterStop(_) => 4,
             Self::StartedAfterStop(_) => 5,
             Self::AbsentLog { .. } => 6,
-            Self::Lost { .. } => 7,
-            Self::Restored { .. } => 8,
-            Self::Retracted { .. } => 9,
+            Self::Restored { .. } => 7,
+            Self::Retracted { .. } => 8,
+            Self::NewerThanLedger { .. } => 9,
             Self::Unjudged(_) => 10,
             Self::UnjudgedStarts(_) => 11,
             Self::AnchoredLate { .. } => 12,
@@ -287,23 +295,29 @@ impl RecordLog {
         // Records that contradict an anchor prove nothing about their calls.
         if audit.contradicted.is_empty() {
             findings.extend(Finding::of_calls(&audit.tally));
-            for (retraction, violations) in audit.retractions.iter().zip(&audit.withdrawn) {
+            for (retraction, withdrawn) in audit.retractions.iter().zip(&audit.withdrawn) {
                 findings.push(Finding::Retracted {
                     count: retraction.count(),
-                    violations: *violations,
+                    violations: withdrawn.not_allowed,
+                    after_stop: withdrawn.after_stop,
                     at: retraction.at(),
                     reason: retraction.reason().to_owned(),
+                });
+            }
+            // An installation's ledger goes on growing, and so corrects its assessments by itself.
+            if audit.newer_calls > 0 && account.not_anchored > 0 && self.is_export() {
+                findings.push(Finding::NewerThanLedger {
+                    count: audit.newer_calls,
+                    last_entry_at: audit.last_entry_at,
                 });
             }
             findings.extend(self.late_anchors(audit)?);
             findings.extend(self.not_anchored(account, now)?);
         }
 
-        if let count @ 1.. = account.lost {
-            findings.push(Finding::Lost { count });
-        }
         for restore in audit.restores.iter().filter(|it| it.restored_at() > since) {
             findings.push(Finding::Restored {
+                lost: restore.lost(),
                 restored_at: restore.restored_at(),
                 backup_at: restore.backup_at(),
             });

@@ -63,6 +63,17 @@ impl RecordRestore {
         &self.lost_anchors
     }
 
+    /// The number of anchored records that it is known to have lost.
+    pub(crate) fn lost(&self) -> u64 {
+        let sizes = self.lost_anchors.iter().map(|anchor| anchor.size);
+        let anchored = sizes.max().unwrap_or(0);
+        // A snapshot may have been written to since, and then none of the anchor's records can be proven.
+        match anchored.saturating_sub(self.kept) {
+            0 => anchored,
+            cut_off => cut_off,
+        }
+    }
+
     fn seconds(&self) -> u64 {
         self.restored_at.as_micros() / 1_000_000
     }
@@ -159,14 +170,7 @@ impl Restores {
 
     /// The number of anchored records that are known to be lost, by the anchors that were [explained](Self::explain).
     pub(crate) fn lost(&self) -> u64 {
-        let lost = self.0.iter().filter_map(|restore| {
-            let anchored = restore.lost_anchors.iter().map(|it| it.size).max()?;
-            // A snapshot may have been written to since, and then none of the anchor's records can be proven.
-            Some(match anchored.saturating_sub(restore.kept) {
-                0 => anchored,
-                cut_off => cut_off,
-            })
-        });
+        let lost = self.0.iter().map(RecordRestore::lost);
         lost.fold(0, u64::saturating_add)
     }
 

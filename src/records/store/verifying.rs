@@ -86,8 +86,12 @@ pub struct RecordAudit {
     /// The times of the calls and starts that were counted.
     pub(crate) period: RangeInclusive<Timestamp>,
     pub(crate) tally: Tally,
-    /// The number of violations that each of the `retractions` has withdrawn.
-    pub(crate) withdrawn: Vec<u64>,
+    /// What each of the `retractions` has withdrawn.
+    pub(crate) withdrawn: Vec<CallCounts>,
+    /// The number of calls and starts that are dated after `last_entry_at`.
+    pub(crate) newer_calls: u64,
+    /// The date of the last entry of the ledger that they were assessed by.
+    pub(crate) last_entry_at: Timestamp,
     /// All anchors of this log that the records match, and not only the latest.
     pub(crate) matched: Vec<RecordsAnchor>,
     /// The anchors of this log that the records don't match, and that no restore accounts for.
@@ -227,7 +231,9 @@ fn verify_once(
         merkle: joined.merkle,
         period: basis.period.clone(),
         tally: counts.tally,
-        withdrawn: counts.withdrawn,
+        withdrawn: Vec::from_iter(counts.withdrawn.iter().map(Tally::calls)),
+        newer_calls: counts.newer,
+        last_entry_at: basis.state.now,
         matched: Vec::new(),
         contradicted: Vec::new(),
     })
@@ -238,8 +244,9 @@ struct Counts {
     denied: u64,
     late: u64,
     tally: Tally,
-    /// The violations that each retraction has withdrawn.
-    withdrawn: Vec<u64>,
+    /// What each retraction has withdrawn.
+    withdrawn: Vec<Tally>,
+    newer: u64,
 }
 
 impl Counts {
@@ -248,7 +255,8 @@ impl Counts {
             denied: 0,
             late: 0,
             tally: Tally::default(),
-            withdrawn: vec![0; basis.retractions.len()],
+            withdrawn: vec![Tally::default(); basis.retractions.len()],
+            newer: 0,
         }
     }
 
@@ -264,9 +272,10 @@ impl Counts {
 
         let mut retractions = basis.retractions.iter().zip(&mut self.withdrawn);
         if let Some((_, withdrawn)) = retractions.find(|(it, _)| it.covers(record)) {
-            *withdrawn += u64::from(assessed.outcome == Outcome::NotAllowed);
+            withdrawn.count(record, assessed.outcome);
             return self.tally.count(record, Outcome::Retracted);
         }
+        self.newer += u64::from(record.happened_at > basis.state.now);
         let is_denial = record.reason.is_some_and(|it| it != CheckReason::Granted);
         self.denied += u64::from(is_denial && !record.has(RecordMark::Unjudged));
         self.tally.count(record, assessed.outcome);
@@ -275,9 +284,10 @@ impl Counts {
     fn add(&mut self, other: Self) {
         self.denied += other.denied;
         self.late += other.late;
+        self.newer += other.newer;
         self.tally.add(other.tally);
         for (withdrawn, more) in self.withdrawn.iter_mut().zip(other.withdrawn) {
-            *withdrawn += more;
+            withdrawn.add(more);
         }
     }
 }

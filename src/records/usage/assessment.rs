@@ -37,7 +37,7 @@ named_enum! {
         /// The group allowed it, even if the member had not heard of the approval yet.
         Allowed = "allowed",
         /// It was recorded as granted, but its grant was frozen, revoked or replaced by then. This is no violation,
-        /// because the decision had not arrived.
+        /// because the yes came before the decision had arrived.
         AfterStop = "after-stop",
         /// The group or the installation had not allowed it.
         NotAllowed = "not-allowed",
@@ -73,6 +73,14 @@ pub struct Assessed {
     /// The date of the stop, if the call came after one.
     pub stop_at: Option<Timestamp>,
     pub(crate) outcome: Outcome,
+}
+
+impl Assessed {
+    /// Returns whether the call is allowed and dated before a stop, but was recorded more than five minutes after it.
+    #[must_use]
+    pub fn is_recorded_after_stop(self) -> bool {
+        self.outcome == Outcome::RecordedAfterStop
+    }
 }
 
 impl From<Outcome> for Assessed {
@@ -152,9 +160,9 @@ fn key_fields<'a>(record: &StoredRecord<'a>) -> [Option<&'a str>; 5] {
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let ledger = Ledger::open("governance")?;
 /// let state = ledger.state()?;
-/// let retractions = RecordLog::at(ledger.dir()).retractions()?;
+/// let retractions = RecordLog::at("governance").retractions()?;
 /// let mut assessor = Assessor::new(&state, &retractions);
-/// RecordQuery::default().search(ledger.dir(), |record| {
+/// RecordQuery::default().search("governance".as_ref(), |record| {
 ///     if let Some(found) = assessor.assess(record) {
 ///         println!("{}: {}", record.line.seq, found.assessment);
 ///     }

@@ -25,34 +25,63 @@ pub(crate) struct Yes {
     pub(crate) overridden: bool,
 }
 
-/// Returns whether an answer is recent enough to stand for a call at `time`, and rests on an entry of this ledger.
-pub(crate) fn is_usable(
+/// Why a call can't have obeyed the answer that it names. The ledger at hand judges it instead.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Disregarded {
+    #[error("it lacks as_of_seq, at or grant; copy those and overridden from the check's answer")]
+    Malformed,
+    #[error(
+        "it is more than a minute from the row's time; check before each call, and date the row by the answer's at"
+    )]
+    Stale,
+    #[error("this ledger lacks its entry; post the row to the server that gave the answer")]
+    UnknownEntry,
+    #[error("a block or a pending stop had denied its subject here for over a second")]
+    StoppedHere,
+    #[error(
+        "its grant did not allow this row as of its entry; give the subject and the context of the check in the query"
+    )]
+    NotGiven,
+}
+
+/// Checks that an answer is recent enough to stand for a call at `time`, and rests on an entry of this ledger.
+pub(crate) fn check_usable(
     entry: u64,
     answered_at: Timestamp,
     time: Timestamp,
     authorizer: &Authorizer,
-) -> bool {
-    let is_near = time.max(answered_at) <= time.min(answered_at).saturating_add(Seconds::MINUTE);
-    is_near && entry <= authorizer.view().head.seq
+) -> Result<(), Disregarded> {
+    if time.max(answered_at) > time.min(answered_at).saturating_add(Seconds::MINUTE) {
+        return Err(Disregarded::Stale);
+    }
+    if entry > authorizer.view().head.seq {
+        return Err(Disregarded::UnknownEntry);
+    }
+    Ok(())
 }
 
 impl Yes {
-    /// Returns whether a call at `time` can have obeyed this yes. If not, the ledger at hand judges the call.
-    pub(crate) fn holds(
+    /// Checks that a call at `time` can have obeyed this yes.
+    pub(crate) fn check(
         &self,
         question: Question<'_>,
         time: Timestamp,
         authorizer: &Authorizer,
-    ) -> bool {
+    ) -> Result<(), Disregarded> {
+        check_usable(self.as_of_seq, self.at, time, authorizer)?;
+
         // A block or a pending stop leaves no trace in the ledger, so no reader could tell later.
         let is_within_local_stop = |at: Timestamp| {
             let earlier = Timestamp::from_micros(at.as_micros().saturating_sub(IN_FLIGHT));
             let mut moments = earlier.into_iter().chain([at]);
             moments.all(|at| authorizer.was_stopped_here(self.grant, at))
         };
-        is_usable(self.as_of_seq, self.at, time, authorizer)
-            && !is_within_local_stop(self.at)
-            && !is_within_local_stop(time)
-            && question.was_allowed_by(self.grant, authorizer.state(), self.as_of_seq, self.at)
+        if is_within_local_stop(self.at) || is_within_local_stop(time) {
+            return Err(Disregarded::StoppedHere);
+        }
+        if !question.was_allowed_by(self.grant, authorizer.state(), self.as_of_seq, self.at) {
+            return Err(Disregarded::NotGiven);
+        }
+        Ok(())
     }
 }

@@ -105,6 +105,13 @@ impl Proposals {
             .filter_map(|vote| Some((vote.id, vote.ended.as_ref()?)))
     }
 
+    /// The date of the last [decision on use](Self::decisions_on_use) among the first `entry` entries. Nothing that
+    /// relied on that entry came earlier, whatever a slow clock says.
+    pub fn last_decision_by(&self, entry: u64) -> Timestamp {
+        let known = self.decisions_on_use().find(|(_, end)| end.entry <= entry);
+        known.map_or(Timestamp::EARLIEST, |(_, end)| end.at)
+    }
+
     /// The proposals whose [subject](Action::subject) is this text, oldest first.
     pub fn about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         self.tagged_about("subject", subject)

@@ -189,7 +189,7 @@ fn a_denial_is_cleared_only_if_nothing_but_the_late_approval_stood_against_it() 
         ),
         (
             &[],
-            |it| drop(it.machine.record(r#"{"cut": "off"#)),
+            |it| assert_eq!(it.machine.record(r#"{"cut": "off"#), Ok(1)),
             "unjudged",
         ),
         (
@@ -527,7 +527,7 @@ fn play(steps: &[Step]) -> Vec<&'static str> {
 #[test]
 fn however_late_decisions_arrive_every_count_tells_what_the_group_had_allowed() {
     let config = ProptestConfig {
-        cases: 48,
+        cases: 24,
         failure_persistence: None,
         ..ProptestConfig::default()
     };

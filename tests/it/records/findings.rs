@@ -78,11 +78,11 @@ fn what_calls_did_comes_worst_first_and_leaves_the_log_intact() {
     assert!(!first(&member).is_routine());
     member.catch_up();
     member.machine.record("1\n2\n3").unwrap();
-    let retraction = log.plan_retraction(4..=5, "a test", WAIT, member.group.now);
+    let retraction = log.plan_retraction(2..=4, "a test", WAIT, member.group.now);
     log.retract(&retraction.unwrap(), WAIT).unwrap();
     anchor(&mut member);
 
-    let expected = ["not_allowed 1", "after_stop 2", "retracted 2"].map(String::from);
+    let expected = ["not_allowed 1", "retracted 3", "after_stop 1"].map(String::from);
     assert_eq!(found(&member), (expected.to_vec(), true));
 
     // The index of retractions is not signed, so it must not decide what is counted.
@@ -91,10 +91,11 @@ fn what_calls_did_comes_worst_first_and_leaves_the_log_intact() {
         .findings(&review(&member), Vec::new(), member.group.now)
         .unwrap();
     assert!(matches!(
-        findings[2],
+        findings[1],
         Finding::Retracted {
-            count: 2,
+            count: 3,
             violations: 2,
+            after_stop: 1,
             ..
         }
     ));
@@ -167,7 +168,30 @@ fn the_status_counts_a_loss_even_after_the_log_has_grown_past_it() {
     assert_eq!(quickly_lost(&member), 5);
 
     anchor(&mut member);
-    let expected = ["contradicted_anchors 1", "lost 5", "restored null"].map(String::from);
+    let expected = ["contradicted_anchors 1", "restored null"].map(String::from);
     assert_eq!(found(&member), (expected.to_vec(), false));
     assert_eq!(quickly_lost(&member), 5);
+}
+
+#[test]
+fn a_copy_says_that_its_ledger_may_lack_a_decision_about_the_newest_calls() {
+    let mut member = with_grant();
+    member.call(json!({}));
+    let is_doubted_in_copy = |member: &Member| {
+        let dir = tempfile::tempdir().unwrap();
+        RecordLog::at(member.machine.path())
+            .export(dir.path())
+            .unwrap();
+        let copy = RecordLog::at(dir.path());
+        let audit = copy.audit(&member.group.state, &[], None).unwrap();
+        let findings = copy.findings(&audit, Vec::new(), member.group.now).unwrap();
+        matches!(
+            findings[..],
+            [Finding::NewerThanLedger { count: 1, .. }, ..]
+        )
+    };
+    assert!(is_doubted_in_copy(&member));
+    assert_eq!(found(&member), (vec!["not_anchored 1".into()], true));
+    anchor(&mut member);
+    assert!(!is_doubted_in_copy(&member));
 }

@@ -216,8 +216,12 @@ fn a_slow_clock_dates_no_call_before_the_lift_that_allowed_it() {
 
     let yes = ask(&member);
     append(&member, prediction().with_answer(&yes).unwrap());
+    append(
+        &member,
+        prediction().with_answer(&yes).unwrap().with_time(slow),
+    );
     append(&member, prediction());
     member.call(row(&yes));
     member.call(json!({}));
-    assert_eq!(member.assessments(), ["allowed"; 4]);
+    assert_eq!(member.assessments(), ["allowed"; 5]);
 }

@@ -8,6 +8,7 @@ mod erasure;
 mod formats;
 mod handover;
 mod lasting;
+mod late_decisions;
 mod mapping;
 mod once;
 mod overlaps;
@@ -453,7 +454,8 @@ fn records_become_a_table() {
         "{table}"
     );
     assert!(lines[1].contains(",\"a, b\",1.50,"), "{table}");
-    assert!(lines[2].ends_with("NaN,7"), "{table}");
+    assert!(lines[2].ends_with("NaN,7,not-allowed"), "{table}");
+    assert!(lines[0].ends_with(",assessment"), "{table}");
     assert_eq!(lines.len(), 3);
 }
 

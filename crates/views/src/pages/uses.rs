@@ -126,7 +126,7 @@ pub(crate) fn summary(name: &UsedName, uses: &UseCounts) -> String {
         exceptions.push(format!("{count} were not allowed: {why}"));
     }
     if let count @ 1.. = set_aside.after_stop {
-        exceptions.push(format!("{count} came after a stop that had not arrived"));
+        exceptions.push(format!("{count} came after a stop"));
     }
     if let count @ 1.. = set_aside.unjudged {
         exceptions.push(format!("{count} could not be judged"));

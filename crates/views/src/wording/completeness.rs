@@ -39,6 +39,13 @@ pub fn coverage(account: &Completeness) -> String {
         return "No anchor covers the records, so they could have been changed or removed without a trace."
             .to_owned();
     };
+    if account.not_anchored == 0 {
+        return format!(
+            "The anchor of {} covers all of them. Any that were recorded after it could have been removed \
+             without a trace.",
+            time(anchored_at)
+        );
+    }
     format!(
         "The anchor of {} covers the records up to number {}. Later ones could have been changed \
          or removed without a trace.",

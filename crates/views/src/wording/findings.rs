@@ -79,7 +79,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
                 ("are", "were")
             };
             format!(
-                "{} {is} dated before a stop, {}, but {was} recorded more than five minutes after that stop. \
+                "{}, made {}, {is} dated before a stop but {was} recorded more than five minutes after it. \
                  A late import does that, and so does a service that reuses an old answer.",
                 calls_of(calls),
                 when(calls)
@@ -88,13 +88,28 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
         Finding::Retracted {
             count,
             violations,
+            after_stop,
             at,
             reason,
+        } => {
+            let mut withdrawn = many(*violations, "violation");
+            if *after_stop > 0 {
+                withdrawn += &format!(" and {} after a stop", many(*after_stop, "call"));
+            }
+            format!(
+                "A retraction of {} on {} withdrew {withdrawn}. The reason given: {reason}",
+                many(*count, "record"),
+                time(*at)
+            )
+        }
+        Finding::NewerThanLedger {
+            count,
+            last_entry_at,
         } => format!(
-            "An import of {} was retracted on {}, which withdrew {}. The reason given: {reason}",
-            many(*count, "record"),
-            time(*at),
-            many(*violations, "violation")
+            "This copy's ledger ends on {}, so it may lack a decision about {} that came later. Ask the member for \
+             a copy that is made after `althing records anchor`.",
+            log_time(*last_entry_at),
+            many(*count, "call")
         ),
 
         Finding::Damaged => format!(
@@ -116,25 +131,11 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             "The log `{log}` of {member} is not here, so its {} not counted. It is on another machine, or was deleted.",
             records_are(*count)
         ),
-        Finding::Lost { count } => {
-            format!(
-                "A restore lost at least {}.",
-                many(*count, "anchored record")
-            )
-        }
         Finding::Restored {
+            lost,
             restored_at,
             backup_at,
-        } => {
-            let source = match backup_at {
-                Some(at) => format!("a backup of {}", time(*at)),
-                None => "a snapshot".to_owned(),
-            };
-            format!(
-                "The records were restored on {} from {source}, and whatever was recorded after it is lost.",
-                time(*restored_at)
-            )
-        }
+        } => restored(*lost, *restored_at, *backup_at),
         Finding::AnchoredLate {
             count,
             first_at,
@@ -189,15 +190,27 @@ pub fn failure(error: &VerifyLogError) -> String {
 }
 
 fn after_stop(what: &str, calls: &FoundCalls) -> String {
+    let when = when(calls);
     if calls.is_within_a_second {
-        return format!(
-            "{what} came within a second after a stop, {}. A stop takes that long to arrive.",
-            when(calls)
-        );
+        return format!("{what}, made {when}, came within a second after a stop, which is normal.");
     }
     format!(
-        "{what} came after a stop that had not arrived here, {}.",
-        when(calls)
+        "{what}, made {when}, came after a stop, on a yes from before that stop had reached the member."
+    )
+}
+
+fn restored(lost: u64, restored_at: Timestamp, backup_at: Option<Timestamp>) -> String {
+    let source = match backup_at {
+        Some(at) => format!("a backup of {}", time(at)),
+        None => "a snapshot".to_owned(),
+    };
+    let mut loss = "What was recorded in between is lost".to_owned();
+    if lost > 0 {
+        loss += &format!(", including {}", many(lost, "anchored record"));
+    }
+    format!(
+        "The records were restored on {} from {source}. {loss}.",
+        time(restored_at)
     )
 }
 

@@ -23,6 +23,7 @@ const MAX_COLUMNS: usize = 16_384;
 
 /// The field with what today's ledger says about a call.
 const ASSESSMENT: &str = "assessment";
+const RECORDED_AFTER_STOP: &str = "recorded_after_stop";
 
 /// Arguments of `records find`.
 #[derive(Debug, Args)]
@@ -260,6 +261,9 @@ impl<'a> Selection<'a> {
             append(format!("\"anchored\":{}", stored.line.seq <= anchored));
         }
         if let Some(found) = assessor.and_then(|assessor| assessor.assess(stored)) {
+            if found.is_recorded_after_stop() {
+                append(format!("\"{RECORDED_AFTER_STOP}\":true"));
+            }
             append(format!("\"{ASSESSMENT}\":\"{}\"", found.assessment));
         }
 
@@ -300,9 +304,11 @@ impl<'a> Selection<'a> {
                 .hint("ask for fewer records, or for --format jsonl"))
         })?;
 
-        // It goes last, so that the other columns are where earlier releases put them.
-        if columns.shift_remove(ASSESSMENT) {
-            columns.insert(ASSESSMENT.to_owned());
+        // These go last, so that the other columns are where earlier releases put them.
+        for name in [RECORDED_AFTER_STOP, ASSESSMENT] {
+            if columns.shift_remove(name) {
+                columns.insert(name.to_owned());
+            }
         }
         output.text(&csv_line(columns.iter().map(String::as_str)))?;
         self.print(output, |json, record| {

@@ -7,7 +7,7 @@ use althing::{GrantId, ProposalId};
 use althing_app::situation::Situation;
 use althing_app::status::{AgendaItem, Alert, Status};
 use althing_views::SettledState;
-use althing_views::layout::{self, Column, Table, Text, dim};
+use althing_views::layout::{self, Column, Table, Text, dim, escaped};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::sections::{List, Section};
@@ -62,6 +62,10 @@ fn entry(status: &Status<'_>, alert: Alert<'_>, stops: &mut Stops<'_>) -> Text {
         Alert::Conflict(found) => StatusItem::from(found),
         Alert::Unauthorized(found) => StatusItem::from(found),
         Alert::Unjudged(found) => found.item(),
+        Alert::AroundStop(finding) if finding.is_routine() => {
+            let sentence = alert.statement(&situation.state, &situation.names, status.member);
+            return Text::of(escaped(&sentence));
+        }
         _ => return items::alert(alert, &situation.state, &situation.names, status.member),
     };
     items::plain(&situation.state, &item, Text::new())

@@ -630,7 +630,9 @@ fn a_report_does_not_count_records_that_were_edited_or_deleted() {
     place.ok("records anchor --as ada");
     let report = || place.run("report --since 2020-01-01 --out -");
     let intact = report().exits(0);
-    assert!(intact.stdout.contains("Not allowed: 1") && !intact.stdout.contains("Warning:"));
+    // The only warning is about that call.
+    assert!(intact.stdout.contains("Not allowed: 1"));
+    assert_eq!(intact.stdout.matches("Warning:").count(), 1);
 
     let file = place.path("althing-ledger/records/ledger/00000000000000000001.jsonl");
     let original = fs::read_to_string(&file).unwrap();

@@ -73,7 +73,7 @@ fn tool_calls_are_checked_and_recorded() {
             2,
             "{records}"
         );
-        assert!(!records.contains("account"));
+        assert!(!records.contains("account") && !records.contains("althing_answer"));
     }
 }
 

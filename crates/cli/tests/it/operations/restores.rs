@@ -93,9 +93,13 @@ fn assert_records_go_on(place: &Place, member: &str, kept: u64, anchored: u64) {
     run_now(place, &format!("records anchor --as {member}")).exits(0);
     let verified = json(place, "records verify");
     assert_eq!(verified["anchored"], verified["records"]);
+    assert_eq!(
+        json(place, "status")["completeness"]["lost"],
+        anchored - kept
+    );
     run_now(place, "report --since 2020-01-01 --out report.html").exits(0);
     let report = fs::read_to_string(place.path("report.html")).unwrap();
-    let loss = format!("including records {} to {anchored}", kept + 1);
+    let loss = format!("including {} anchored record", anchored - kept);
     assert!(
         report.contains(&loss) && !report.contains("not counted"),
         "{report}"

@@ -84,7 +84,10 @@ fn several_logs_are_verified_searched_and_erased_together() {
         .run_with(&format!("{RECORD} --erasable"), LOG)
         .exits(0);
     place.ok("records anchor --as ada");
-    assert!(place.ok("records verify").stderr.contains("`ward`"));
+    let alone = &place.json_lines("records verify")[0];
+    assert_eq!(alone["intact"], false);
+    let mut findings = alone["findings"].as_array().unwrap().iter();
+    assert!(findings.any(|it| it["kind"] == "absent_log" && it["log"] == "ward"));
     for command in ["verify", "find --text positive", "export --person P-17"] {
         let lines = place.json_lines(&format!("records {command} --also ward"));
         assert!(

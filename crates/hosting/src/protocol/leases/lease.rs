@@ -194,11 +194,8 @@ impl Lease {
             return None;
         }
         // By a slow clock, a process that resumes at once would seem to start before the lift that allowed it.
-        let decisions = state.iter().flat_map(|it| it.proposals.decisions_on_use());
-        let mut known = decisions.skip_while(|(_, end)| end.entry > self.entry);
-        let at = known
-            .next()
-            .map_or(self.started_at, |(_, end)| end.at.max(self.started_at));
+        let earliest = state.map(|state| state.proposals.last_decision_by(self.entry));
+        let at = self.started_at.max(earliest.unwrap_or(Timestamp::EARLIEST));
 
         let request = DeniedRequest::new(self.kind, &Self::context_from(&self.context));
         Some(

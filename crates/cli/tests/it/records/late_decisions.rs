@@ -1,0 +1,86 @@
+//! What each output says about calls that were recorded before a decision had arrived.
+
+use std::fs;
+
+use serde_json::json;
+
+use crate::harness::{LEDGER, Place, Says as _, copy_dir};
+
+/// Two calls of `triage` after its revocation, and three of `dosage` after its approval. Their writer knew of neither.
+fn unaware_member() -> Place {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    copy_dir(&place.path(LEDGER), &place.path("behind"));
+    place.pass("revoke-model triage");
+    place.pass("authorize-model dosage");
+    place.wait_days(1);
+
+    for (subject, rows) in [("triage", "1\n2"), ("dosage", "1\n2\n3")] {
+        let line = format!("record prediction --subject {subject} --ledger behind --state unaware");
+        place.run_with(&line, rows.as_bytes()).exits(0);
+    }
+    fs::rename(
+        place.path("behind/records"),
+        place.path(LEDGER).join("records"),
+    )
+    .unwrap();
+    place.ok("records anchor --as ada");
+    place
+}
+
+#[test]
+fn every_output_gives_the_same_assessments() {
+    let place = unaware_member();
+    let verified = place.json("records verify");
+    let calls = &verified["calls"];
+    let counts = ["allowed", "cleared", "after_stop", "not_allowed"].map(|name| &calls[name]);
+    assert_eq!(json!(counts), json!([3, 3, 2, 0]));
+    assert_eq!(
+        (&verified["denied"], &verified["recalled"]),
+        (&json!(3), &json!(2))
+    );
+    assert_eq!(verified["findings"][0]["kind"], "after_stop");
+
+    let records = place.json_lines("records find");
+    let read = records
+        .iter()
+        .map(|it| [&it["judgement"]["reason"], &it["assessment"]]);
+    let after_stop = ["granted", "after-stop"];
+    let cleared = ["no-grant", "allowed"];
+    assert_eq!(
+        json!(Vec::from_iter(read)),
+        json!([after_stop, after_stop, cleared, cleared, cleared])
+    );
+    let exported = place.ok("records export --format csv");
+    assert_eq!(exported.stdout.matches(",after-stop").count(), 2);
+    assert!(exported.stderr.says("came after a stop"));
+
+    let status = place.json("status");
+    assert_eq!(status["unauthorized"], json!([]));
+    assert_eq!(status["after_stop"][0]["calls"], 2);
+    let mut alerts = status["attention"].as_array().unwrap().iter();
+    assert!(alerts.any(|alert| alert["kind"] == "calls_after_stop"));
+
+    let report = place.ok("report --since 2020-01-01 --out -").stdout;
+    assert!(report.contains(r#"data-uses="5" data-not-allowed="0" data-after-stop="2""#));
+}
+
+#[test]
+fn a_receipt_says_whose_verdict_it_shows_and_its_maker_is_warned() {
+    let place = unaware_member();
+    let created = place.ok("receipt create --record 1 --as ada --as bea --as dan");
+    assert!(created.stderr.says("came after a stop"));
+
+    place.file("receipt", &created.stdout);
+    let entry = &place.json_lines("records find")[0]["judgement"]["entry"];
+    let shown = place.ok("receipt show receipt").stdout;
+    assert!(shown.says(&format!("allowed, by what ada knew at entry {entry}")));
+}
+
+#[test]
+fn a_report_without_records_gives_no_count_of_uses() {
+    let report = Place::founded()
+        .ok("report --since 2020-01-01 --out -")
+        .stdout;
+    assert!(report.contains("Use is unknown") && !report.contains("Not allowed:"));
+}
