@@ -50,9 +50,25 @@ class Group:
         proposer, voter = signers
         title = f"Decision {len(self.intents)}"
         proposal: str = self._deployment[proposer].must("propose", *terms, "--title", title, "--approve")["proposal_id"]
-        self._deployment[voter].must("vote", proposal, "approve")
+        self._vote(voter, proposal)
         self.intents[proposal] = Intent(subject, self.version)
         return proposal
+
+    def _vote(self, voter: str, proposal: str) -> None:
+        installation = self._deployment[voter]
+        result = installation.run("vote", proposal, "approve")
+        if result.code == 0:
+            return
+        error = result.json.get("error", {})
+        if error.get("code") != "host.kept":
+            raise SetupError(f"the vote of {voter} exited with {result.code}: {error or result.stderr}")
+
+        # On a busy machine, the host may answer too late. `status` sends the ballot again.
+        def has_passed() -> bool:
+            installation.run("status")
+            return proposal in self.entry_times()
+
+        wait_for(f"the ballot of {voter} to reach the host", has_passed, 0.4)
 
     def sign_stops(self, signer: str, revokes: bool, is_deciding: bool) -> None:
         for subject in SUBJECTS:

@@ -33,8 +33,10 @@ class Address:
     """The port that other machines use."""
 
 
-@dataclass
+@dataclass(eq=False)
 class Connection:
+    """Compared by identity, so that no other thread runs while the list of connections is searched."""
+
     client: socket.socket
     client_port: int
     address: Address
