@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
+mod assessed;
 mod cache;
 mod corrections;
 mod lasting;
@@ -19,7 +20,7 @@ use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
 use crate::records::store::completeness::Omissions;
 use crate::records::{
-    Enforcement, EventKind, Finding, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
+    Enforcement, EventKind, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
 };
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
@@ -27,7 +28,7 @@ use crate::rules::state::State;
 use crate::storage::{LedgerFiles, SegmentInfo};
 use crate::values::id::{GrantId, Subject};
 use crate::values::time::{Seconds, Timestamp};
-use corrections::{Corrections, Source};
+use corrections::Corrections;
 
 /// The number of days that are counted, today included.
 pub const USED_DAYS: u32 = 90;
@@ -174,20 +175,6 @@ impl UseCounts {
         self.update_and_save(ledger, None, now, false)
     }
 
-    /// Updates these counts, and returns a copy in which each call counts by its
-    /// [assessment](crate::records::Assessment). Keep `self` for the next call, which reads only the new records, and
-    /// those that a late or dropped decision can affect.
-    ///
-    /// # Errors
-    /// If the records can't be read.
-    pub fn assessed(&mut self, ledger: &Path, state: &State, now: Timestamp) -> io::Result<Self> {
-        self.update_and_save(ledger, Some(state), now, false)?;
-        let first_day = day_before(now, USED_DAYS - 1);
-        let mut assessed = self.clone().corrected(&(first_day..Timestamp::MAX));
-        assessed.drop_set_aside_before(first_day);
-        Ok(assessed)
-    }
-
     /// As [`update`](Self::update), and assesses the records if there is a `state`. With `must_save`, it saves the
     /// counts however few records are new.
     pub(crate) fn update_and_save(
@@ -244,19 +231,6 @@ impl UseCounts {
         Self::in_range(ledger, None, since, until)
     }
 
-    /// As [`between`](Self::between), with each call counted by its [assessment](crate::records::Assessment).
-    ///
-    /// # Errors
-    /// If the records cannot be read.
-    pub fn assessed_between(
-        ledger: &Path,
-        state: &State,
-        since: Timestamp,
-        until: Timestamp,
-    ) -> io::Result<Self> {
-        Self::in_range(ledger, Some(state), since, until)
-    }
-
     fn in_range(
         ledger: &Path,
         state: Option<&State>,
@@ -283,29 +257,6 @@ impl UseCounts {
             !counted.is_empty()
         });
         Ok(counts)
-    }
-
-    /// Brings the corrections of the counted records from `first` on up to date. Returns how many records it has read.
-    fn assess_from(&mut self, first: u64, files: &LedgerFiles, state: &State) -> io::Result<u64> {
-        // Files may have been added or deleted while the records were counted.
-        let segments = files.segments()?;
-        let oldest = segments.first().map_or(1, |segment| segment.first_seq);
-        self.corrections.update(&Source {
-            files,
-            segments: &segments,
-            records: first.max(oldest)..=self.next.saturating_sub(1),
-            state,
-            retractions: &self.retractions,
-        })
-    }
-
-    /// Returns the findings about calls and starts around a stop that happened or were recorded at `since` or later.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn around_stops(&self, since: Timestamp) -> Vec<Finding> {
-        let mut findings = Finding::of_calls(&self.corrections.tally(since));
-        findings.retain(Finding::is_about_stop);
-        findings
     }
 
     /// Returns the calls that are unjudged, retracted or after a stop, by name and by the day on which they happened.

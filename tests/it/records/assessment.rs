@@ -12,6 +12,8 @@ use althing::{Action, Command, GrantId, State};
 
 use super::*;
 
+type Pairs = &'static [(&'static str, &'static str)];
+
 /// A member that hears of the group's decisions only when it catches up.
 pub(super) struct Member {
     pub(super) group: TestGroup,
@@ -120,9 +122,9 @@ pub(super) fn lift() -> Action {
 
 #[test]
 fn a_yes_is_read_by_the_decision_that_had_not_arrived() {
-    type Late = fn(GrantId) -> Action;
+    type Case = (Pairs, fn(GrantId) -> Action, &'static str);
     let row = || json!({"model_version": "1"});
-    let cases: [(&[(&str, &str)], Late, &str); 9] = [
+    let cases: [Case; 9] = [
         (&[], |_| actions::revoke("triage"), "after-stop"),
         (&[], |_| actions::freeze("triage", 1), "after-stop"),
         (&[], |_| actions::freeze("other", 1), "allowed"),
@@ -159,11 +161,7 @@ fn a_yes_is_read_by_the_decision_that_had_not_arrived() {
 
 #[test]
 fn a_denial_is_cleared_only_if_nothing_but_the_late_approval_stood_against_it() {
-    type Case = (
-        &'static [(&'static str, &'static str)],
-        fn(&Member),
-        &'static str,
-    );
+    type Case = (Pairs, fn(&Member), &'static str);
     let cases: [Case; 8] = [
         (&[], |it| it.call(json!({})), "allowed"),
         (&[], |it| it.import(json!({"model": "triage"})), "allowed"),

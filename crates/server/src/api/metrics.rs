@@ -305,7 +305,7 @@ pub(crate) fn after_stop(findings: Option<&[Finding]>) -> String {
         Finding::AfterStop(calls) => calls.count,
         _ => 0,
     });
-    let help = "Recent recorded calls that came after a stop that had not arrived.";
+    let help = "Recent recorded calls that came after a stop, on a yes from before it had arrived.";
     gauge("calls_after_stop", help, counts.sum::<u64>())
 }
 

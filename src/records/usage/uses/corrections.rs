@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::{Range, RangeInclusive};
+use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::{MOST_NAMES, OTHER_NAMES, UseCounts, UsedName, bounded_entry, day_before};
+use super::{MOST_NAMES, UsedName, day_before};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::{Group, Series, Tally};
 use crate::records::{Assessor, RecordMark, Retraction, StoredRecord};
@@ -55,12 +55,12 @@ struct Span {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Correction {
-    group: Group,
-    day: Timestamp,
+pub(super) struct Correction {
+    pub(super) group: Group,
+    pub(super) day: Timestamp,
     /// `None` for a start.
-    stored: Option<CheckReason>,
-    is_late: bool,
+    pub(super) stored: Option<CheckReason>,
+    pub(super) is_late: bool,
 }
 
 impl Span {
@@ -221,10 +221,20 @@ impl Corrections {
         self.spans.extend(last);
     }
 
+    pub(super) fn calls(&self) -> impl Iterator<Item = (&Correction, &Series)> {
+        self.spans.iter().flat_map(|span| &span.calls)
+    }
+
+    pub(super) fn last_violation(&self, name: &UsedName) -> Option<Timestamp> {
+        let violations = self.spans.iter().flat_map(|span| &span.violations);
+        let own = violations.filter(|(group, _)| group.name == *name);
+        own.map(|(_, series)| series.last_at).max()
+    }
+
     /// The corrected calls and starts that happened or were recorded at `since` or later.
     pub(super) fn tally(&self, since: Timestamp) -> Tally {
         let mut tally = Tally::default();
-        for (correction, series) in self.spans.iter().flat_map(|span| &span.calls) {
+        for (correction, series) in self.calls() {
             if series.last_at.max(series.last_recorded) >= since {
                 tally.add_series(correction.group.clone(), *series);
             }
@@ -247,104 +257,6 @@ fn latest_decisions(state: &State) -> Decisions {
         .take(KNOWN_DECISIONS)
         .last();
     oldest.map_or_else(Decisions::new, |(_, end)| decisions_since(state, end.at))
-}
-
-impl UseCounts {
-    /// Turns these counts by stored verdict into counts by assessment. `days` are the days that they cover.
-    pub(super) fn corrected(mut self, days: &Range<Timestamp>) -> Self {
-        let corrections = std::mem::take(&mut self.corrections);
-        let mut excused = BTreeSet::new();
-        for (correction, series) in corrections.spans.iter().flat_map(|span| &span.calls) {
-            if let Some(stored) = correction.stored
-                && correction.group.outcome != Outcome::RecordedAfterStop
-            {
-                self.correct(correction, stored, series, days);
-                if stored != CheckReason::Granted {
-                    excused.insert(&correction.group.name);
-                }
-            }
-        }
-
-        for name in excused {
-            let violations = corrections.spans.iter().flat_map(|span| &span.violations);
-            let own = violations.filter(|(group, _)| group.name == *name);
-            self.redate_denials(name, own.map(|(_, series)| series.last_at).max());
-        }
-        self.corrections = corrections;
-        self
-    }
-
-    fn correct(
-        &mut self,
-        correction: &Correction,
-        stored: CheckReason,
-        series: &Series,
-        days: &Range<Timestamp>,
-    ) {
-        let Correction { group, day, .. } = correction;
-        if days.contains(day)
-            && let Some(uses) = counted_under(&mut self.names, &group.name)
-            && let Some(reasons) = uses.days.get_mut(day)
-        {
-            subtract(reasons, stored, series.count);
-            if group.outcome == Outcome::Cleared {
-                *reasons.entry(CheckReason::Granted).or_default() += series.count;
-            }
-        }
-        if correction.is_late
-            && let Some(details) = counted_under(&mut self.details, &group.name)
-            && let Some(backfill) = details.backfilled.get_mut(day)
-        {
-            subtract(&mut backfill.reasons, stored, series.count);
-            details.backfilled.retain(|_, day| !day.reasons.is_empty());
-        }
-
-        if group.outcome != Outcome::Cleared {
-            let by_day = bounded_entry(&mut self.set_aside, group.name.clone());
-            let calls = by_day.entry(*day).or_default();
-            if group.outcome == Outcome::Unjudged {
-                calls.unjudged += series.count;
-                calls.last_recorded = calls.last_recorded.max(Some(series.last_recorded));
-            } else {
-                calls.after_stop += series.count;
-            }
-        }
-    }
-
-    /// Sets the time of a name's last violation, after some of its denials have turned out to be none.
-    fn redate_denials(&mut self, name: &UsedName, last_violation: Option<Timestamp>) {
-        // Of records that were pruned before they were assessed, only the day is known.
-        if let Some(uses) = self.names.get_mut(name) {
-            let mut days = uses.days.iter();
-            let is_denied = |reason: &CheckReason| *reason != CheckReason::Granted;
-            let last_day = days.rfind(|(_, reasons)| reasons.keys().any(is_denied));
-            uses.last_denied =
-                last_day.map(|(day, _)| last_violation.map_or(*day, |at| at.max(*day)));
-        }
-        if let Some(details) = self.details.get_mut(name) {
-            for (day, backfill) in &mut details.backfilled {
-                backfill.last_happened = backfill.last_happened.min(last_violation).or(Some(*day));
-            }
-        }
-    }
-}
-
-/// The entry in which a name's calls were counted.
-fn counted_under<'a, T>(map: &'a mut BTreeMap<UsedName, T>, name: &UsedName) -> Option<&'a mut T> {
-    if map.contains_key(name) {
-        return map.get_mut(name);
-    }
-    map.get_mut(&UsedName {
-        kind: name.kind,
-        name: OTHER_NAMES.to_owned(),
-    })
-}
-
-fn subtract(reasons: &mut BTreeMap<CheckReason, u64>, reason: CheckReason, count: u64) {
-    if let Some(known) = reasons.get_mut(&reason) {
-        *known = known.saturating_sub(count);
-    }
-    reasons.retain(|_, count| *count > 0);
 }
 
 /// Stores a map as a list of pairs, because the keys of a JSON object can only be text.
