@@ -3,7 +3,7 @@
 //! A stop is dated a little before anyone can see it, so judging a call again would accuse callers who obeyed a yes. An
 //! answer needs no signature, because a client that lies could as well leave the call out.
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use crate::authorization::{Authorizer, Question};
 use crate::values::id::GrantId;
@@ -19,16 +19,24 @@ const IN_FLIGHT: u64 = 1_000_000;
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub(crate) struct Yes {
     pub(crate) as_of_seq: u64,
+    #[serde(deserialize_with = "any_rfc3339")]
     pub(crate) at: Timestamp,
     pub(crate) grant: GrantId,
     #[serde(default)]
     pub(crate) overridden: bool,
 }
 
+/// A client that has parsed the answer's time may write it back in another form.
+fn any_rfc3339<'de, D: Deserializer<'de>>(input: D) -> Result<Timestamp, D::Error> {
+    Timestamp::parse_rfc3339(&String::deserialize(input)?).map_err(serde::de::Error::custom)
+}
+
 /// Why a call can't have obeyed the answer that it names. The ledger at hand judges it instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Disregarded {
-    #[error("it lacks as_of_seq, at or grant; copy those and overridden from the check's answer")]
+    #[error(
+        "its as_of_seq, at or grant is missing or invalid; copy those and overridden from the check's answer"
+    )]
     Malformed,
     #[error(
         "it is more than a minute from the row's time; check before each call, and date the row by the answer's at"
