@@ -62,9 +62,18 @@ impl GrantView {
     #[must_use]
     pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
         match self.status {
+            CheckReason::Revoked if self.earlier_expiry().is_some() => CheckReason::Expired.name(),
             CheckReason::Revoked if self.ended_by.as_ref().is_some_and(is_grant) => "replaced",
             status => status.name(),
         }
+    }
+
+    /// Its expiry, if it had already expired when a decision revoked or replaced it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn earlier_expiry(&self) -> Option<Timestamp> {
+        let ended_at = self.ended_at?;
+        self.expires_at.filter(|expiry| *expiry <= ended_at)
     }
 
     /// Returns whether it has expired.

@@ -146,6 +146,18 @@ pub struct MemberVote {
     pub is_awaited: bool,
 }
 
+impl MemberVote {
+    /// The side on which the vote counted. Two contradictory ballots count as a rejection, whatever the first one said.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn side(&self) -> Option<Decision> {
+        match self.remark {
+            Some(CONTRADICTED | VOID) => Some(Decision::Reject),
+            _ => self.decision,
+        }
+    }
+}
+
 /// How a vote ended.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalEnd {

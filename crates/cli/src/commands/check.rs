@@ -207,7 +207,13 @@ pub fn origins(why: &WhyView, state: &SettledState<'_>) -> Text {
         text.gap()
             .append(decided("Given by", state, origin.grant.id));
         if let Some(id) = origin.grant.ended_by {
-            text.gap().append(decided("Ended by", state, id));
+            let mut label = "Ended by";
+            if let Some(expiry) = origin.grant.earlier_expiry() {
+                text.gap()
+                    .line(format!("Expired on {}.", layout::time(expiry)));
+                label = "Later also ended by";
+            }
+            text.gap().append(decided(label, state, id));
         }
         for parent in &origin.parents {
             let id = layout::id(state, parent.id);

@@ -31,6 +31,7 @@ mod import_headers;
 mod mistakes;
 mod model_files;
 mod operations;
+mod past_approvals;
 mod plans;
 mod receipts;
 mod records;

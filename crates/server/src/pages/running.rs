@@ -173,7 +173,8 @@ pub(super) fn process_details(source: &PageSource<'_>, leases: &[OpenLease]) -> 
 fn last_approver(vote: &ProposalState) -> Option<NodeId> {
     let approvals = vote.electorate.iter().filter_map(|(member, seat)| {
         let cast = seat.vote.as_ref()?;
-        (cast.ballot.content().decision == Decision::Approve).then_some((cast.entry, *member))
+        (althing_views::model::voters::side(cast) == Decision::Approve)
+            .then_some((cast.entry, *member))
     });
     approvals.max().map(|(_, member)| member)
 }

@@ -128,9 +128,7 @@ impl<'a> System<'a> {
             .into_iter()
             .flat_map(|decision| &decision.electorate);
         electorate.filter_map(|(node, elector)| {
-            // Two conflicting ballots count as a rejection.
-            let vote = elector.vote.as_ref().filter(|vote| !vote.is_contradicted)?;
-            (vote.ballot.content().decision == Decision::Approve).then_some(*node)
+            (super::voters::side(elector.vote.as_ref()?) == Decision::Approve).then_some(*node)
         })
     }
 

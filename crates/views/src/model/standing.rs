@@ -111,6 +111,17 @@ pub(crate) fn ending(standing: &GrantStanding) -> Option<&DenialCause> {
     ends.min_by_key(|end| (end.since, end.reason != CheckReason::Expired))
 }
 
+/// The revocation or replacement that ended a grant. `None` if it had already expired, or ended with its parent.
+pub(crate) fn ending_decision<'a>(
+    state: &'a State,
+    standing: &GrantStanding,
+) -> Option<&'a ProposalState> {
+    let decision = state.proposals.get(standing.ended_by?)?;
+    let end = ending(standing)?;
+    let is_first = end.reason != CheckReason::Expired && decision.ended.as_ref()?.at <= end.since?;
+    is_first.then_some(decision)
+}
+
 /// Whether a grant was live just before `vote` ended, or is live now if the vote has not ended. A delegation is live
 /// only while its parent is.
 pub(crate) fn stood(state: &State, id: GrantId, vote: Option<&ProposalState>) -> bool {
@@ -158,10 +169,10 @@ impl From<&GrantStanding> for Status {
     fn from(standing: &GrantStanding) -> Self {
         let local = standing.local_denial().and_then(|cause| cause.local);
         let reason = match ending(standing) {
-            // A check says only that the parent is not live, not whether that is permanent, so use the cause of the
-            // ending.
-            Some(end) if !standing.has_ended() => end.reason,
-            _ => standing.reason(),
+            // A check may name a revocation that came after the expiry. And it says only that a parent is not live,
+            // not whether that is permanent.
+            Some(end) => end.reason,
+            None => standing.reason(),
         };
         match (standing.permission, local, reason) {
             (Permission::Allowed, ..) => Self::Approved,

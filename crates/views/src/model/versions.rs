@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 pub use self::index::{Position, Version, VersionIndex};
 use super::notices::NEWS;
-use super::standing::{Status, ending};
+use super::standing::{Status, ending, ending_decision};
 use super::subjects::system_kind;
 use super::system_uses::{Use, Uses};
 use super::vote_state::VoteState;
@@ -82,7 +82,7 @@ impl<'a> Row<'a> {
 
     /// The revocation or replacement that has ended it.
     pub fn ended_by(&self, state: &'a State) -> Option<&'a ProposalState> {
-        state.proposals.get(self.standing.ended_by?)
+        ending_decision(state, &self.standing)
     }
 
     /// The agent that a delegation comes from.

@@ -12,6 +12,14 @@ pub(crate) fn counts(tally: &Tally, node: NodeId, vote: &CastVote) -> bool {
     !vote.is_contradicted && (!approves || tally.approving.contains(&node))
 }
 
+/// The side on which a ballot counts. Two contradictory ballots count as a rejection.
+pub fn side(vote: &CastVote) -> Decision {
+    if vote.is_contradicted {
+        return Decision::Reject;
+    }
+    vote.ballot.content().decision
+}
+
 /// The weights of a vote, as lists and reports show them.
 pub(crate) struct Count {
     pub(crate) approve: u64,
@@ -52,8 +60,7 @@ impl Count {
             let weight = elector.weight.get();
             count.total += weight;
             let Some(cast) = &elector.vote else { continue };
-            match cast.ballot.content().decision {
-                _ if cast.is_contradicted => count.reject += weight,
+            match side(cast) {
                 Decision::Approve => count.approve += weight,
                 Decision::Reject => count.reject += weight,
                 Decision::Abstain => {}

@@ -210,11 +210,13 @@ fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
 fn grant(origin: &GrantOrigin, links: LinkStyle) -> Markup {
     let ending = origin.ended_by.as_ref();
     let is_replaced = ending.is_some_and(|decision| decision.action.grants().is_some());
+    let expiry = origin.grant.earlier_expiry();
     html! {
         p { (status(&origin.grant, |_| is_replaced)) " " (origin.grant.sentence) }
         ul {
             @if let Some(given) = &origin.granted_by { li { (decision("Approved", given, links)) } }
-            @if let Some(ended) = &origin.ended_by { li { (decision("Ended", ended, links)) } }
+            @if let Some(expiry) = expiry { li { p { "Expired on " (parts::utc(expiry)) "." } } }
+            @if let Some(ended) = &origin.ended_by { li { (decision(if expiry.is_some() { "Later also ended" } else { "Ended" }, ended, links)) } }
             @for parent in &origin.parents {
                 li { p { "Delegated by " a href=(links.grant(parent.id)) { (parent.terms.subject) } " "
                     (parts::grant_status(parent.status)) } }
@@ -233,7 +235,7 @@ fn decision(what: &str, decision: &ProposalView, links: LinkStyle) -> Markup {
             @for vote in decision.votes.iter().filter(|it| it.decision.is_some()) {
                 li {
                     p { (parts::node(&vote.voter, links)) @if vote.weight != 1 { " (" (vote.weight) " votes)" } ": "
-                        @if let Some(decision) = vote.decision { strong { (decision) } }
+                        @if let Some(decision) = vote.side() { strong { (decision) } }
                         @if let Some(remark) = vote.remark { ", " (remark) } }
                     @if let Some(why) = vote.rationale.as_ref().filter(|it| !it.is_empty()) {
                         blockquote { (parts::prose(why)) }

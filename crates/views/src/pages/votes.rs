@@ -26,7 +26,7 @@ impl Votes<'_> {
         let all = self.view.votes.iter();
         let (mut cast, mut absent): (Vec<_>, Vec<_>) =
             all.partition(|vote| vote.decision.is_some() || vote.remark.is_some());
-        cast.sort_by_key(|vote| objections_first(vote.decision));
+        cast.sort_by_key(|vote| objections_first(vote.side()));
         absent.sort_by_key(|vote| self.is_readers(vote));
 
         let you = if absent.len() == 1 { "You" } else { "you" };
@@ -81,8 +81,8 @@ impl Votes<'_> {
                         (self.share(vote))
                     }
                     " "
-                    @match vote.decision.zip(vote.seq) {
-                        Some((decision, _)) if vote.is_awaited => s { (label(decision)) },
+                    @match vote.side().zip(vote.seq) {
+                        Some((side, _)) if vote.is_awaited => s { (label(vote.decision.unwrap_or(side))) },
                         Some((decision, seq)) => a.cast href=(self.links.entry(seq)) { (badge(decision, label(decision))) },
                         None => (parts::marked("over", Icon::Missing, "Not voted")),
                     }

@@ -21,7 +21,7 @@ pub fn ballots(view: &ProposalView) -> Text {
         table.row([
             escaped(&vote.voter.name),
             vote.weight.to_string(),
-            vote.decision.map_or(silent, Decision::name).to_owned(),
+            vote.side().map_or(silent, Decision::name).to_owned(),
             vote.remark.unwrap_or_default().to_owned(),
         ]);
         if let Some(reason) = vote.rationale.as_ref().filter(|it| !it.trim().is_empty()) {

@@ -164,5 +164,5 @@ fn approves(vote: &ProposalState, node: &NodeId) -> bool {
         .electorate
         .get(node)
         .and_then(|elector| elector.vote.as_ref());
-    cast.is_some_and(|cast| cast.ballot.content().decision == Decision::Approve)
+    cast.is_some_and(|cast| crate::model::voters::side(cast) == Decision::Approve)
 }

@@ -249,7 +249,7 @@ impl Card {
     fn voters(&self, decision: Decision) -> String {
         let votes = self.view.votes.iter();
         let names = votes
-            .filter(|vote| vote.decision == Some(decision))
+            .filter(|vote| vote.side() == Some(decision))
             .map(|vote| match vote.remark {
                 Some(remark) => format!("{} ({remark})", vote.voter.name),
                 None => vote.voter.name.clone(),
