@@ -213,7 +213,13 @@ def check_receipt(text, ledger, time):
         need(root.hex() == record.data["grants"], "receipt.proof", "the grants")
     if "record" in receipt or key is not None:
         print(read_record(receipt["record"], entries, key))
-    answer(receipt, record.time, time)
+        print("The verdict in the record is that member's own. A receipt lacks past freezes, so it can't confirm it.")
+        try:
+            print(answer(receipt, record.time, time))
+        except Fault as error:
+            print(f"The receipt does not show that the grant holds today, which does not affect the record. {error}")
+    else:
+        print(answer(receipt, record.time, time))
 
 
 def outcome(statements, entry, time):
@@ -325,6 +331,7 @@ def check_stop(receipt, entries, ledger, founding, changes):
 def answer(receipt, recorded_at, time):
     """Whether the grant holds at a time, in any context that its scope has (CON-20)."""
     chain, grant = {held["grant"]["grant_id"]: held["grant"] for held in receipt["held"]}, receipt["grant"]
+    lines = []
     while grant:
         need(grant in chain, "grant.over", f"{grant} did not hold then")
         one = chain[grant]
@@ -333,8 +340,9 @@ def answer(receipt, recorded_at, time):
         need("fresh_within" not in terms or time < later(recorded_at, terms["fresh_within"]), "receipt.too-old")
         for target in ("*", subject):
             need(receipt["group"]["freezes"].get(target, "") <= time, "grant.frozen", target)
-        print(f"{subject} has grant {grant}, with the scope {canonical(terms.get('scope', {})).decode()}.")
+        lines.append(f"{subject} has grant {grant}, with the scope {canonical(terms.get('scope', {})).decode()}.")
         grant = one.get("parent")
+    return "\n".join(lines)
 
 
 def main():

@@ -142,6 +142,7 @@ struct ShownReceipt {
 struct RecordView {
     number: u64,
     recorded_at: Timestamp,
+    happened_at: Option<Timestamp>,
     anchored_at: Timestamp,
     anchored_by: String,
     data: Value,
@@ -194,11 +195,15 @@ impl CommandReport for ShownReceipt {
                 );
             }
 
+            let is_undated = marks.split(' ').any(|mark| mark == "undated");
+            let happened = match it.happened_at {
+                Some(at) if !is_undated => layout::log_time(at),
+                _ => "unknown, because its log gave no time".to_owned(),
+            };
+            let recorded = layout::log_time(it.recorded_at);
             lines.extend([
-                (
-                    "record",
-                    format!("{}, {}", it.number, layout::time(it.recorded_at)),
-                ),
+                ("record", format!("{}, written on {recorded}", it.number)),
+                ("happened on", happened),
                 ("recorded as", verdict),
                 ("unchanged since signed", anchored),
                 ("says", escaped(&it.data.to_string())),
@@ -500,12 +505,18 @@ pub fn show(
     };
 
     let opened = key.map(|key| disclosure::open(receipt, &key)).transpose()?;
-    let record = verified.record.as_ref().map(|it| RecordView {
-        number: it.seq,
-        recorded_at: it.recorded_at,
-        anchored_at: it.anchor.anchored_at,
-        anchored_by: name(it.anchor.node),
-        data: opened.unwrap_or_else(|| serde_json::from_str(&it.data).unwrap_or_default()),
+    let record = verified.record.as_ref().map(|it| {
+        let stored: Value = serde_json::from_str(&it.data).unwrap_or_default();
+        RecordView {
+            number: it.seq,
+            recorded_at: it.recorded_at,
+            happened_at: stored["happened_at"]
+                .as_str()
+                .and_then(|at| at.parse().ok()),
+            anchored_at: it.anchor.anchored_at,
+            anchored_by: name(it.anchor.node),
+            data: opened.unwrap_or(stored),
+        }
     });
 
     output.report(&ShownReceipt {

@@ -75,6 +75,12 @@ fn a_receipt_says_whose_verdict_it_shows_and_its_maker_is_warned() {
     let entry = &place.json_lines("records find")[0]["judgement"]["entry"];
     let shown = place.ok("receipt show receipt").stdout;
     assert!(shown.says(&format!("allowed, by what ada knew at entry {entry}")));
+    assert!(shown.says("unknown, because its log gave no time"));
+    let happened_at = &place.json("receipt show receipt")["record"]["happened_at"];
+    assert_eq!(
+        happened_at,
+        &place.json_lines("records find")[0]["happened_at"]
+    );
 }
 
 #[test]
