@@ -56,7 +56,8 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
         div.card.wide #verifier data-entries=(verify.entries) data-head=(verify.head) data-root=(verify.root)
             data-lines=(verify.lines.name()) {
             p { "Your browser reads the whole history" @if is_served { " from this server" }
-                ", and checks every member's signature and that each entry follows from the one before." }
+                ", and checks every member's signature and that each entry follows from the one before. It checks the "
+                "signed lines, and not the text that these pages show about them." }
             p { "That shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
                 "from a member or from your last audit to prove that nothing it covers was changed or removed." }
             (form(verify.lines))

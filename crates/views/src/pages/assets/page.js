@@ -286,11 +286,15 @@ const home = document.currentScript.src.split("/assets/")[0];
     return item;
   };
 
-  const compareNote = async (name, note, text, chain) => {
-    if (!note) return show(false, `${name} is not a valid checkpoint, so nothing was compared with it.`, "a checkpoint of a ledger", text.slice(0, 60));
+  const ledgerIdOf = async (chain) => {
     // The statement stands behind the signatures, which hold no quotes.
     const [, statement] = /,"statement":(.*)\}$/s.exec(chain.founding) || [null, ""];
-    const ledger = hex(await sha256(encoder.encode(statement)));
+    return hex(await sha256(encoder.encode(statement)));
+  };
+
+  const compareNote = async (name, note, text, chain) => {
+    if (!note) return show(false, `${name} is not a valid checkpoint, so nothing was compared with it.`, "a checkpoint of a ledger", text.slice(0, 60));
+    const ledger = await ledgerIdOf(chain);
     if (note.ledger !== ledger) return show(false, `${name} belongs to another ledger.`, note.ledger, ledger);
     if (note.size > chain.lines) return show(false, `${name} covers more entries: the end was cut off.`, `${note.size} entries`, `${chain.lines} entries`);
     const { root } = chain.at.get(note.size);
@@ -402,6 +406,9 @@ const home = document.currentScript.src.split("/assets/")[0];
     if (good && served && !byId("verify-note").value.trim()) {
       told.append(" All of this came from the server. Add a checkpoint of your own for independent proof.");
     }
+    const identity = make("p", "These lines have the ledger id ");
+    identity.append(make("code", await ledgerIdOf(chain), "hash"), ". Compare it with the id that a member has told you.");
+    result.append(identity);
   };
 
   byId("verify-note-file").addEventListener("change", async (event) => {
