@@ -396,6 +396,9 @@ impl<'a> LogReader<'a> {
         let Some(question) = submission.contexts.read(row, report) else {
             return Ok(false);
         };
+        if self.settings.erasable {
+            row.withhold_if_malformed();
+        }
         let owner = self.request_owner(row)?;
         if let Some(repeats) = &mut repeats {
             match repeats.take(

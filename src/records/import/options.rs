@@ -239,6 +239,15 @@ impl LogOptions {
                 .is_some_and(|file| file.rules.erasable)
     }
 
+    /// Returns whether an option or the mapping asks to hash or to encrypt content.
+    pub(crate) fn hides_content(&self) -> bool {
+        let mut mappings = self.mapping.iter();
+        self.is_erasable()
+            || !self.flags.input.is_empty()
+            || self.form.members.contains_key(&LogMember::Input)
+            || mappings.any(|file| !file.rules.input.is_empty())
+    }
+
     /// Returns the text of the mapping that records name, or `None` if a program reports its own calls.
     pub(crate) fn mapping_text(&self) -> Option<String> {
         let options = || self.flags.to_toml(&BTreeMap::new());

@@ -126,6 +126,10 @@ pub(crate) struct Row<'a> {
     pub(crate) doubt: Option<(Doubt, String)>,
     /// The answer that the caller says it obeyed.
     pub(crate) yes: Option<Yes>,
+    /// It was reported as malformed, so its input and its person can't be found.
+    is_malformed: bool,
+    /// Only its hash is stored.
+    is_withheld: bool,
 }
 
 impl<'a> Row<'a> {
@@ -163,6 +167,8 @@ impl<'a> Row<'a> {
             marks: Marks::default(),
             doubt: None,
             yes: None,
+            is_malformed: false,
+            is_withheld: false,
         }
     }
 
@@ -244,6 +250,17 @@ impl<'a> Row<'a> {
             }
             report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
         }
+        if self.options.hides_content() {
+            self.withhold_if_malformed();
+        }
+    }
+
+    /// Stores a malformed line as its hash, because it may hold a prompt or a name that no erasure would find.
+    pub(crate) fn withhold_if_malformed(&mut self) {
+        if self.is_malformed {
+            self.is_withheld = true;
+            self.values[Input as usize] = Some(self.text.into());
+        }
     }
 
     /// Takes the caller's answer out of the row. A file can't state one, because it may have been written at any time.
@@ -271,9 +288,11 @@ impl<'a> Row<'a> {
             let why = "this is not a JSON object, so the mapping's paths can't be read";
             let advice = r#"it may be cut off, have a prefix, or be a comment; in a log of text, read the lines with `pattern`, or select the calls with where = { "." = "*TEXT*" }"#;
             self.doubt(Doubt::Subject, Problem::Malformed, why, advice, report);
+            self.is_malformed = true;
         } else if !is_object && self.text.starts_with('{') {
             let why = "this is not valid JSON";
-            let advice = "it may be cut off, and names in it would stay readable";
+            let advice = "it may be cut off, and unless inputs are hashed or erasable, names in it would stay readable";
+            self.is_malformed = true;
             // Other text in braces is a printed value, which has no fields to miss.
             if self.text[1..].trim_start().starts_with('"') {
                 self.doubt(Doubt::Grant, Problem::Malformed, why, advice, report);
@@ -632,6 +651,9 @@ impl<'a> Row<'a> {
     pub(crate) fn output<'b>(&'b self, buffer: &'b mut String) -> &'b str {
         if let Some(event) = &self.event {
             return event;
+        }
+        if self.is_withheld {
+            return "null";
         }
         let is_untouched = self.fields.is_empty()
             || self.filter.remove.is_empty() && self.taken == [usize::MAX; 8];

@@ -16,7 +16,7 @@ impl Row<'_> {
         is_encrypted: bool,
         report: &mut LogReport,
     ) {
-        if self.is_event() {
+        if self.is_event() || self.is_withheld {
             return;
         }
 
