@@ -131,6 +131,13 @@ impl Installation {
         Marker::Copy.create(&self.dir, &Note::default())
     }
 
+    /// The name of the empty file that [marks a copy](Self::mark_copy), for a copy that is written to an archive.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn copy_marker() -> String {
+        Marker::Copy.name()
+    }
+
     /// Marks the ledger as the host's export of `entries` entries. It counts as a copy until an entry is appended.
     pub fn mark_export(&self, entries: u64) -> io::Result<()> {
         self.replace(Marker::Export(entries), &Note::default())

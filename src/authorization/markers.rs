@@ -88,7 +88,7 @@ pub(super) struct Note {
 }
 
 impl Marker {
-    fn name(self) -> String {
+    pub(super) fn name(self) -> String {
         let micros = Timestamp::as_micros;
         let rest = match self {
             Self::Block(subject) => format!("block.{subject}"),

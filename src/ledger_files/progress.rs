@@ -26,14 +26,14 @@ pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
 pub(super) type Watcher<'a> = &'a dyn Fn(Progress) -> io::Result<()>;
 
 /// Reads the first `total` bytes of a source, and reports the progress to a watcher.
-pub(super) struct Watched<'a, R> {
+pub(crate) struct Watched<R, W> {
     source: io::Take<R>,
     total: u64,
-    watcher: Watcher<'a>,
+    watcher: W,
 }
 
-impl<'a, R: Read> Watched<'a, R> {
-    pub(super) fn new(source: R, total: u64, watcher: Watcher<'a>) -> Self {
+impl<R: Read, W> Watched<R, W> {
+    pub(crate) fn new(source: R, total: u64, watcher: W) -> Self {
         Self {
             source: source.take(total),
             total,
@@ -42,7 +42,7 @@ impl<'a, R: Read> Watched<'a, R> {
     }
 }
 
-impl<R: Read> Read for Watched<'_, R> {
+impl<R: Read, W: Fn(Progress) -> io::Result<()>> Read for Watched<R, W> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         (self.watcher)(Progress::Replayed {
             bytes: self.total - self.source.limit(),

@@ -63,16 +63,20 @@ pub use store::retraction::Retracted;
 pub use store::retraction::{Retraction, RetractionError};
 pub use store::search::RecordQuery;
 pub use store::stored::StoredRecord;
+#[doc(hidden)]
+pub use store::verifying::ReviewOptions;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
 pub use usage::assessment::{Assessed, Assessment, Assessor};
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
 #[doc(hidden)]
-pub use usage::refusals::{DeniedAttempts, DeniedRequest};
+pub use usage::refusals::{DeniedAttempts, DeniedRequest, named_context};
 pub use usage::tally::CallCounts;
 pub use usage::uses::{
     DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
 };
+#[doc(hidden)]
+pub use usage::versions::{UsedVersion, VersionUse};
 
 /// The default name under which a member anchors its record log.
 pub const LOG: &str = "records";

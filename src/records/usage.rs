@@ -10,3 +10,4 @@ pub(crate) mod obeyed;
 pub(crate) mod refusals;
 pub(crate) mod tally;
 pub(crate) mod uses;
+pub(crate) mod versions;

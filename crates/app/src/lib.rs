@@ -7,6 +7,8 @@
 #[doc(hidden)]
 pub mod blocks;
 #[doc(hidden)]
+pub mod copy;
+#[doc(hidden)]
 pub mod import;
 #[doc(hidden)]
 pub mod invitations;

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::Access;
 use crate::situation::Situation;
 use althing::authorization::Authorizer;
-use althing::records::UseCounts;
+use althing::records::{RecordLog, UseCounts};
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
 use althing_views::model::integrity::ReportedRecords;
@@ -27,7 +27,10 @@ pub fn assemble<'a>(
             let records = ReportedRecords {
                 dir,
                 state_directory,
-                owner: node.own_member(state),
+                // An auditor who is also a member may have been given another member's records.
+                owner: node
+                    .own_member(state)
+                    .filter(|_| !RecordLog::at(dir).is_export()),
                 period: period.first..=period.last,
             };
             Some(records.verify(state, authorizer.now()))

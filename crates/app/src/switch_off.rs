@@ -89,9 +89,10 @@ impl Situation<'_> {
     }
 
     fn keep_unenforced(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
+        // A copy lacks the confirmations, which may show that software has enforced the stop.
         if stopped
             .first()
-            .is_none_or(|one| self.may_run_unseen(one.decision))
+            .is_none_or(|one| self.is_export() || self.may_run_unseen(one.decision))
         {
             return Vec::new();
         }

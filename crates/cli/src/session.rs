@@ -147,7 +147,7 @@ impl CliSession {
     }
 
     /// Returns whether the ledger's directory was written by `althing export --records`.
-    fn is_auditors_copy(&self) -> bool {
+    pub fn is_auditors_copy(&self) -> bool {
         let read = || RecordLog::at(&self.ledger).is_export();
         *self.is_auditors_copy.get_or_init(read)
     }

@@ -47,6 +47,10 @@ pub enum Finding {
         member: String,
         log: Slug,
     },
+    /// The last `count` entries of a copy's ledger, which no checkpoint of a majority covers.
+    NotCosigned {
+        count: u64,
+    },
     /// `lost` counts only anchored records, because nothing shows how many others there were.
     Restored {
         lost: u64,
@@ -170,23 +174,25 @@ impl Finding {
             Self::AfterStop(_) => 4,
             Self::StartedAfterStop(_) => 5,
             Self::AbsentLog { .. } => 6,
-            Self::Restored { .. } => 7,
-            Self::Retracted { .. } => 8,
-            Self::NewerThanLedger { .. } => 9,
-            Self::Unjudged(_) => 10,
-            Self::UnjudgedStarts(_) => 11,
-            Self::AnchoredLate { .. } => 12,
-            Self::Waiting { .. } => 13,
-            Self::Refused { .. } => 14,
-            Self::Skipped { .. } => 15,
-            Self::RefusedBatches { .. } => 16,
-            Self::NotAnchored { .. } => 17,
-            Self::RecordedAfterStop(_) => 18,
-            Self::Pruned { .. } => 19,
+            Self::NotCosigned { .. } => 7,
+            Self::Restored { .. } => 8,
+            Self::Retracted { .. } => 9,
+            Self::NewerThanLedger { .. } => 10,
+            Self::Unjudged(_) => 11,
+            Self::UnjudgedStarts(_) => 12,
+            Self::AnchoredLate { .. } => 13,
+            Self::Waiting { .. } => 14,
+            Self::Refused { .. } => 15,
+            Self::Skipped { .. } => 16,
+            Self::RefusedBatches { .. } => 17,
+            Self::NotAnchored { .. } => 18,
+            Self::RecordedAfterStop(_) => 19,
+            Self::Pruned { .. } => 20,
         }
     }
 
-    fn sort(findings: &mut [Self]) {
+    /// Puts the worst first.
+    pub fn sort(findings: &mut [Self]) {
         findings.sort_by_key(|finding| {
             let count = finding.calls().map(|calls| calls.count);
             (finding.is_routine(), finding.rank(), Reverse(count))
@@ -363,33 +369,29 @@ impl RecordLog {
         audit: Option<&RecordAudit>,
     ) -> Vec<RecordsAnchor> {
         let matching = audit.map_or(&[][..], |audit| &audit.verified.anchors);
-        let own_name = audit.and_then(|_| self.name(state).ok());
         let inherited = self.inherited(state).unwrap_or_default();
 
         let mut owners = owners.to_vec();
         if owners.is_empty() {
-            let longest = matching.iter().max_by_key(|anchor| anchor.size);
-            owners.extend(longest.map(|anchor| anchor.node));
+            owners.extend(audit.and_then(|audit| audit.member));
         }
 
         let is_own = |anchor: &RecordsAnchor| {
             owners.is_empty() || owners.contains(&anchor.node) || inherited.contains(anchor)
         };
-        let is_here = |anchor: &RecordsAnchor| {
-            let has_own_name = !owners.is_empty() && own_name.as_ref() == Some(&anchor.log);
-            has_own_name || matching.contains(anchor)
-        };
+        // The log's name proves nothing, because whoever hands it over can change that.
         let is_accounted_for = |anchor: &RecordsAnchor| {
             audit.is_some_and(|audit| {
                 let lost = audit.restores.iter().flat_map(RecordRestore::lost_anchors);
-                let mut known = lost.chain(&audit.contradicted).chain(&audit.matched);
+                let compared = audit.contradicted.iter().chain(&audit.matched);
+                let mut known = lost.chain(compared).chain(matching);
                 known.any(|known| known == anchor)
             })
         };
 
         let anchors = state.records.values().flat_map(BTreeMap::values);
         anchors
-            .filter(|anchor| is_own(anchor) && !is_here(anchor) && !is_accounted_for(anchor))
+            .filter(|anchor| is_own(anchor) && !is_accounted_for(anchor))
             .cloned()
             .collect()
     }

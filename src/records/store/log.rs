@@ -1,7 +1,6 @@
 //! One machine's record log: verifying, searching with decryption, and erasing.
 
 use std::io::ErrorKind;
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use super::anchors::{self, AnchorMemory};
@@ -9,7 +8,7 @@ use super::book::{RecordBook, check_directory, records_dir};
 use super::naming;
 use super::restores::Restores;
 use super::settings::Settings;
-use super::verifying::verify_chain;
+use super::verifying::{ReviewOptions, verify_chain};
 use crate::records::import::spelling;
 use crate::records::privacy::erasures;
 use crate::records::privacy::persons::PersonKeys;
@@ -167,24 +166,24 @@ impl RecordLog {
         owners: &[NodeId],
         name: Option<&Slug>,
     ) -> Result<RecordAudit, VerifyLogError> {
-        let audit = self.review(state, owners, name, Timestamp::EARLIEST..=Timestamp::MAX)?;
+        let audit = self.review(state, owners, name, &ReviewOptions::default())?;
         audit.require_match()?;
         Ok(audit)
     }
 
-    /// As [`audit`](Self::audit), but counts only the calls of `period`, and succeeds even if the records contradict
-    /// their anchors. Call [`RecordAudit::require_match`] before relying on the result.
+    /// As [`audit`](Self::audit), but succeeds even if the records contradict their anchors. Call
+    /// [`RecordAudit::require_match`] before relying on the result.
     #[doc(hidden)]
     pub fn review(
         &self,
         state: &State,
         owners: &[NodeId],
         name: Option<&Slug>,
-        period: RangeInclusive<Timestamp>,
+        options: &ReviewOptions<'_>,
     ) -> Result<RecordAudit, VerifyLogError> {
-        let earlier = anchors::earlier(&self.ledger, state)?;
+        let earlier = anchors::earlier(options.ledger.unwrap_or(&self.ledger), state)?;
         let mut restores = Restores::load(&self.ledger)?;
-        let mut audit = match verify_chain(&self.ledger, state, &earlier, &period) {
+        let mut audit = match verify_chain(&self.ledger, state, &earlier, options) {
             Err(none @ RecordsError::None(_)) => {
                 // The owners' records may be on another machine, but those that were anchored from here are gone.
                 let expected = self.expected_anchors(state, &[], name, &[])?;
@@ -197,8 +196,14 @@ impl RecordLog {
         // Only the latest anchor of a log can identify it, or go into a receipt.
         let matching = audit.verified.clone();
         audit.verified.anchors.retain(|it| !earlier.contains(it));
-        let owners = Self::owners(state, owners);
-        let expected = self.expected_anchors(state, &owners, name, &audit.verified.anchors)?;
+        let mut owners = Self::owners(state, owners);
+        let mut expected = self.expected_anchors(state, &owners, name, &audit.verified.anchors)?;
+        // Records that were cut back, and whose notes were removed, still match an earlier anchor of their member.
+        if owners.is_empty() && expected.is_empty() {
+            let first = matching.anchors.iter().min_by_key(|it| it.anchored_at);
+            owners.extend(first.map(|anchor| anchor.node));
+            expected = self.expected_anchors(state, &owners, name, &[])?;
+        }
         let predecessors = earlier.iter().filter(|anchor| {
             let mut latest = expected.iter();
             latest.any(|it| it.node == anchor.node && it.log == anchor.log)
@@ -220,7 +225,11 @@ impl RecordLog {
         let held = || expected.iter().filter(|it| matching.continues(it));
         held().for_each(|anchor| audit.completeness.add_anchor(anchor));
         let latest = held().max_by_key(|it| (it.size, it.anchored_at));
-        audit.member = latest.map(|anchor| anchor.node);
+        // An anchor among pruned records is accepted unchecked, so it does not show whose records these are.
+        let is_shown = |node: &NodeId| {
+            owners.contains(node) || matching.anchors.iter().any(|it| it.node == *node)
+        };
+        audit.member = latest.map(|anchor| anchor.node).filter(is_shown);
         audit.completeness.lost = restores.lost();
         audit.restores = restores.0;
 
@@ -250,6 +259,16 @@ impl RecordLog {
             ([], Some((only, _)), None) => vec![only],
             _ => named.to_vec(),
         }
+    }
+
+    /// The latest anchors of this log under each of its names, without verifying the records.
+    #[doc(hidden)]
+    pub fn own_anchors(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+    ) -> Result<Vec<RecordsAnchor>, RecordsError> {
+        self.expected_anchors(state, owners, None, &[])
     }
 
     /// Returns the latest anchors that the records have to match: those that this directory knows to be its own, and

@@ -23,8 +23,10 @@ use super::search::reader;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
+use crate::ledger_files::progress::{OnProgress, Progress, Watched};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::Tally;
+use crate::records::usage::versions::{VersionTally, VersionUse};
 use crate::records::{
     Assessor, CallCounts, RecordLog, RecordMark, RecordRestore, RecordsError, Retraction,
     StoredRecord, VerifyLogError,
@@ -96,6 +98,38 @@ pub struct RecordAudit {
     pub(crate) matched: Vec<RecordsAnchor>,
     /// The anchors of this log that the records don't match, and that no restore accounts for.
     pub(crate) contradicted: Vec<RecordsAnchor>,
+    /// Empty unless [`ReviewOptions::counts_versions`] is set.
+    #[doc(hidden)]
+    pub versions: Vec<VersionUse>,
+}
+
+/// What a [review](RecordLog::review) covers.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct ReviewOptions<'a> {
+    /// The directory of the verified ledger, whose earlier anchors count. The default is the log's own.
+    pub ledger: Option<&'a Path>,
+    /// The times of the calls and starts to count.
+    pub period: RangeInclusive<Timestamp>,
+    pub counts_versions: bool,
+    pub on_progress: Option<OnProgress>,
+}
+
+impl Default for ReviewOptions<'_> {
+    fn default() -> Self {
+        Self {
+            ledger: None,
+            period: Timestamp::EARLIEST..=Timestamp::MAX,
+            counts_versions: false,
+            on_progress: None,
+        }
+    }
+}
+
+impl std::fmt::Debug for ReviewOptions<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ReviewOptions").finish_non_exhaustive()
+    }
 }
 
 impl RecordAudit {
@@ -106,6 +140,24 @@ impl RecordAudit {
             Some(anchor) => Err(VerifyLogError::Anchor(Box::new(anchor.clone()))),
             None => Ok(()),
         }
+    }
+
+    /// The date of the oldest anchor that the remaining records were found to match.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_anchored_at(&self) -> Option<Timestamp> {
+        let checked = self.matched.iter();
+        let checked = checked.filter(|anchor| anchor.size > self.verified.deleted);
+        checked.map(|anchor| anchor.anchored_at).min()
+    }
+
+    /// Returns whether the records match one anchor at least, and end before all those that they don't match. They are
+    /// then an older state of the log, or were cut off.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ends_early(&self) -> bool {
+        let is_later = |anchor: &RecordsAnchor| anchor.size > self.verified.head.seq;
+        !self.matched.is_empty() && self.contradicted.iter().all(is_later)
     }
 }
 
@@ -139,13 +191,13 @@ pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsEr
         })
 }
 
-/// Verifies the chain, and assesses the calls of `period`. The result lists the anchors that it matches, among those in
+/// Verifies the chain, and assesses the calls. The result lists the anchors that it matches, among those in
 /// `state` and the `earlier` ones.
 pub(crate) fn verify_chain(
     ledger: &Path,
     state: &State,
     earlier: &[RecordsAnchor],
-    period: &RangeInclusive<Timestamp>,
+    options: &ReviewOptions<'_>,
 ) -> Result<RecordAudit, RecordsError> {
     // A retraction comes after the records that it covers. Their index saves a second pass, but nobody has signed it.
     let mut retractions = RecordLog::at(ledger).retractions().unwrap_or_default();
@@ -153,7 +205,7 @@ pub(crate) fn verify_chain(
         let basis = Basis {
             state,
             retractions: &retractions,
-            period,
+            options,
         };
         let audit = verify_once(ledger, &basis, earlier)?;
         if audit.retractions == retractions {
@@ -167,7 +219,7 @@ pub(crate) fn verify_chain(
 struct Basis<'a> {
     state: &'a State,
     retractions: &'a [Retraction],
-    period: &'a RangeInclusive<Timestamp>,
+    options: &'a ReviewOptions<'a>,
 }
 
 fn verify_once(
@@ -197,7 +249,19 @@ fn verify_once(
         anchors,
         held: Vec::new(),
     };
-    check_lines(files.reader(), basis, &mut joined)?;
+    let report = |progress| {
+        if let Some(on_progress) = &basis.options.on_progress {
+            on_progress(progress);
+        }
+    };
+    let watcher = |progress| {
+        report(progress);
+        Ok(())
+    };
+    let source = Watched::new(files.reader(), files.bytes(), watcher);
+    let checked = check_lines(source, basis, &mut joined);
+    report(Progress::Ended);
+    checked?;
 
     // The lines alone don't show that a segment is missing, or differs from the segment that was sealed.
     if let Some(refusal) = files.refusal() {
@@ -229,13 +293,14 @@ fn verify_once(
         completeness: Completeness::new(joined.chain.head().seq, tip.head.seq, joined.omissions),
         member: None,
         merkle: joined.merkle,
-        period: basis.period.clone(),
+        period: basis.options.period.clone(),
         tally: counts.tally,
         withdrawn: Vec::from_iter(counts.withdrawn.iter().map(Tally::calls)),
         newer_calls: counts.newer,
         last_entry_at: basis.state.now,
         matched: Vec::new(),
         contradicted: Vec::new(),
+        versions: counts.versions.into_uses(),
     })
 }
 
@@ -247,6 +312,7 @@ struct Counts {
     /// What each retraction has withdrawn.
     withdrawn: Vec<Tally>,
     newer: u64,
+    versions: VersionTally,
 }
 
 impl Counts {
@@ -257,13 +323,14 @@ impl Counts {
             tally: Tally::default(),
             withdrawn: vec![Tally::default(); basis.retractions.len()],
             newer: 0,
+            versions: VersionTally::default(),
         }
     }
 
     /// `assessor` knows no retractions, so that it shows what they have withdrawn.
     fn count(&mut self, record: &StoredRecord<'_>, assessor: &mut Assessor<'_>, basis: &Basis<'_>) {
         self.late += u64::from(record.is_late());
-        if !basis.period.contains(&record.happened_at) {
+        if !basis.options.period.contains(&record.happened_at) {
             return;
         }
         let Some(assessed) = assessor.assess(record) else {
@@ -279,6 +346,9 @@ impl Counts {
         let is_denial = record.reason.is_some_and(|it| it != CheckReason::Granted);
         self.denied += u64::from(is_denial && !record.has(RecordMark::Unjudged));
         self.tally.count(record, assessed.outcome);
+        if basis.options.counts_versions && record.kind.is_judged() {
+            self.versions.count(record);
+        }
     }
 
     fn add(&mut self, other: Self) {
@@ -286,6 +356,7 @@ impl Counts {
         self.late += other.late;
         self.newer += other.newer;
         self.tally.add(other.tally);
+        self.versions.add(other.versions);
         for (withdrawn, more) in self.withdrawn.iter_mut().zip(other.withdrawn) {
             withdrawn.add(more);
         }

@@ -39,26 +39,31 @@ impl DeniedRequest {
         })
     }
 
-    /// Keeps only the values that a verdict about `subject` can depend on.
     pub(super) fn named_by(self, state: &State, subject: &Subject) -> Self {
-        let ids = GrantKind::ALL
-            .iter()
-            .flat_map(|kind| state.grants.of(*kind, subject));
-        let grants = ids.filter_map(|id| state.grants.get(*id));
-        let dimensions = grants.flat_map(|grant| grant.terms.scope.dimensions());
-        let named: BTreeSet<_> = dimensions.map(|(key, _)| key).collect();
-
-        // Files that no grant names are outside every grant.
-        let unnamed = self
-            .context
-            .keys()
-            .filter(|key| key.as_str() != ARTIFACT && !named.iter().any(|named| named.covers(key)));
-        let unnamed = Vec::from_iter(unnamed.map(ScopeKey::as_str));
         Self {
             kind: self.kind,
-            context: self.context.without(&unnamed),
+            context: named_context(&self.context, state, subject),
         }
     }
+}
+
+/// Keeps only the values that a verdict about `subject` can depend on. The others may name a person.
+#[doc(hidden)]
+#[must_use]
+pub fn named_context(context: &Context, state: &State, subject: &Subject) -> Context {
+    let ids = GrantKind::ALL
+        .iter()
+        .flat_map(|kind| state.grants.of(*kind, subject));
+    let grants = ids.filter_map(|id| state.grants.get(*id));
+    let dimensions = grants.flat_map(|grant| grant.terms.scope.dimensions());
+    let named: BTreeSet<_> = dimensions.map(|(key, _)| key).collect();
+
+    // Files that no grant names are outside every grant.
+    let unnamed = context
+        .keys()
+        .filter(|key| key.as_str() != ARTIFACT && !named.iter().any(|named| named.covers(key)));
+    let unnamed = Vec::from_iter(unnamed.map(ScopeKey::as_str));
+    context.clone().without(&unnamed)
 }
 
 /// The denials of one request.

@@ -32,8 +32,9 @@ fn anchor(member: &mut Member) -> RecordsAnchor {
 
 fn review(member: &Member) -> RecordAudit {
     let log = RecordLog::at(member.machine.path());
-    let period = Timestamp::EARLIEST..=Timestamp::MAX;
-    log.review(&member.group.state, &[], None, period).unwrap()
+    let options = althing::records::ReviewOptions::default();
+    log.review(&member.group.state, &[], None, &options)
+        .unwrap()
 }
 
 /// Each finding's kind and count, and whether the log is intact.

@@ -1,35 +1,34 @@
 //! `althing checkpoint`: create, sign and verify checkpoints.
 
+mod held;
 mod witness;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::output::{CliOutput, CommandReport};
-use crate::session::{CliSession, PastArgs};
+use crate::output::CliOutput;
+use crate::session::CliSession;
 use crate::statement_file::{read_text, write_text};
 use althing::authorization::verify_tree_head;
 use althing::chain::checkpoint::{Checkpoint, CheckpointError};
 use althing::chain::note::NoteError;
-use althing::keys::MlDsaVerifier;
+use althing::keys::JournalError;
 use althing::ledger::LedgerView;
-use althing::ledger::past::HistoryPoint;
-use althing::ledger::signing::JournaledKey;
+use althing::ledger::signing::{JournaledKey, SignError};
+use althing::rules::Command;
 use althing::rules::tree_head::TreeHead;
-use althing::rules::{Command, State};
-use althing_hosting::internal::Replication;
-use althing_views::View;
-use althing_views::checkpoint::CheckpointView;
-use althing_views::layout::{Column, Table, Text, escaped, fields, green, red};
+use althing_hosting::internal::{Receipts, Replication};
+
+pub use held::HeldCheckpoint;
 
 /// Create, sign and verify checkpoints.
 #[derive(Debug, Subcommand)]
 pub enum CheckpointCommand {
-    /// Add a state entry for receipts, and write a checkpoint over the whole ledger.
+    /// Add a state entry for receipts, and write a checkpoint over the whole ledger, with the signatures that the
+    /// members' servers give.
     #[command(after_long_help = help!("  althing checkpoint create --as clinic --out checkpoint.txt"))]
     Create(CreateCheckpointArgs),
     /// Add your signature to a checkpoint that matches this ledger.
@@ -90,33 +89,6 @@ pub struct VerifyCheckpointArgs {
     file: PathBuf,
 }
 
-impl CommandReport for CheckpointView {
-    const SCHEMA: &'static str = <Self as View>::SCHEMA;
-
-    fn text(&self) -> String {
-        let verdict = if self.is_settled {
-            green("The ledger matches the checkpoint, and more than half of the weight signed it.")
-        } else {
-            red("The ledger matches the checkpoint, but half of the weight or less signed it.")
-        };
-        let weight = format!("{} of {}", self.signed_weight, self.total_weight);
-        let lines = fields(&[
-            ("entries", self.size.to_string()),
-            ("Merkle root", self.root.to_string()),
-            ("signed weight", weight),
-        ]);
-        let mut table = Table::new([Column::fixed("signed by"), Column::number("weight")]);
-        for signer in &self.signers {
-            table.row([escaped(&signer.node.name), signer.weight.to_string()]);
-        }
-        Text::of(verdict)
-            .append(lines)
-            .gap()
-            .table(table)
-            .to_string()
-    }
-}
-
 /// Runs `althing checkpoint`.
 pub fn run(
     command: &CheckpointCommand,
@@ -124,30 +96,47 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     match command {
-        CheckpointCommand::Create(create) => {
-            let checkpoint = record_and_sign(&create.signers, session)?;
-            write_text(&create.out, &checkpoint.to_string(), output)?;
-        }
+        CheckpointCommand::Create(options) => create(options, session, output)?,
         CheckpointCommand::Sign(options) => {
             let mut checkpoint = read(&options.file)?;
             let view = session.view()?;
             Replication::of(session.node()?).check_not_restored()?;
             let mut signer = session.head_key(&options.signer, &view.state)?;
             check_head(checkpoint.head(), &view, session)?;
-            add_signature(&mut checkpoint, &mut signer, &view.state, session)?;
+            add_signature(&mut checkpoint, &mut signer, &view, session)?;
             write_text(&options.file, &checkpoint.to_string(), output)?;
         }
         CheckpointCommand::Witness(options) => witness::submit(options, session, output)?,
         CheckpointCommand::Vkey => witness::print_vkey(session, output)?,
         CheckpointCommand::Verify(verify) => {
-            let held = held(&verify.file, &session.view()?, session)?;
+            let view = session.view()?;
+            let held = HeldCheckpoint::of(&read(&verify.file)?, &view, session)?;
             output.report(&held);
-            if !held.is_settled {
+            if !held.view.is_settled {
                 return Ok(ExitReason::Mismatch);
             }
         }
     }
     Ok(ExitReason::Ok)
+}
+
+fn create(
+    options: &CreateCheckpointArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<(), CliError> {
+    let signed = record_and_sign(&options.signers, session)?;
+    let node = session.node()?;
+    let checkpoint = Receipts::of(node).with_cosignatures(signed)?;
+    write_text(&options.out, &checkpoint.to_string(), output)?;
+
+    // Running this command again would add another entry for the members to sign.
+    let next = "take the checkpoint from `althing export --records DIR`";
+    let held = HeldCheckpoint::of(&checkpoint, &session.view()?, session)?;
+    if let Some(shortfall) = held.shortfall(&options.out, node, next) {
+        output.note(&shortfall);
+    }
+    Ok(())
 }
 
 /// Appends a state entry, and signs a checkpoint that ends with that entry.
@@ -163,7 +152,7 @@ fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint,
 
     let mut checkpoint = Checkpoint::unsigned(view.tree_head())?;
     for signer in &mut signers {
-        add_signature(&mut checkpoint, signer, &view.state, session)?;
+        add_signature(&mut checkpoint, signer, &view, session)?;
     }
     Ok(checkpoint)
 }
@@ -171,11 +160,12 @@ fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint,
 fn add_signature(
     checkpoint: &mut Checkpoint,
     signer: &mut JournaledKey,
-    state: &State,
+    view: &LedgerView,
     session: &CliSession,
 ) -> Result<(), CliError> {
     let (files, now) = (session.files()?, session.now());
-    let cosignature = signer.sign_head(checkpoint.head(), state, &files, now)?;
+    let signed = signer.sign_head(checkpoint.head(), &view.state, &files, now);
+    let cosignature = signed.map_err(|error| not_signed(error, view, session))?;
     let key = signer.key.public_key();
     // Skip a cosignature that the checkpoint already has.
     if checkpoint.cosignature_of(cosignature.signer, key).as_ref() != Some(&cosignature) {
@@ -184,27 +174,31 @@ fn add_signature(
     Ok(())
 }
 
+/// A key signs no head that is older than its last one (CKPT-6). If the ledger has both, nothing is wrong with it.
+fn not_signed(error: SignError, view: &LedgerView, session: &CliSession) -> CliError {
+    let is_outdated = match &error {
+        SignError::Journal(JournalError::CheckpointSigned { signed, requested }) => {
+            let later = TreeHead {
+                tree: *signed,
+                ..view.tree_head()
+            };
+            requested.size < signed.size && check_head(&later, view, session).is_ok()
+        }
+        _ => false,
+    };
+    let failure = CliError::from(error);
+    if !is_outdated {
+        return failure;
+    }
+    failure.hint(
+        "the ledger has only grown since, and this member has already signed the longer one. Make a new checkpoint \
+         with `althing checkpoint create`, which collects the signatures of the members' servers",
+    )
+}
+
 /// Reads a checkpoint; standard input for `-`.
 pub fn read(path: &Path) -> Result<Checkpoint, CliError> {
     Ok(Checkpoint::parse(read_text(path)?.as_bytes())?)
-}
-
-/// Reads a checkpoint and verifies the ledger against it. Signatures are weighed by the membership as of the
-/// checkpoint's last entry.
-pub fn held(
-    file: &Path,
-    view: &LedgerView,
-    session: &CliSession,
-) -> Result<CheckpointView, CliError> {
-    let checkpoint = read(file)?;
-    check_head(checkpoint.head(), view, session)?;
-    let then = session.state(PastArgs {
-        at: Some(HistoryPoint::Seq(checkpoint.head().tree.size)),
-        as_known_at: None,
-    })?;
-    let then: Arc<State> = then.state;
-    let endorsement = checkpoint.endorsement(&then.head_signers(), &MlDsaVerifier)?;
-    Ok(CheckpointView::of(&checkpoint, &endorsement, &then))
 }
 
 /// Checks that `expected` is a head that the ledger once had (CKPT-7).

@@ -42,7 +42,7 @@ pub struct ExportLedgerArgs {
         default_value_if("records", "true", "segments")
     )]
     format: Format,
-    /// Write segments to a new DIR, together with this member's records, for an auditor. No keys are copied.
+    /// Write segments to a new DIR, with a checkpoint and this member's records, for an auditor. No keys are copied.
     #[arg(long)]
     records: bool,
     /// For html: a checkpoint to verify the ledger against and include in the page.

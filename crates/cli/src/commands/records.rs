@@ -22,7 +22,7 @@ use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
 pub use logs::LogSettingsArgs;
 use logs::LogsArgs;
-pub use verify::{FindingView, add_findings, verify_all};
+pub use verify::{FindingView, add_findings, by_assessment, verify_all, verify_any};
 
 /// Looks at what `althing record` recorded.
 #[derive(Debug, Subcommand)]

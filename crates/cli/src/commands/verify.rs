@@ -1,5 +1,7 @@
 //! `althing verify`: check every hash, link, signature and decision.
 
+mod copy;
+
 use std::path::PathBuf;
 
 use clap::Args;
@@ -11,6 +13,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::problem::VerifyFinding;
 use crate::session::CliSession;
+use althing::chain::checkpoint::Checkpoint;
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
 use althing::chain::verify::ChainVerifier;
@@ -20,11 +23,13 @@ use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
 use althing_hosting::internal::codes;
 use althing_views::layout::{Text, dim, escaped, fields, green, red};
+use copy::VerifiedCopy;
 
 /// Arguments of `verify`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing verify
+  althing verify --ledger audit
   althing verify --json | jq .problems
   althing verify --explain 12
   althing verify --checkpoint checkpoint.txt
@@ -35,7 +40,8 @@ write left by a crash is reported but is not an error.
 The head is pinned per ledger and per path. Every command exits with 12 if the ledger was
 truncated, rewritten or replaced since.
 
-Records have their own check: `althing records verify`."
+On a copy for an auditor, it also verifies the checkpoint and the records, and lists its findings.
+Findings don't change the exit code. On an installation, use `althing records verify` for the records."
 ))]
 pub struct VerifyArgs {
     /// Show how one entry is hashed, linked and included in the Merkle root, with commands to reproduce it.
@@ -61,6 +67,8 @@ struct VerifyReport {
     head: Option<Digest>,
     merkle_root: Option<Digest>,
     problems: Vec<VerifyFinding>,
+    /// What else a copy holds; `None` on an installation, or if the ledger does not verify.
+    copy: Option<VerifiedCopy>,
     #[serde(skip)]
     has_records: bool,
 }
@@ -71,8 +79,11 @@ impl CommandReport for VerifyReport {
     fn text(&self) -> String {
         let mut text = Text::of(self.headline());
         let mut lines = Vec::from_iter(self.ledger.map(|ledger| ("ledger id", ledger.to_string())));
-        let entries = if self.ok { "entries" } else { "good entries" };
-        lines.push((entries, self.entries.to_string()));
+        match (&self.copy, self.ledger) {
+            (Some(copy), _) => lines.extend(copy.fields(self.entries)),
+            (None, Some(_)) => lines.push(("entries", self.entries.to_string())),
+            (None, None) => lines.push(("good entries", self.entries.to_string())),
+        }
         lines.extend(self.head.map(|head| ("head", head.to_string())));
         lines.extend(
             self.merkle_root
@@ -98,17 +109,22 @@ impl CommandReport for VerifyReport {
         {
             text.hint(escaped(hint));
         }
-        if self.has_records {
-            text.line(dim(
-                "Records have their own check: `althing records verify`.",
-            ));
-        }
+        match &self.copy {
+            Some(copy) if self.ok => text.gap().append(copy.conclusion()),
+            None if self.has_records => {
+                text.line("Not checked: the records. For those, run `althing records verify`.")
+            }
+            _ => &mut text,
+        };
         text.to_string()
     }
 }
 
 impl VerifyReport {
     fn headline(&self) -> String {
+        if let Some(copy) = &self.copy {
+            return copy.headline();
+        }
         let Some(first) = self.problems.first().filter(|_| !self.ok) else {
             return green("The ledger is intact, and every decision in it is legal.");
         };
@@ -151,9 +167,11 @@ pub fn run(
         session.forget_all(output)?;
     }
 
+    let mut given = None;
     let verified = session.view_verifying_all().and_then(|view| {
         if let Some(file) = &verify.checkpoint {
-            checkpoint::check_head(checkpoint::read(file)?.head(), &view, session)?;
+            let given = given.insert(checkpoint::read(file)?);
+            checkpoint::check_head(given.head(), &view, session)?;
         }
         if let Some(name) = session.compare_with_upstream()? {
             output.note(&format!("{} matches, row by row", escaped(&name)));
@@ -162,7 +180,7 @@ pub fn run(
     });
 
     let (report, exit) = match verified {
-        Ok(view) => (sound(&view, session)?, ExitReason::Ok),
+        Ok(view) => sound(&view, given, session)?,
         Err(failure) => {
             let is_found = [
                 ExitReason::ChainBroken,
@@ -183,7 +201,11 @@ pub fn run(
 }
 
 /// Builds the report for a ledger that verifies. It may still note a torn write or a head dated in the future.
-fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliError> {
+fn sound(
+    view: &LedgerView,
+    given: Option<Checkpoint>,
+    session: &CliSession,
+) -> Result<(VerifyReport, ExitReason), CliError> {
     let seq = view.head.seq;
     let mut problems = Vec::new();
     if let Some(tail) = session.reader_to_examine()?.tail() {
@@ -211,15 +233,24 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
         ));
     }
 
-    Ok(VerifyReport {
-        ok: true,
+    let copy = VerifiedCopy::of(view, given, session)?;
+    let mut exit = ExitReason::Ok;
+    for failure in copy.iter().flat_map(VerifiedCopy::failures).rev() {
+        exit = failure.exit;
+        problems.insert(0, copy::problem(failure));
+    }
+
+    let report = VerifyReport {
+        ok: exit == ExitReason::Ok,
         ledger: Some(view.state.ledger),
         entries: seq,
         head: Some(view.head.hash),
         merkle_root: Some(view.merkle.root()),
         problems,
+        copy,
         has_records: session.ledger_dir().join("records").exists(),
-    })
+    };
+    Ok((report, exit))
 }
 
 /// Builds the report for a ledger that does not verify: the error that stopped the replay, and every damaged line.
@@ -253,7 +284,12 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
         // The hints of other commands point to `verify`, so its own hint must give the next step.
         let is_damage =
             failure.exit != ExitReason::Mismatch && failure.code != codes::EVENT_UNKNOWN;
-        let hint = is_damage.then(|| session.conversion().unwrap_or(REPAIR).to_owned());
+        let remedy = if session.is_auditors_copy() {
+            copy::ASK_AGAIN
+        } else {
+            REPAIR
+        };
+        let hint = is_damage.then(|| session.conversion().unwrap_or(remedy).to_owned());
         first.hint = hint.or_else(|| failure.hint.clone());
     }
     problems.truncate(MAX_PROBLEMS);
@@ -269,6 +305,7 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
         head: None,
         merkle_root: None,
         problems,
+        copy: None,
         has_records: session.ledger_dir().join("records").exists(),
     })
 }

@@ -26,9 +26,8 @@ impl CliSession {
             clock: self.clock(),
             ..LedgerOptions::default()
         };
-        let on_progress = self.has_shown().then(super::progress::on_terminal);
         let builder = Node::builder(&self.ledger)
-            .on_progress(on_progress.flatten())
+            .on_progress(self.on_progress("Replaying the ledger"))
             .keys(self.keys.clone())
             .other_keys(super::default_keys())
             .interactive()

@@ -1,9 +1,10 @@
-//! A progress line on the terminal while a long ledger is replayed or fetched.
+//! A progress line on the terminal while a long ledger is replayed or fetched, or records are verified.
 
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::CliSession;
 use althing::ledger::{OnProgress, Progress};
 
 /// The delay before the line first appears, and the minimum time between updates.
@@ -12,39 +13,53 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Returns to the start of the line and clears it.
 pub(super) const ERASE: &str = "\r\x1b[K";
 
-/// A callback that draws the progress line; `None` unless standard error is a terminal.
-pub(super) fn on_terminal() -> Option<OnProgress> {
-    if !stderr().is_terminal() {
-        return None;
-    }
-
-    let line = Mutex::new(ProgressLine::default());
-    Some(Arc::new(move |progress| {
-        let mut line = line.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(text) = line.update(progress, Instant::now()) {
-            // The work goes on even if the terminal has gone.
-            let _ = write!(stderr(), "{ERASE}{text}");
+impl CliSession {
+    /// A callback that draws the progress line, on which `task` comes before a percentage. `None` unless a person is
+    /// watching.
+    pub fn on_progress(&self, task: &'static str) -> Option<OnProgress> {
+        if !self.has_shown() || !stderr().is_terminal() {
+            return None;
         }
-    }))
+
+        let line = Mutex::new(ProgressLine::new(task));
+        Some(Arc::new(move |progress| {
+            let mut line = line.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Some(text) = line.update(progress, Instant::now()) {
+                // The work goes on even if the terminal has gone.
+                let _ = write!(stderr(), "{ERASE}{text}");
+            }
+        }))
+    }
 }
 
-#[derive(Default)]
 struct ProgressLine {
+    task: &'static str,
     /// When the work began, or the line last changed.
     since: Option<Instant>,
     is_shown: bool,
 }
 
 impl ProgressLine {
+    const fn new(task: &'static str) -> Self {
+        Self {
+            task,
+            since: None,
+            is_shown: false,
+        }
+    }
+
     /// The text to replace the line with, if any.
     fn update(&mut self, progress: Progress, now: Instant) -> Option<String> {
         let is_due = now >= *self.since.get_or_insert(now) + INTERVAL;
         let text = match progress {
-            Progress::Ended => return std::mem::take(self).is_shown.then(String::new),
+            Progress::Ended => {
+                let ended = std::mem::replace(self, Self::new(self.task));
+                return ended.is_shown.then(String::new);
+            }
             _ if !is_due => return None,
             Progress::Replayed { bytes, total } => {
                 let percent = bytes.saturating_mul(100) / total.max(1);
-                format!("Replaying the ledger: {percent}%")
+                format!("{}: {percent}%", self.task)
             }
             Progress::Fetched(entries) => format!("Fetching the ledger: {entries} entries"),
         };
@@ -61,7 +76,7 @@ mod tests {
     #[test]
     fn only_long_work_is_shown_and_its_line_is_erased_afterwards() {
         let start = Instant::now();
-        let mut line = ProgressLine::default();
+        let mut line = ProgressLine::new("Replaying the ledger");
         let replayed = |bytes| Progress::Replayed { bytes, total: 200 };
         for (progress, milliseconds, expected) in [
             (replayed(0), 0, None),

@@ -3,6 +3,7 @@
 mod amounts;
 mod calls;
 mod completeness;
+mod copy_edits;
 mod drafts;
 mod erasure;
 mod formats;

@@ -21,7 +21,7 @@ use althing::side_files::CHECKPOINT;
 use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State, Timestamp};
 
 /// How long the other members' servers get to cosign. One that is running needs a fraction of a second.
-const TIMEOUT: Duration = Duration::from_secs(8);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(8);
 
 const POLL: Duration = Duration::from_millis(200);
 
@@ -175,35 +175,44 @@ impl Node {
             }
         }
 
-        let add = |all: Option<&Checkpoint>, more: &[Checkpoint]| {
-            merge(&head, all, more, state, self.now()).map_err(CopyError::from)
-        };
-        let mut all = add(None, &signed)?;
+        let own = merge(&head, None, &signed, state, self.now()).map_err(CopyError::from)?;
+        let all = self.await_majority(view, own, timeout);
+        let is_overtaken = !has_majority(&all, state) && has_moved();
+        Ok((!is_overtaken).then_some(all))
+    }
 
+    /// Adds the signatures that other members give to `all`, a checkpoint of the head of `view`. Waits until a majority
+    /// has signed it, the ledger has moved on, or the time is up.
+    pub(super) fn await_majority(
+        &self,
+        view: &LedgerView,
+        mut all: Checkpoint,
+        timeout: Duration,
+    ) -> Checkpoint {
+        let (head, state) = (view.tree_head(), &view.state);
         let timeout = if self.expects_nobody() {
             Duration::ZERO
         } else {
             timeout
         };
-        let ended = threads::retry(timeout, POLL, || {
+        threads::retry(timeout, POLL, || {
             if self.role() == Role::Replica && !has_majority(&all, state) {
                 // If the sync fails, the result names the members whose signatures are missing.
                 let _ = self.sync_again();
             }
             let stored = Vec::from_iter(known_checkpoint(self.dir()));
-            if let Ok(more) = add(Some(&all), &stored) {
+            if let Ok(more) = merge(&head, Some(&all), &stored, state, self.now()) {
                 all = more;
             }
-            (has_majority(&all, state) || has_moved()).then_some(())
+            let has_moved = self.ledger.view().is_ok_and(|now| now.head != view.head);
+            (has_majority(&all, state) || has_moved).then_some(())
         });
-
-        let is_overtaken = ended.is_some() && !has_majority(&all, state);
-        Ok((!is_overtaken).then_some(all))
+        all
     }
 }
 
 /// Returns whether members that can run a server have more than half of the weight. A passkey signs no checkpoints.
-fn can_be_cosigned(state: &State) -> bool {
+pub(super) fn can_be_cosigned(state: &State) -> bool {
     let members = state.members.iter().map(|(_, member)| member);
     let able = members.filter(|member| member.machine_key.is_some());
     able.map(|member| member.weight.get()).sum::<u64>() * 2 > state.members.total_weight()

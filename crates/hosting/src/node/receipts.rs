@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use super::{EnforcementPoints, Node, NodeError, SyncOptions};
+use super::{EnforcementPoints, Node, NodeError, SyncOptions, cosigning};
 use crate::protocol::role::Reason;
+use crate::store::installation::guards::has_replicas;
 use crate::threads;
 use althing::receipts::confirmation::Confirmation;
 use althing::receipts::{ReceiptFile, ReceiptFileError, SelectError, VerifiedReceiptFile};
@@ -75,6 +76,24 @@ impl<'a> Receipts<'a> {
             stop.reason,
             stop.proposal.short()
         )))
+    }
+
+    /// Returns whether other members sign as they sync. They don't if they share this directory or its database.
+    #[must_use]
+    pub fn has_cosigning_replicas(&self) -> bool {
+        !self.node.is_host() || has_replicas(self.node.dir())
+    }
+
+    /// Adds the signatures that the members' installations give to a checkpoint of the ledger's head. It waits a few
+    /// seconds for a majority, and returns what it has by then.
+    pub fn with_cosignatures(&self, checkpoint: Checkpoint) -> Result<Checkpoint, NodeError> {
+        let view = self.node.ledger.view()?;
+        if *checkpoint.head() != view.tree_head() || !cosigning::can_be_cosigned(&view.state) {
+            return Ok(checkpoint);
+        }
+        Ok(self
+            .node
+            .await_majority(&view, checkpoint, cosigning::TIMEOUT))
     }
 
     /// Adds the changes of members from `ledger`, with the checkpoints that this installation and the server it follows

@@ -11,9 +11,8 @@ use zip::{CompressionMethod, ZipWriter};
 
 use crate::error::HttpError;
 use crate::service::Asker;
+use althing::Checkpoint;
 use althing::storage::LedgerFiles;
-use althing::{Checkpoint, LedgerId};
-use althing_views::pages::board::copy::{DOES_NOT_PROVE, PROVES};
 
 /// The size limit for the download, because the archive is built in memory.
 const MAX_BYTES: u64 = 128 << 20;
@@ -50,37 +49,12 @@ fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, Http
         zip.write_all(content)
     };
 
-    add("README.txt", readme(head.origin.ledger).as_bytes())?;
-    add("checkpoint.txt", checkpoint.to_string().as_bytes())?;
+    for (name, text) in althing_app::copy::files(head.origin.ledger, Some(checkpoint)) {
+        add(&name, text.as_bytes())?;
+    }
     for (segment, bytes) in segments {
         let lines = files.read_segment(&segment, 0, bytes)?;
         add(&format!("ledger/{}", segment.name), &lines)?;
     }
     Ok(zip.finish().map_err(io::Error::from)?.into_inner())
-}
-
-fn readme(ledger: LedgerId) -> String {
-    format!(
-        "This is a copy of an Althing ledger. Its id is
-
-    {ledger}
-
-Compare that id with one that you got from a member, not from this file.
-
-What it proves
-
-{PROVES}
-
-{DOES_NOT_PROVE}
-
-How to verify it
-
-    althing verify --ledger ledger-copy --checkpoint ledger-copy/checkpoint.txt
-    althing checkpoint verify ledger-copy/checkpoint.txt --ledger ledger-copy
-    althing log --ledger ledger-copy
-
-The first command checks every signature and decision. The second shows who signed the checkpoint; it exits with 12 if
-that is not a majority, as when only the host has. The third lists the history.
-"
-    )
 }

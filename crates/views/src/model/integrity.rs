@@ -3,7 +3,9 @@
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use althing::records::{Completeness, Finding, RecordLog, RecordsError, VerifyLogError};
+use althing::records::{
+    Completeness, Finding, RecordLog, RecordsError, ReviewOptions, VerifyLogError, VersionUse,
+};
 use althing::{NodeId, State, Timestamp};
 
 /// The result of verifying an installation's records against the ledger.
@@ -14,6 +16,9 @@ pub struct Integrity {
     pub findings: Vec<Finding>,
     /// `None` if there is nothing to count, or the records are too damaged.
     pub completeness: Option<Completeness>,
+    /// The member whose anchor the records match.
+    pub member: Option<NodeId>,
+    pub versions: Vec<VersionUse>,
 }
 
 /// The records that a report is about.
@@ -40,13 +45,20 @@ impl ReportedRecords<'_> {
         now: Timestamp,
     ) -> Result<Integrity, VerifyLogError> {
         let owners = self.owner.as_slice();
-        let mut audit = log.review(state, owners, None, self.period.clone())?;
+        let options = ReviewOptions {
+            period: self.period.clone(),
+            counts_versions: true,
+            ..ReviewOptions::default()
+        };
+        let mut audit = log.review(state, owners, None, &options)?;
         log.count_spool(self.state_directory, &mut audit.completeness);
         let absent = log.absent_logs(state, owners, Some(&audit));
         Ok(Integrity {
             failure: audit.require_match().err(),
             findings: log.findings(&audit, Finding::of_absent_logs(&absent, state), now)?,
             completeness: Some(audit.completeness),
+            member: audit.member,
+            versions: audit.versions,
         })
     }
 

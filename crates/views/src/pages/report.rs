@@ -1,5 +1,8 @@
 //! The report for an auditor: one period, in one printable file.
 
+mod overview;
+mod usage;
+
 use std::collections::BTreeMap;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -11,11 +14,12 @@ use crate::model::integrity::Integrity;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
+use crate::model::standing::ending_decision;
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE, icons};
 use crate::text::{escaped, plural};
-use crate::uses::{ChartDay, by_reason, date, denied_of, set_aside_of, sum};
+use crate::uses::date;
 use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::versions::revoked_version;
@@ -84,6 +88,8 @@ pub struct Report<'a> {
     pub switch_offs: Vec<althing::records::RecordEvent>,
 }
 
+const UNKNOWN_IN_COPY: &str = "Unknown: a copy holds no confirmations";
+
 type Decided<'a> = (Timestamp, &'a ProposalState);
 
 impl Report<'_> {
@@ -135,11 +141,9 @@ impl Report<'_> {
 
         html! {
             div.report {
-                p { "Made on " (parts::utc(self.authorizer.now())) ". All times are UTC." }
-                @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
-                @if let Some(integrity) = &self.integrity { (super::completeness::findings(integrity, &self.names)) }
+                (self.overview(&systems, &decided))
 
-                h3 { "Summary" }
+                h3.next-page { "Summary" }
                 (self.summary(&systems, &decided))
 
                 h3 { "Members" }
@@ -163,7 +167,7 @@ impl Report<'_> {
 
                 h3 { "Use" }
                 @match &self.uses {
-                    Some(uses) => (usage(uses, &self.names, self.period)),
+                    Some(uses) => { (usage::by_system(uses, &self.names, self.period)) (self.use_by_version()) },
                     None if has_bad_records => p.notice.bad { "Use is not included, because the records fail verification." },
                     None if self.integrity.is_some() => p.notice.open { "Use is unknown, because there are no records here." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },
@@ -197,12 +201,9 @@ impl Report<'_> {
             .filter(|(_, vote)| has_failed(self.authorizer.state(), vote));
         let failed = Vec::from_iter(failed.map(|(_, vote)| self.names.vote(vote)));
 
-        let unconfirmed = self.outcomes.iter().flatten().filter(|(stop, outcome)| {
-            lacks_confirmation(
-                outcome,
-                self.unenforced.iter().any(|one| one.decision == **stop),
-            )
-        });
+        let unconfirmed = self.outcomes.iter().flatten();
+        let unconfirmed =
+            unconfirmed.filter(|(stop, outcome)| self.is_unconfirmed(**stop, outcome));
         let is_shared = systems.iter().any(|row| row.is_one_of_several);
 
         html! {
@@ -210,12 +211,17 @@ impl Report<'_> {
                 dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
-                dt { "Stops not confirmed by all" } dd { @if self.outcomes.is_some() { (unconfirmed.count()) } @else { "Unknown: an export holds no confirmations" } }
-                dt { "Not enforced, and not switched off" } dd { (systems.iter().filter(|row| row.may_be_running).count()) }
+                dt { "Stops not confirmed by all" } dd { @if self.outcomes.is_some() { (unconfirmed.count()) } @else { (UNKNOWN_IN_COPY) } }
+                dt { "Not enforced, and not switched off" } dd { @if self.outcomes.is_some() { (systems.iter().filter(|row| row.may_be_running).count()) } @else { (UNKNOWN_IN_COPY) } }
                 dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
                 dt { "Reviews overdue" } dd { (systems.iter().filter(|row| row.is_overdue(last)).count()) }
             }
         }
+    }
+
+    fn is_unconfirmed(&self, stop: ProposalId, outcome: &GroupOutcome) -> bool {
+        let is_unenforced = self.unenforced.iter().any(|one| one.decision == stop);
+        lacks_confirmation(outcome, is_unenforced)
     }
 
     /// Everyone who was a member at some time in the period.
@@ -283,7 +289,11 @@ impl Report<'_> {
             let (target, cause, end) = match (action, action.revokes()) {
                 (_, Some((kind, terms))) => {
                     let mut grants = standings.grants(kind, &terms.subject, at);
-                    let cause = match grants.any(|grant| grant.ended_by == Some(proposal.id)) {
+                    let state = self.authorizer.state();
+                    let has_ended = |grant| {
+                        ending_decision(state, &grant).is_some_and(|by| by.id == proposal.id)
+                    };
+                    let cause = match grants.any(has_ended) {
                         true => "revoked",
                         false => "the revocation ended no approval",
                     };
@@ -389,6 +399,7 @@ impl Report<'_> {
         });
 
         html! {
+            @if self.outcomes.is_none() { "unknown" }
             @if let Some(confirmed) = confirmed { (escaped(&confirmed)) }
             @for one in &by_hand { p { (escaped(&owners::unenforced(&self.names, one))) } }
         }
@@ -406,15 +417,14 @@ impl Report<'_> {
         let view = self.authorizer.view();
         html! {
             dl.facts {
-                dt { "Group" } dd { code.hash { (view.state.ledger) } }
                 dt { "Entries" } dd { (view.head.seq) }
                 dt { "Head" } dd { (parts::hash(&view.head.hash)) }
                 dt { "Root hash" } dd { (parts::hash(&view.merkle.root())) }
             }
             p {
-                "This report is a summary and is not signed. On any member's copy of the history, " code { "althing verify" }
-                " checks every signature and decision, and " code { "althing replay --at " (view.head.seq) } " must show this head. "
-                "On this installation, " code { "althing records verify" } " checks the records of use."
+                "This report is a summary and is not signed. To check it, ask the member for a copy from "
+                code { "althing export --records" } ". On that copy, " code { "althing verify" } " checks every signature, decision and record, "
+                code { "althing replay --at " (view.head.seq) } " must show this head, and " code { "althing report" } " makes this report again."
             }
         }
     }
@@ -435,66 +445,6 @@ fn counted<'a>(words: impl Iterator<Item = &'a str>) -> String {
 
 fn listed(label: &str, headings: &[&str], rows: &Markup) -> Markup {
     html! { @if rows.0.is_empty() { p { "None in this period." } } @else { (parts::table(label, headings, rows)) } }
-}
-
-fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
-    let mut by_day = BTreeMap::<Timestamp, (u64, u64)>::new();
-    for (day, reasons) in uses.names.values().flat_map(|used| &used.days) {
-        let (all, denied) = by_day.entry(*day).or_default();
-        *all += reasons.values().sum::<u64>();
-        *denied += denied_of(reasons).values().sum::<u64>();
-    }
-
-    let days = std::iter::successors(by_day.keys().next().copied(), |day| {
-        Some(day.saturating_add(Seconds::DAY))
-    });
-    let days = days.take_while(|day| *day < period.last).map(|day| {
-        let (all, denied) = by_day.get(&day).copied().unwrap_or_default();
-        ChartDay {
-            day,
-            allowed: all - denied,
-            denied,
-            standing: None,
-        }
-    });
-    let days: Vec<_> = days.collect();
-
-    let (all, denied) = by_day
-        .values()
-        .fold((0, 0), |sum, day| (sum.0 + day.0, sum.1 + day.1));
-    let after_stop_of = |name| set_aside_of(uses, name).after_stop;
-    let after_stop: u64 = uses.names.keys().map(after_stop_of).sum();
-    let total = all + after_stop;
-    let summary =
-        format!("Recorded uses: {total}. Not allowed: {denied}. After a stop: {after_stop}.");
-
-    let rows = html! {
-        @for (name, used) in &uses.names {
-            @let reasons = sum(used.days.values());
-            @let after_stop = after_stop_of(name);
-            tr {
-                th scope="row" { (said(&names.system(&name.name))) }
-                td { (reasons.values().sum::<u64>() + after_stop) }
-                td { (by_reason(&denied_of(&reasons), "approval")) }
-                td { @if after_stop > 0 { (after_stop) } }
-            }
-        }
-    };
-
-    html! {
-        p {
-            strong #use-totals data-uses=(total) data-not-allowed=(denied) data-after-stop=(after_stop) { (summary) }
-            " These come from this installation's records; other members keep their own."
-        }
-        @if all > 0 {
-            figure.uses {
-                (pages::uses::chart(&days, &summary))
-                figcaption { "Uses per day." @if all > denied { " Those below the line were not allowed." } }
-            }
-        }
-        @if total > 0 { (parts::table("Use", &["System", "Uses", "Not allowed", "After a stop"], &rows)) }
-        (pages::uses::set_aside(uses))
-    }
 }
 
 fn elapsed(from: Timestamp, to: Timestamp) -> String {

@@ -79,7 +79,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
                 ("are", "were")
             };
             format!(
-                "{}, made {}, {is} dated before a stop but {was} recorded more than five minutes after it. \
+                "{} {is} dated {}, before a stop, but {was} recorded more than five minutes after it. \
                  A late import does that, and so does a service that reuses an old answer.",
                 calls_of(calls),
                 when(calls)
@@ -131,6 +131,13 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             "The log `{log}` of {member} is not here, so its {} not counted. It is on another machine, or was deleted.",
             records_are(*count)
         ),
+        Finding::NotCosigned { count } => {
+            let entries = if *count == 1 { "entry" } else { "entries" };
+            format!(
+                "No majority has signed a checkpoint of the last {count} {entries}, so this copy may lack \
+                 decisions that the other members have."
+            )
+        }
         Finding::Restored {
             lost,
             restored_at,
@@ -194,9 +201,7 @@ fn after_stop(what: &str, calls: &FoundCalls) -> String {
     if calls.is_within_a_second {
         return format!("{what}, made {when}, came within a second after a stop, which is normal.");
     }
-    format!(
-        "{what}, made {when}, came after a stop, on a yes from before that stop had reached the member."
-    )
+    format!("{what}, made {when}, came after a stop that had not reached the caller yet.")
 }
 
 fn restored(lost: u64, restored_at: Timestamp, backup_at: Option<Timestamp>) -> String {
@@ -204,7 +209,7 @@ fn restored(lost: u64, restored_at: Timestamp, backup_at: Option<Timestamp>) -> 
         Some(at) => format!("a backup of {}", time(at)),
         None => "a snapshot".to_owned(),
     };
-    let mut loss = "What was recorded in between is lost".to_owned();
+    let mut loss = "Anything that was recorded in between is lost".to_owned();
     if lost > 0 {
         loss += &format!(", including {}", many(lost, "anchored record"));
     }

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use super::ExportLedgerArgs;
-use crate::commands::checkpoint::held;
+use crate::commands::checkpoint::{self, HeldCheckpoint};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
@@ -36,7 +36,9 @@ pub(super) fn run(
     let view = authorizer.view();
     let checkpoint = export.checkpoint.as_deref();
     let checkpoint = checkpoint
-        .map(|file| held(file, view, session))
+        .map(|file| {
+            Ok::<_, CliError>(HeldCheckpoint::of(&checkpoint::read(file)?, view, session)?.view)
+        })
         .transpose()?;
 
     let reader = session.reader()?;

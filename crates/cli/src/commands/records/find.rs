@@ -98,13 +98,14 @@ pub fn export(
         selected.last = log.audit.verified.head.seq;
         selected.anchored = Some(log.audit.completeness.anchored);
         for line in findings::lines(&log.findings, &str::to_owned) {
+            let mut text = escaped(&line.text);
             if has_several {
-                session.warn(&escaped(&format!(
-                    "in the log `{}`: {}",
-                    log.name, line.text
-                )));
+                text = format!("in the log `{}`: {text}", log.name);
+            }
+            if line.is_routine {
+                output.note(&text);
             } else {
-                session.warn(&escaped(&line.text));
+                session.warn(&text);
             }
         }
     }

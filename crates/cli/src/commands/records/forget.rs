@@ -1,5 +1,7 @@
 //! `althing records forget`: destroy a person's keys and say what remains.
 
+mod unreached;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -12,8 +14,9 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
-use althing_views::layout::{Text, plural};
+use althing_views::layout::{Text, escaped, plural};
 use althing_views::wording::completeness::AFTER_DAMAGE;
+use unreached::Unreached;
 
 /// Arguments of `records forget`.
 #[derive(Debug, Args)]
@@ -31,6 +34,8 @@ struct ForgetReport {
     erased: usize,
     /// The records whose output or context still contains the name.
     in_clear: usize,
+    #[serde(flatten)]
+    unreached: Unreached,
 }
 
 impl CommandReport for ForgetReport {
@@ -62,6 +67,9 @@ impl CommandReport for ForgetReport {
             ));
         }
 
+        for sentence in self.unreached.sentences() {
+            text.warning(escaped(&sentence));
+        }
         text.line(
     "What remains: times, model, version, tool, verdict, context that grants name, request ids, sizes, and a \
      pseudonym that the records share. Your source logs, key backups, exports and receipts are not affected. \
@@ -121,17 +129,19 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
     }
 
+    report.unreached = Unreached::find(&dirs, session);
+
     if !is_known && report.in_clear > 0 {
         let message = format!(
             "no record is linked to this person, but the name is readable in {}, and can't be erased there",
             plural(report.in_clear, "record")
         );
-        let error = CliError::new(ExitReason::Failure, "records.no-person", message);
+        let error = no_person(message, &report.unreached);
         return Err(error.hint("look for the name in the output of `althing records find`; for future records, give that field as the person"));
     }
     if !is_known {
         let message = "no record is about this person, or they were already forgotten";
-        let error = CliError::new(ExitReason::Failure, "records.no-person", message);
+        let error = no_person(message, &report.unreached);
         return Err(error.hint(
             "check the spelling; earlier rows with this name will be erased if they arrive",
         ));
@@ -139,6 +149,12 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
 
     output.report(&report);
     Ok(())
+}
+
+fn no_person(message: impl Into<String>, unreached: &Unreached) -> CliError {
+    let mut error = CliError::new(ExitReason::Failure, "records.no-person", message.into());
+    error.causes.extend(unreached.sentences());
+    error
 }
 
 /// Counts the records that have a name in their output, or as a value of their context.

@@ -12,25 +12,26 @@ use crate::output::{CliOutput, warning};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::records::{
-    Completeness, Finding, RecordAudit, RecordLog, RecordsError, UseCounts, VerifyLogError,
+    Completeness, Finding, RecordAudit, RecordLog, RecordsError, ReviewOptions, UseCounts,
+    VerifyLogError,
 };
 use althing::rules::State;
-use althing::values::id::NodeId;
+use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::PublicKey;
 use althing::values::slug::Slug;
-use althing::values::time::Timestamp;
 use althing_views::layout::escaped;
 use althing_views::moment::MomentViews as _;
 use althing_views::wording::completeness;
 use report::{LastEntry, VerifyReport};
 
-pub use report::{FindingView, add_findings};
+pub use report::{FindingView, add_findings, by_assessment};
 
 /// A log that has passed verification.
 pub struct VerifiedLog {
+    ledger: LedgerId,
     pub name: Slug,
     /// The member whose anchor it matches.
-    member: Option<String>,
+    pub member: Option<String>,
     pub audit: RecordAudit,
     pub findings: Vec<Finding>,
     assessed_as_of: LastEntry,
@@ -45,7 +46,7 @@ pub fn run(
 ) -> Result<(), CliError> {
     let dirs = logs.dirs(session)?;
     for (dir, log) in dirs.iter().zip(verify_all(&dirs, owner, session)?) {
-        let has_spool = dir == session.ledger_dir() && !RecordLog::at(dir).is_export();
+        let has_spool = dir == session.ledger_dir() && !session.is_auditors_copy();
         output.show(&VerifyReport::of(log, check_keys(dir, session), has_spool))?;
     }
     Ok(())
@@ -65,6 +66,15 @@ fn check_keys(dir: &Path, session: &CliSession) -> Vec<String> {
         let _ = write!(io::stderr(), "{}", warning(&finding));
     }
     findings
+}
+
+/// Verifies the log in `dir`. Returns `None` if there is none, and nothing shows that there should be one.
+pub fn verify_any(dir: &Path, session: &CliSession) -> Result<Option<VerifiedLog>, CliError> {
+    match verify_all(&[dir.to_owned()], &RecordsOwnerArgs::default(), session) {
+        Ok(mut logs) => Ok(logs.pop()),
+        Err(error) if error.code == RecordsError::None(dir.to_owned()).code() => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 /// Verifies logs against the anchors of their member.
@@ -105,7 +115,7 @@ pub fn verify_all(
         owners.extend(audits.iter().find_map(|(audit, ..)| audit.member));
     }
     if owners.is_empty() && !state.records.is_empty() {
-        session.warn("nothing says whose records these are, so no anchor was checked; name their member with --member");
+        session.warn("these records match no anchor, so nothing shows whose they are; to compare them with a member's anchors, run `althing records verify --member NAME`");
     }
 
     // A log is absent only if it is none of these. The first log's findings say so.
@@ -123,6 +133,7 @@ pub fn verify_all(
     let mut all = Vec::new();
     for (audit, name, log) in audits {
         all.push(VerifiedLog {
+            ledger: state.ledger,
             name,
             member: audit.member.map(|node| state.members.name_of(node)),
             findings: log.findings(&audit, std::mem::take(&mut absent), session.now())?,
@@ -134,7 +145,7 @@ pub fn verify_all(
 }
 
 /// The member that was named, or the only one that the group has ever had, or those whose keys are here.
-fn owners(
+pub(super) fn owners(
     state: &State,
     asked: &RecordsOwnerArgs,
     session: &CliSession,
@@ -143,7 +154,8 @@ fn owners(
         return Ok(vec![resolve::member(state, name)?]);
     }
     let implied = RecordLog::owners(state, &[]);
-    if !implied.is_empty() {
+    // An auditor who is also a member may have been given another member's records.
+    if !implied.is_empty() || session.is_auditors_copy() {
         return Ok(implied);
     }
 
@@ -162,7 +174,12 @@ fn verify(
     session: &CliSession,
 ) -> Result<RecordAudit, CliError> {
     let log = RecordLog::at(dir);
-    let mut audit = match log.review(state, owners, name, Timestamp::EARLIEST..=Timestamp::MAX) {
+    let options = ReviewOptions {
+        ledger: Some(session.ledger_dir()),
+        on_progress: session.on_progress("Verifying the records"),
+        ..ReviewOptions::default()
+    };
+    let mut audit = match log.review(state, owners, name, &options) {
         Ok(audit) => audit,
         Err(error) => return Err(explain(error, dir, state, owners, name, session)),
     };
@@ -175,6 +192,13 @@ fn verify(
 
     let views = FindingView::all(&log.findings(&audit, Vec::new(), session.now())?);
     let mut failure = CliError::from(mismatch);
+    if audit.ends_early() {
+        failure.causes.push(format!(
+            "they match their earlier anchors, but end at record {}: this is an older state of the log, or its end was cut off",
+            audit.verified.head.seq
+        ));
+        failure = failure.hint("if this is a copy, ask for a current one; if the disk was put back from a snapshot, run `althing restore --in-place`");
+    }
     for view in &views {
         if let Finding::ContradictedAnchors { count: 2.., .. } = view.finding {
             failure.causes.push(view.sentence.clone());

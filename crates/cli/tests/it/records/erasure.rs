@@ -194,3 +194,53 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
     fs::rename(backup, dir.join("records")).unwrap();
     assert!(integrity().failure.is_some());
 }
+
+#[test]
+fn a_torn_line_is_stored_as_its_hash_if_content_is_to_be_hidden() {
+    let torn = r#"{"user":"P-17","prompt":"Am I i"#;
+    let mapped = "--mapping hashed.toml";
+    for (options, line, is_hashed) in [
+        ("--input prompt", torn, true),
+        ("--erasable", torn, true),
+        (mapped, torn, true),
+        ("", torn, false),
+        ("--erasable", "Am I ill?", false),
+    ] {
+        let place = Place::founded();
+        place.file("hashed.toml", "version = 1\ninput = \"prompt\"");
+        let command = format!("{RECORD} {options}");
+        place.run_with(&command, line.as_bytes()).exits(0);
+
+        let record = &found(&place, "")[0];
+        let hash = althing::Digest::of(line.as_bytes()).to_string();
+        assert_eq!(record["input"] == hash, is_hashed, "{options}");
+        assert_eq!(record.to_string().contains("Am I"), !is_hashed, "{options}");
+    }
+}
+
+#[test]
+fn forgetting_names_the_other_logs_and_the_spool() {
+    let place = Place::founded();
+    copy_dir(&place.path("althing-ledger"), &place.path("ward"));
+    let record = format!("{RECORD} --erasable");
+    place.run_with(&record, LOG).exits(0);
+    place.ok("records anchor --as ada --log ward-2");
+    fs::rename(
+        place.path("althing-ledger/records"),
+        place.path("ward/records"),
+    )
+    .unwrap();
+    for name in ["former-anchors.json", "record-log.json"] {
+        let from = place.path("althing-ledger").join(name);
+        let _ = fs::rename(from, place.path("ward").join(name));
+    }
+    place.run_with(&record, LOG).exits(0);
+    fs::create_dir_all(place.path("state/spool/server/refused")).unwrap();
+    place.file("state/spool/server/refused/1-a", "{}");
+
+    let report = place.json("records forget P-17 --state state");
+    assert_eq!(report["other_logs"], json!(["ward-2"]));
+    assert_eq!(report["spooled"], 1);
+    let report = place.json("records forget P-18 --also ward");
+    assert_eq!(report["other_logs"], json!([]));
+}

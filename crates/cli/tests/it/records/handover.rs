@@ -93,7 +93,7 @@ fn dishonest_copies() -> Vec<Place> {
 }
 
 /// Anchors as a member would who does not use `records anchor`, which verifies first.
-fn sign_anchor_unchecked(place: &Place) {
+pub(super) fn sign_anchor_unchecked(place: &Place) {
     let dir = place.path("althing-ledger");
     let view = althing::ledger::LedgerView::open(&dir, &althing::keys::MlDsaVerifier).unwrap();
     let other_name = "other".parse().unwrap();
@@ -153,6 +153,8 @@ fn an_export_has_no_secret_and_verifies_on_a_read_only_disk() {
     assert_eq!(
         names,
         [
+            "README.txt",
+            "checkpoint.txt",
             "former-anchors.json",
             FIRST_FILE,
             "records/anchor.json",

@@ -48,8 +48,11 @@ impl Node {
                 has_ended_for(lease, lag.saturating_add(RETENTION)) && !is_kept && !is_unsent;
             match evidence.get(&lease.id) {
                 Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
-                Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
-                    leases::keep_as_past(self.dir(), &work.lease, *is_followed)?;
+                Some((work, is_followed)) if is_past => {
+                    let past = work.lease.with_named_context(authorizer.state());
+                    if !notes.is_past || *is_followed || past.context != lease.context {
+                        leases::keep_as_past(self.dir(), &past, *is_followed)?;
+                    }
                 }
                 Some(_) => {}
                 None if is_past => removed.push(lease),

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::LeaseNotes;
 use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
-use althing::records::{DeniedRequest, EventKind, RecordEvent};
+use althing::records::{DeniedRequest, EventKind, RecordEvent, named_context};
 use althing::{Context, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The silence after which a point is lost. It is also the margin between a lease's term and its expiry, which covers
@@ -127,6 +127,15 @@ impl Lease {
             let _ = context.set(&key.to_ascii_lowercase(), value);
         }
         context
+    }
+
+    /// Leaves out the context that no grant names, because it may name a person and no erasure would reach it.
+    pub(crate) fn with_named_context(&self, state: &State) -> Self {
+        let context = Self::context_from(&self.context);
+        Self {
+            context: Self::pairs(&named_context(&context, state, &self.subject)),
+            ..self.clone()
+        }
     }
 
     /// Calls `ask` with the point's question.

@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 
-pub const PROVES: &str = "Every proposal and vote in it carries its member's own signature, so the host cannot have invented \
+const PROVES: &str = "Every proposal and vote in it carries its member's own signature, so the host cannot have invented \
     or changed one, and anyone can recount each decision. The checkpoint is the host's signed word that this was the \
     whole history at that time.";
 
-pub const DOES_NOT_PROVE: &str = "It does not prove that the host added every vote that it was sent, that it showed \
+const DOES_NOT_PROVE: &str = "It does not prove that the host added every vote that it was sent, that it showed \
     everyone the same history, or that a stopped system really stopped. Have each member check their own votes, and \
     keep every download: a later history must match each earlier checkpoint.";
 

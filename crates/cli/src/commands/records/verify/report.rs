@@ -8,6 +8,7 @@ use althing::records::{
     CallCounts, Completeness, Finding, RecordCounts, RecordRestore, Retraction,
 };
 use althing::values::digest::Digest;
+use althing::values::id::LedgerId;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
 use althing_views::layout::{Text, escaped, fields, green, log_time};
@@ -24,7 +25,7 @@ pub(super) struct LastEntry {
 #[derive(Serialize)]
 pub struct FindingView {
     #[serde(flatten)]
-    pub(super) finding: Finding,
+    pub finding: Finding,
     pub(super) sentence: String,
 }
 
@@ -53,6 +54,7 @@ pub fn add_findings(text: &mut Text, views: &[FindingView]) {
 
 #[derive(Serialize)]
 pub(super) struct VerifyReport {
+    ledger: LedgerId,
     log: Slug,
     member: Option<String>,
     records: u64,
@@ -114,6 +116,7 @@ impl VerifyReport {
             recalled,
         } = audit.verified.counts;
         Self {
+            ledger: log.ledger,
             log: log.name,
             member: log.member,
             records: audit.verified.head.seq,
@@ -148,7 +151,10 @@ impl CommandReport for VerifyReport {
     const SCHEMA: &'static str = "althing.records/1";
 
     fn text(&self) -> String {
-        let mut lines = vec![("log", self.log.to_string())];
+        let mut lines = vec![
+            ("ledger id", self.ledger.to_string()),
+            ("log", self.log.to_string()),
+        ];
         lines.extend(self.member.clone().map(|name| ("member", name)));
         lines.extend([
             ("records", self.records.to_string()),
@@ -186,7 +192,7 @@ impl CommandReport for VerifyReport {
 }
 
 /// "120 allowed, 20 after a stop".
-fn by_assessment(counts: &CallCounts) -> String {
+pub fn by_assessment(counts: &CallCounts) -> String {
     let mut parts = vec![format!("{} allowed", counts.allowed)];
     if counts.cleared > 0 {
         parts[0] += &format!(

@@ -1,0 +1,38 @@
+//! What a copy for an auditor holds besides the ledger and the records.
+
+use althing::authorization::Installation;
+use althing::side_files::CHECKPOINT;
+use althing::{Checkpoint, LedgerId};
+
+/// The name and the content of each file. `althing export --records` and the board's download both write these.
+pub fn files(ledger: LedgerId, checkpoint: Option<&Checkpoint>) -> Vec<(String, String)> {
+    let mut files = vec![
+        (Installation::copy_marker(), String::new()),
+        ("README.txt".to_owned(), readme(ledger)),
+    ];
+    files.extend(checkpoint.map(|it| (CHECKPOINT.name().to_owned(), it.to_string())));
+    files
+}
+
+fn readme(ledger: LedgerId) -> String {
+    format!(
+        "This is a copy of an Althing ledger, for an auditor. Its id is
+
+    {ledger}
+
+Compare the id with one that you got directly from a member, and not from this file.
+
+In this folder, run:
+
+    althing verify --ledger .
+    althing report --ledger . --since 2020-01-01 --out ../report.html
+
+The first command checks every signature and decision, the checkpoint, and the records if there are any. It lists what
+it has found, and says what it can't check. The second writes a report, which you open in a browser.
+
+Keep the copy. A later one must match its checkpoint:
+
+    althing verify --ledger LATER-COPY --checkpoint checkpoint.txt
+"
+    )
+}

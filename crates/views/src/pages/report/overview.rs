@@ -1,0 +1,206 @@
+//! The report's first page: what it covers, what was found, each system in one row, and what it can't show.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+
+use super::{Decided, Report};
+use crate::model::inventory::System;
+use crate::model::standing::ending_decision;
+use crate::pages::parts::{self, said};
+use crate::pages::{completeness, table};
+use crate::text::escaped;
+use crate::uses::{denied_of, set_aside_of, sum};
+use crate::wording::words;
+use althing::records::UseCounts;
+use althing::rules::state::ProposalState;
+use althing::{Action, GrantId, ProposalStatus};
+
+const HEADINGS: [&str; 7] = [
+    "System",
+    "First approved",
+    "Status",
+    "Uses",
+    "Not allowed",
+    "Stop on its way",
+    "Last stop",
+];
+
+/// One system's recorded calls in the period.
+#[derive(Clone, Copy, Default)]
+struct Calls {
+    all: u64,
+    not_allowed: u64,
+    after_stop: u64,
+}
+
+impl Calls {
+    fn by_system(uses: &UseCounts) -> BTreeMap<&str, Self> {
+        let mut systems = BTreeMap::<&str, Self>::new();
+        for (name, used) in &uses.names {
+            let reasons = sum(used.days.values());
+            let after_stop = set_aside_of(uses, name).after_stop;
+            let calls = systems.entry(&name.name).or_default();
+            calls.all += reasons.values().sum::<u64>() + after_stop;
+            calls.not_allowed += denied_of(&reasons).values().sum::<u64>();
+            calls.after_stop += after_stop;
+        }
+        systems
+    }
+}
+
+impl Report<'_> {
+    pub(super) fn overview(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
+        html! {
+            (self.coverage())
+
+            h3 { "Findings" }
+            (self.findings())
+
+            h3 { "Systems" }
+            (self.system_table(systems, decided))
+
+            h3 { "What this report can't show" }
+            (self.limits())
+        }
+    }
+
+    fn coverage(&self) -> Markup {
+        let state = self.authorizer.state();
+        let owner = self.integrity.as_ref().and_then(|it| it.member);
+        html! {
+            dl.facts #coverage {
+                dt { "Group" } dd { (said(state.name.as_str())) }
+                dt { "Ledger id" } dd { code.hash { (state.ledger) } }
+                dt { "Period" } dd { (parts::day(self.period.first)) " to " (parts::day(self.period.last)) ". All times are UTC." }
+                dt { "Records read" } dd {
+                    @match (&self.uses, owner) {
+                        (None, _) => "None",
+                        (Some(_), Some(owner)) => { "Those of " (said(&self.names.person(owner))) },
+                        (Some(_), None) => "One log that no member has anchored",
+                    }
+                }
+                dt { "Made on" } dd { (parts::utc(self.authorizer.now())) }
+            }
+        }
+    }
+
+    fn findings(&self) -> Markup {
+        let mut all = self.integrity.iter().flat_map(|it| &it.findings);
+        let is_clean = self.uses.is_some() && all.all(althing::records::Finding::is_routine);
+        // A copy is always out of date, and the report says what it covers.
+        let warning = self.authorizer.health().warning();
+        let warning = warning.filter(|_| self.outcomes.is_some());
+
+        html! {
+            @if let Some(warning) = warning { p.notice.bad { (escaped(&warning)) } }
+            @if is_clean { p.notice.good { "No findings: every recorded use was allowed, and no record is known to be missing." } }
+            @if let Some(integrity) = &self.integrity { (completeness::findings(integrity, &self.names)) }
+            @if self.uses.is_none() { p.notice.open { "No records were counted, so it is unknown whether anything ran without approval." } }
+        }
+    }
+
+    fn system_table(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
+        let calls = self.uses.as_ref().map(Calls::by_system);
+        // Records name a system, and not one of its uses, so its uses share a row.
+        let mut rows = Vec::<(&str, Vec<&System<'_>>)>::new();
+        for system in systems {
+            match rows.iter_mut().find(|(id, _)| *id == system.id) {
+                Some((_, uses)) => uses.push(system),
+                None => rows.push((system.id, vec![system])),
+            }
+        }
+        let calls_of = |id| Some(calls.as_ref()?.get(id).copied().unwrap_or_default());
+        rows.sort_by_key(|(id, _)| {
+            let calls = calls_of(*id).unwrap_or_default();
+            (calls.not_allowed == 0, calls.after_stop == 0)
+        });
+
+        let rows = html! { @for (id, uses) in &rows { (self.system_row(id, uses, calls_of(*id), decided)) } };
+        super::listed("Systems", &HEADINGS, &rows)
+    }
+
+    fn system_row(
+        &self,
+        id: &str,
+        uses: &[&System<'_>],
+        calls: Option<Calls>,
+        decided: &[Decided<'_>],
+    ) -> Markup {
+        let state = self.authorizer.state();
+        let live = uses
+            .iter()
+            .flat_map(|it| it.grants.iter().map(|(id, _)| *id));
+        let ended = uses
+            .iter()
+            .flat_map(|it| it.ended.iter().map(|(_, id)| *id));
+        let grants = Vec::from_iter(live.chain(ended));
+        let dates = grants
+            .iter()
+            .filter_map(|id| Some(state.grants.get(*id)?.granted_at));
+        let mut stops = decided.iter().rev();
+        let last_stop = stops.find(|(_, vote)| self.has_stopped(vote, &grants));
+
+        html! {
+            tr {
+                th scope="row" { (said(&self.names.system(id))) }
+                td { @match dates.min() { Some(at) => (parts::day(at)), None => "never" } }
+                td { @for system in uses { (table::statuses(system)) " " } }
+                @match calls {
+                    Some(calls) => { td { (calls.all) } td { (calls.not_allowed) } td { (calls.after_stop) } },
+                    None => td colspan="3" { "unknown" },
+                }
+                td { @if let Some((at, stop)) = last_stop { (parts::day(*at)) small { (self.confirmation(stop)) } } }
+            }
+        }
+    }
+
+    /// Whether a vote froze or revoked one of these grants.
+    fn has_stopped(&self, vote: &ProposalState, grants: &[GrantId]) -> bool {
+        let (state, action) = (self.authorizer.state(), &vote.content.action);
+        let Some(end) = vote.ended.as_ref() else {
+            return false;
+        };
+        if vote.status != ProposalStatus::Passed || !action.is_stop() {
+            return false;
+        }
+        let standings = self.authorizer.standings();
+        let mut then = grants.iter().filter_map(|id| standings.grant(*id, end.at));
+        then.any(|standing| match (action, state.grants.get(standing.id)) {
+            (Action::EmergencyFreeze { target, .. }, Some(grant)) => {
+                target.covers(&grant.terms.subject) && !standing.is_over()
+            }
+            _ => ending_decision(state, &standing).is_some_and(|by| by.id == vote.id),
+        })
+    }
+
+    fn confirmation(&self, stop: &ProposalState) -> &'static str {
+        let outcome = self.outcomes.as_ref().and_then(|all| all.get(&stop.id));
+        let by_hand = Vec::from_iter(self.unenforced.iter().filter(|it| it.decision == stop.id));
+        match outcome {
+            None => "confirmation unknown",
+            Some(outcome) if self.is_unconfirmed(stop.id, outcome) => "not confirmed by all",
+            Some(_) if by_hand.is_empty() => "confirmed",
+            Some(_) if by_hand.iter().all(|it| it.switched_off.is_some()) => "switched off by hand",
+            Some(_) => "not known to be enforced",
+        }
+    }
+
+    fn limits(&self) -> Markup {
+        let is_copy = self.outcomes.is_none();
+        html! {
+            ul #limits {
+                @if is_copy {
+                    li { "Whether a stop took effect, because a copy holds no confirmations. Ask a member for the stop's receipt." }
+                    li { "Decisions after " (words::day(self.authorizer.view().state.now)) ", when this copy's history ends." }
+                }
+                @if self.uses.is_some() {
+                    li { "Uses that were never recorded, and those in other members' records." }
+                } @else {
+                    li { "What has run, and how often." }
+                }
+                li { "That it is genuine, because it is not signed. The last section says how to verify it." }
+            }
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Counts calls by version, for the report.
+
+use std::collections::BTreeMap;
+
+use super::tally::Series;
+use super::uses::{MOST_NAMES, OTHER_NAMES, UsedName};
+use crate::records::StoredRecord;
+use crate::records::import::log_line::unquoted;
+use crate::rules::grants::CheckReason;
+use crate::values::id::GrantId;
+use crate::values::time::Timestamp;
+
+/// One version of a model or agent, as records name it.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UsedVersion {
+    pub name: UsedName,
+    /// `None` for calls that were not recorded as granted.
+    pub grant: Option<GrantId>,
+    /// The version that the caller or its log stated.
+    pub version: Option<String>,
+}
+
+/// The calls of one version.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VersionUse {
+    pub version: UsedVersion,
+    pub count: u64,
+    pub first_at: Timestamp,
+    pub last_at: Timestamp,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct VersionTally(BTreeMap<UsedVersion, Series>);
+
+impl VersionTally {
+    pub(crate) fn count(&mut self, record: &StoredRecord<'_>) {
+        let is_granted = record.reason == Some(CheckReason::Granted);
+        let version = UsedVersion {
+            name: UsedName::of(record),
+            grant: record.grant().filter(|_| is_granted),
+            version: record.version.map(|text| unquoted(text).into_owned()),
+        };
+        self.add_series(version, Series::of(record));
+    }
+
+    pub(crate) fn add(&mut self, other: Self) {
+        for (version, series) in other.0 {
+            self.add_series(version, series);
+        }
+    }
+
+    fn add_series(&mut self, mut key: UsedVersion, series: Series) {
+        // Callers choose the versions, and the names of denied calls.
+        if self.0.len() >= MOST_NAMES && !self.0.contains_key(&key) {
+            key.version = None;
+            if key.grant.is_none() {
+                key.name.name = OTHER_NAMES.to_owned();
+            }
+        }
+        series.add_to(&mut self.0, key);
+    }
+
+    /// By name, and then by the first call.
+    pub(crate) fn into_uses(self) -> Vec<VersionUse> {
+        let mut uses = Vec::from_iter(self.0.into_iter().map(|(version, series)| VersionUse {
+            version,
+            count: series.count,
+            first_at: series.first_at,
+            last_at: series.last_at,
+        }));
+        uses.sort_by_key(|found| (found.version.name.clone(), found.first_at));
+        uses
+    }
+}
