@@ -85,7 +85,7 @@ class Call:
             arguments = member("input", snapshot.json)
             self._is_input_complete = snapshot.is_complete
             self._conversion_seconds = snapshot.seconds
-        self._members = ", ".join(filter(None, [members(timestamp=time.time(), **about), arguments]))
+        self._members = ", ".join(filter(None, [members(**about), arguments]))
         self._has_input = arguments.startswith('"input":')  # Of a long one, only the hash is sent.
         self._problem: Unreachable | None = None
         self._started = time.monotonic()
@@ -100,7 +100,7 @@ class Call:
 
     def __enter__(self) -> Call:
         try:
-            self.obligations = self._question.check()
+            self.obligations = self._question.admit()
         except Unreachable as problem:
             if self._on_failure != "run" or isinstance(problem, Rejected):
                 raise
@@ -156,7 +156,8 @@ class Call:
 
     def _record(self, outcome: str, error: BaseException | None) -> None:
         what = "prediction" if self._kind == "model" else "action"
-        target = f"/v1/records/{what}?{self._question.query}"
+        start = self._question.start
+        target = f"/v1/records/{what}?{self._question.query}{start.parameters}"
         if self._has_input:  # Naming a field that is missing would mark the record.
             target += "&input=input"
         if not self._is_input_complete:
@@ -164,7 +165,7 @@ class Call:
             target += "&input=unread_content"
         if isinstance(self.request, str):  # Otherwise, the server takes an id with spaces for a prompt.
             target += "&request=request"
-        line = f"{{{self._members}, {outcome}}}"
+        line = f"{{{start.fields}, {self._members}, {outcome}}}"
         try:
             if self._on_failure == "raise":
                 self._hashes[0] = send_or_keep_and_raise(target, line)

@@ -15,6 +15,7 @@ from ._interruptions import ignoring, reraise_if_callers
 from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
 from ._server import NotAllowed, Rejected, Shortage, Unreachable, ask, state_directory, timestamp
 from ._spool import EVENTS, log
+from ._starts import start_after, unchecked_start
 
 MAX_CONTEXTS = 1_000
 """The most denied contexts that are remembered for one model. Further denials apply to the whole model."""
@@ -39,14 +40,26 @@ class Question:
         self.grant: str | None = None
         self.entry = 0
         """The last entry behind the latest yes."""
+        self.start = unchecked_start()
+        """From the check that let the call start. The later checks of a stream don't change it."""
         self.checked_at = time.monotonic()
         pairs = sorted(("context", f"{key}={value}") for key, value in context.items())
         self.query = urlencode([("subject", subject), *pairs])
         self._own_query = f"{urlencode({'kind': kind})}&{self.query}"
         self._answered_query = self._own_query
 
+    def admit(self) -> dict[str, Any]:
+        """Checks a call that is about to start. Returns the grant's limits, or raises `NotAllowed`."""
+        try:
+            yes = self.check()
+        except Unreachable:  # The call may start all the same.
+            self.start = unchecked_start()
+            raise
+        self.start = start_after(yes)
+        return dict(yes["obligations"])
+
     def check(self) -> dict[str, Any]:
-        """Returns the grant's limits, or raises `NotAllowed`."""
+        """Returns the server's yes, or raises `NotAllowed`."""
         asked_at, started = time.time_ns(), _freshness.now()
         _freshness.max_staleness()  # A mistyped limit is no denial to remember.
         try:
@@ -82,7 +95,7 @@ class Question:
         _freshness.require_fresh(answer)
         self._forget(asked_at)
         self.grant, self.entry = answer.get("grant"), answer.get("as_of_seq", 0)
-        return dict(answer["obligations"])
+        return answer
 
     def _ask(self) -> dict[str, Any]:
         if self.kind == "agent":

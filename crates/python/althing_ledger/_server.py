@@ -22,6 +22,8 @@ RESTART_ATTEMPTS = 10
 
 LEASES = "/v1/leases"
 
+TIME_FORMAT = "%Y-%m-%dT%H:%M:%S.%fZ"
+
 _answered: set[str] = set()
 """The addresses at which this process has reached an Althing server."""
 
@@ -85,7 +87,7 @@ def leave_private_server() -> None:
 
 
 def timestamp() -> str:
-    return datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return datetime.now(timezone.utc).strftime(TIME_FORMAT)
 
 
 def _state() -> Path:

@@ -205,7 +205,7 @@ async def _close(stream: object) -> None:
             await close_async(layer)
 
 
-def _unrecorded(details: dict[str, Any], start_time: datetime, logged: dict[str, Any]) -> tuple[str, str] | None:
+def _unrecorded(details: dict[str, Any], logged: dict[str, Any]) -> tuple[str, str] | None:
     """The target and the line of an attempt's record, unless it has one. A denied attempt chose no model."""
     use = details.get(_CHOSEN)
     if not use or use.is_recorded:
@@ -215,13 +215,14 @@ def _unrecorded(details: dict[str, Any], start_time: datetime, logged: dict[str,
     # The provider may have used these too, as a fallback or a tool.
     if others := [name for name in details[_ALLOWED] if not _is_same(name, use.model)]:
         usage["other_models"] = others
-    line = members(timestamp=start_time.timestamp(), request=details.get("litellm_call_id"), model=use.model, **usage)
-    return f"/v1/records/prediction?{details[_ALLOWED][use.model][0].query}", f"{{{line}}}"
+    question = details[_ALLOWED][use.model][0]
+    line = members(request=details.get("litellm_call_id"), model=use.model, **usage)
+    return f"/v1/records/prediction?{question.query}{question.start.parameters}", f"{{{question.start.fields}, {line}}}"
 
 
-async def _record(details: dict[str, Any], start_time: datetime, logged: dict[str, Any]) -> None:
+async def _record(details: dict[str, Any], logged: dict[str, Any]) -> None:
     """Records an attempt, once."""
-    if record := _unrecorded(details, start_time, logged):
+    if record := _unrecorded(details, logged):
         details[_CHOSEN].is_recorded = True
         await in_thread(details[_CHOSEN].send, *record)
 
@@ -229,7 +230,7 @@ async def _record(details: dict[str, Any], start_time: datetime, logged: dict[st
 async def _record_unless_logged(call: Any, logged: dict[str, Any]) -> None:
     """LiteLLM logs nothing for most streams that are cut or abandoned, and for some that it has no price for."""
     await asyncio.sleep(_LOGGING_WAIT)
-    await _record(call.model_call_details, call.start_time, logged)
+    await _record(call.model_call_details, logged)
 
 
 class _Callback(_CustomLogger):  # type: ignore[misc]
@@ -262,7 +263,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         for name in names:
             question = Question(name, "model", self._context)
             try:
-                question.check()
+                question.admit()
                 allowed.append(question)
             except NotAllowed as denial:
                 if isinstance(denial, UnknownSubject) and (allowed or name != names[-1]):
@@ -400,7 +401,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
 
     def _record_stream(self, call: Any, logged: dict[str, Any]) -> None:
         details = call.model_call_details
-        if record := _unrecorded(details, call.start_time, logged):
+        if record := _unrecorded(details, logged):
             # After SIGTERM, LiteLLM exits as soon as its streams have ended, and runs no exit handler.
             details[_CHOSEN].reserve(*record)
             # In its own task, because a client that disconnects cancels this one.
@@ -434,7 +435,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
     async def async_log_success_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime
     ) -> None:
-        await _record(kwargs, start_time, kwargs.get("standard_logging_object") or {})
+        await _record(kwargs, kwargs.get("standard_logging_object") or {})
 
     async def async_log_failure_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime
