@@ -7,8 +7,8 @@ import inspect
 import math
 import sys
 import time
-from collections.abc import Callable, Coroutine
-from contextlib import aclosing, closing, suppress
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import aclosing, closing, contextmanager, suppress
 from contextvars import ContextVar
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
@@ -24,6 +24,7 @@ from ._pool import in_thread
 from ._question import Question
 from ._retry import deliver_later, send_or_keep, send_or_keep_and_raise
 from ._server import NotAllowed, Rejected, Unreachable
+from ._slow_calls import RunningCall
 from ._spool import deliver, log
 from ._streams import Watch, guarded, is_stream
 from ._summaries import summarize_array
@@ -73,6 +74,7 @@ class Call:
         """The limits that the group set, such as `max_amount`."""
         self._kind, self._on_failure = kind, on_failure
         self._question = Question(subject, kind, context)
+        self._running: RunningCall
         self._record_as: Callable[[Any], object] | None = None
         self._is_pending = False
         # Written now, because the function may change its arguments.
@@ -88,7 +90,6 @@ class Call:
         self._members = ", ".join(filter(None, [members(**about), arguments]))
         self._has_input = arguments.startswith('"input":')  # Of a long one, only the hash is sent.
         self._problem: Unreachable | None = None
-        self._started = time.monotonic()
         self._hashes: list[str | None] = [None]
         _last_request.set(self.request)
         _last_hashes.set(self._hashes)
@@ -99,6 +100,21 @@ class Call:
         return self._hashes[0]
 
     def __enter__(self) -> Call:
+        with self._entering():
+            self._begin()
+        return self
+
+    @contextmanager
+    def _entering(self) -> Iterator[None]:
+        """If the caller is interrupted or cancelled here, no exit follows, and the lease must not stay."""
+        self._running = RunningCall(self._question)
+        try:
+            yield
+        except BaseException:
+            self._running.abandon()
+            raise
+
+    def _begin(self) -> None:
         try:
             self.obligations = self._question.admit()
         except Unreachable as problem:
@@ -109,24 +125,35 @@ class Call:
         except NotAllowed:
             self._question.count_denial()
             raise
-        self._started = time.monotonic()
-        return self
+        self._running.begin()
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        self._running.end()
         if isinstance(error, GeneratorExit):
             self._end_early(error).wait(CLOSE_TIMEOUT)
-        elif error is not None:
+        elif error is None and self._is_pending:
+            self._running.release_later()
+        else:
+            self._finish(error)
+
+    def _finish(self, error: BaseException | None) -> None:
+        try:
+            self._running.release()
+        finally:
+            self._record_outcome(error)
+
+    def _record_outcome(self, error: BaseException | None) -> None:
+        if error is not None:
             self._record(members(error=type(error).__name__), error)
-        elif not self._is_pending:
-            call_seconds = time.monotonic() - self._started
+        else:
             converting_since = time.thread_time()
             outcome = members(output=self._convert(self.result))
             self._conversion_seconds += time.thread_time() - converting_since
-            warn_if_slow(self._question.subject, self._conversion_seconds, call_seconds)
+            warn_if_slow(self._question.subject, self._conversion_seconds, self._running.seconds)
             self._record(outcome, None)
 
     def _end_early(self, error: BaseException) -> Job:
-        return hand_over(lambda: self._record(members(error=type(error).__name__), error), str(self.request))
+        return hand_over(lambda: self._finish(error), str(self.request))
 
     def _convert(self, value: object) -> object:
         try:
@@ -178,14 +205,19 @@ class Call:
             log_failure(f"A call that ended with {type(error).__name__} was not recorded", problem)
 
     async def __aenter__(self) -> Call:
-        return await in_thread(self.__enter__)
+        with self._entering():
+            await in_thread(self._begin)
+        return self
 
     async def __aexit__(self, *details: Any) -> None:
         error = details[1]
+        self._running.end()
         if is_early_end(error):
             await self._end_early(error).wait_async(error)
-        elif error is not None or not self._is_pending:
-            await in_thread(self.__exit__, *details)
+        elif error is None and self._is_pending:
+            self._running.release_later()
+        else:
+            await in_thread(self._finish, error)
 
 
 def allowed(

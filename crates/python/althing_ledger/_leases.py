@@ -23,7 +23,7 @@ from ._interruptions import ignoring, reraise_if_callers
 from ._per_process import PerProcess
 from ._question import Question
 from ._retry import send_or_keep, sending
-from ._server import LEASES, Unreachable, ask, has_timed_out, timestamp
+from ._server import LEASES, Unreachable, address, ask, has_timed_out, timestamp
 from ._spool import Reservation, log
 from ._worker import hand_over, run_routine
 
@@ -36,8 +36,8 @@ TOLERANCE = 30.0
 MAX_BATCH = 100
 """The most leases that the server takes in one request."""
 
-Key = tuple[str, str, float]
-"""The point, the question and the term, which work has to have in common to share a lease."""
+Key = tuple[str, str, str, float]
+"""The server, the point, the question and the term, which work has to have in common to share a lease."""
 
 
 class _Share:
@@ -48,7 +48,8 @@ class _Share:
 
 
 class _Lease:
-    def __init__(self, question: Question, point: str, term: float) -> None:
+    def __init__(self, question: Question, point: str, term: float, age: float) -> None:
+        self.server = address()
         self.holds: set[_Share] = set()
         self.is_closed = False
         """Whether new work has to take another lease."""
@@ -67,7 +68,7 @@ class _Lease:
             "context": question.context,
             "entry": question.entry,
             "machine": socket.gethostname(),
-            "started_at": timestamp(),
+            "started_at": timestamp(seconds_ago=age),
             "is_recorded": True,
         }
         if math.isfinite(term):
@@ -85,6 +86,11 @@ class _Lease:
         return self._fields | {"grant": self._question.grant, "end": end}
 
     def end(self) -> None:
+        if self.server != address():  # The process has left that ledger during a call, which nothing could cut.
+            if self._reservation:
+                self._reservation.confirm()
+            return
+
         line = _line([self.report({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})])
         try:
             try:
@@ -121,21 +127,21 @@ class _OpenLeases:
         self._next_renewal = 0.0
         self._collector = Collector()
 
-    def join(self, hold: _Share, question: Question, point: str, term: float) -> _Lease:
-        key = point, question.query, term
+    def join(self, hold: _Share, question: Question, point: str, term: float, age: float) -> _Lease:
+        key = address(), point, question.query, term
         if shared := self._latest.get(key):
             shared.holds.add(hold)
             if not shared.is_closed:
                 return shared
             hand_over(lambda: self.leave(hold, shared))
 
-        lease = _Lease(question, point, term)
+        lease = _Lease(question, point, term, age)
         lease.holds.add(hold)
         self._unended[lease] = key
         self._latest[key] = lease
         try:
             lease.reserve_end()
-            run_routine(self._send_due)
+            run_routine(self.send_due)
         except BaseException:  # The caller was interrupted, and will never release its hold.
             hand_over(lambda: self.leave(hold, lease))
             raise
@@ -151,9 +157,9 @@ class _OpenLeases:
                 self._latest.pop(key, None)
             lease.end()
 
-    def _send_due(self) -> float | None:
+    def send_due(self) -> float | None:
         """The worker's routine: announces new leases at once, and renews all of them together."""
-        leases = list(self._unended.copy())
+        leases = [lease for lease in self._unended.copy() if lease.server == address()]
         if not leases:
             return None
         if time.monotonic() >= self._next_renewal:
@@ -166,6 +172,11 @@ class _OpenLeases:
 
 
 _open = PerProcess(_OpenLeases)
+
+
+def send_new_leases() -> None:
+    """A job after which every lease that was taken before it has been sent, unless the server hangs."""
+    _open.get().send_due()
 
 
 def _unread_times(leases: list[_Lease]) -> Iterator[float]:
@@ -209,10 +220,11 @@ class Hold:
 
     _lease: _Lease | None = None
 
-    def __init__(self, question: Question, point: str, term: float = TOLERANCE) -> None:
+    def __init__(self, question: Question, point: str, term: float = TOLERANCE, age: float = 0) -> None:
+        """`age` is for how many seconds the work has already run."""
         self._open = _open.get()
         self._share = _Share()
-        self._lease = self._open.join(self._share, question, point, term)
+        self._lease = self._open.join(self._share, question, point, term, age)
 
     def renewed_at(self) -> float:
         lease = self._lease

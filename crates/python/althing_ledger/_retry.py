@@ -39,9 +39,10 @@ _swept: set[Path] = set()
 def sending(target: str, line: str, queue: str) -> Iterator[None]:
     """Surrounds the first attempt to send a line. If the caller's own exception interrupts it, the line is kept.
 
-    The worker makes no attempt just after a timeout, because each would hold up all the jobs behind it.
+    The worker makes no attempt just after a timeout, because each would hold up all the jobs behind it. Nor does a
+    caller then wait for the end of its lease, on top of its check and its record.
     """
-    if is_worker() and has_timed_out(INTERVAL):
+    if (is_worker() or queue == "leases") and has_timed_out(INTERVAL):
         raise Unreachable(f"{address()} does not answer: an earlier request timed out")
     try:
         yield

@@ -4,7 +4,7 @@ import os
 import socket
 import ssl
 import time
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from hashlib import sha256
 from http.client import HTTPException, InvalidURL
 from pathlib import Path
@@ -86,8 +86,8 @@ def leave_private_server() -> None:
         _private.leave()
 
 
-def timestamp() -> str:
-    return datetime.now(timezone.utc).strftime(TIME_FORMAT)
+def timestamp(seconds_ago: float = 0) -> str:
+    return (datetime.now(timezone.utc) - timedelta(seconds=seconds_ago)).strftime(TIME_FORMAT)
 
 
 def _state() -> Path:
@@ -206,7 +206,8 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
     url = urlsplit(location)
     if not _is_valid(url):
         raise InvalidURL(f"found {address()!r}")
-    headers = {"Content-Type": "application/json"}
+    # The point tells the server that a lease may follow its yes only after a moment.
+    headers = {"Content-Type": "application/json", "X-Althing-Point": "python"}
     if token:
         if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
             raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")

@@ -51,6 +51,10 @@ class Reservation:
         with self._file:
             self._path.unlink(missing_ok=True)
 
+    def confirm(self) -> None:
+        """Lets the record be delivered, although this process goes on."""
+        self._file.close()
+
 
 def send(target: str, line: str) -> str | None:
     """Records a line of a log durably, and returns the record's hash unless the server is too old to tell."""

@@ -1,4 +1,4 @@
-"""The one thread that records early ends and renews leases.
+"""The one thread that records early ends, and takes and renews leases.
 
 An early end is a `__del__`, a `close`, a `GeneratorExit` or a cancellation. The garbage collector can cause one in any
 thread and at any point, even while that thread holds a lock that recording needs. So an early end only hands a job
@@ -94,7 +94,7 @@ class Job:
 class _Worker:
     def __init__(self) -> None:
         self.ident: int | None = None
-        self.routine: Routine = lambda: None
+        self.routines: set[Routine] = set()
         self.jobs: deque[Job] = deque()
         """The unfinished jobs, of which the first may be running."""
         self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()  # Unlike an `Event`, this is reentrant.
@@ -120,7 +120,8 @@ class _Worker:
             return
         self.ident = _thread.get_ident()
         while os.getpid() == self._pid:  # Under gevent, this is a greenlet, which a fork copies.
-            timeout = self._run_routine()
+            waits = [_run_routine(routine) for routine in self.routines.copy()]
+            timeout = min((seconds for seconds in waits if seconds is not None), default=None)
             if self.jobs:
                 self.jobs[0].run()
                 self.jobs.popleft()
@@ -128,12 +129,13 @@ class _Worker:
                 with suppress(queue.Empty):
                     self._wakeups.get(timeout=timeout)
 
-    def _run_routine(self) -> float | None:
-        try:
-            return self.routine()
-        except Exception:  # The jobs and the later renewals still need this thread.
-            log.exception("The leases were not renewed")
-            return 1.0
+
+def _run_routine(routine: Routine) -> float | None:
+    try:
+        return routine()
+    except Exception:  # The jobs and the later renewals still need this thread.
+        log.exception("The leases were not renewed")
+        return 1.0
 
 
 _workers = PerProcess(_Worker)
@@ -158,7 +160,7 @@ def hand_over(work: Callable[[], object], request: str | None = None) -> Job:
 def run_routine(routine: Routine) -> None:
     """Has the worker run a routine now, whenever it is due, and between any two jobs, so that no backlog delays it."""
     worker = _workers.get()
-    worker.routine = routine
+    worker.routines.add(routine)
     worker.start()
     worker.wake()
 
