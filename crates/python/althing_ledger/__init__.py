@@ -14,6 +14,7 @@ from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
 
 from ._arrays import hash_arrays
+from ._artifacts import FILES_HINT, artifact, has_hashed_files, with_layout
 from ._context import resolve_functions
 from ._follow_ups import record_follow_up
 from ._inputs import Input
@@ -35,7 +36,7 @@ from ._worker import CLOSE_TIMEOUT, Job, hand_over, is_early_end, log_failure
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
-__all__ += ["hash_arrays", "init_ledger", "last_record_hash", "use_ledger"]
+__all__ += ["artifact", "hash_arrays", "init_ledger", "last_record_hash", "use_ledger"]
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -73,7 +74,8 @@ class Call:
         self.obligations: dict[str, Any] = {}
         """The limits that the group set, such as `max_amount`."""
         self._kind, self._on_failure = kind, on_failure
-        self._question = Question(subject, kind, context)
+        self._question = Question(subject, kind, with_layout(context))
+        self._has_hashed_files = has_hashed_files(context)
         self._running: RunningCall
         self._record_as: Callable[[Any], object] | None = None
         self._is_pending = False
@@ -122,8 +124,10 @@ class Call:
                 raise
             log.warning('%s runs unchecked (on_failure="raise" prevents this): %s', self._question.subject, problem)
             self._problem = problem
-        except NotAllowed:
+        except NotAllowed as denial:
             self._question.count_denial()
+            if self._question.is_denied_for_files and not self._has_hashed_files:
+                raise NotAllowed(f"{denial} {FILES_HINT}") from None
             raise
         self._running.begin()
 
@@ -254,6 +258,7 @@ def audited(
 
     `request` and `person` take the same arguments, and return the id of the request and the person that it is about.
     A value of the context, such as `version`, can be such a function too.
+    If the group has approved particular files, name them with `artifact=althing.artifact(PATH)`.
     If the server does not answer, "spool" runs the function and keeps the record on disk, and "raise" does not run it.
     Either way, a model that was last denied stays denied, and none runs past its grant's `--fresh-within` or
     `ALTHING_MAX_STALENESS`. Streams are cut with `NotAllowed` when the model is revoked.

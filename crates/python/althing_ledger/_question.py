@@ -42,6 +42,8 @@ class Question:
         """The last entry behind the latest yes."""
         self.start = unchecked_start()
         """From the check that let the call start. The later checks of a stream don't change it."""
+        self.is_denied_for_files = False
+        """Whether the latest denial's closest grant names other files than the context does."""
         self.checked_at = time.monotonic()
         pairs = sorted(("context", f"{key}={value}") for key, value in context.items())
         self.query = urlencode([("subject", subject), *pairs])
@@ -83,6 +85,7 @@ class Question:
 
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
+            self.is_denied_for_files = "artifact" in (answer.get("outside") or ())
             sentence = answer.get("sentence") or answer.get("detail")
             if answer.get("name_stopped"):
                 raise NotAllowed(f"{self.subject} may not run: this spelling is revoked, frozen or blocked.")
