@@ -74,7 +74,7 @@ class Call:
         self.obligations: dict[str, Any] = {}
         """The limits that the group set, such as `max_amount`."""
         self._kind, self._on_failure = kind, on_failure
-        self._question = Question(subject, kind, with_layout(context))
+        self._question = Question(subject, kind, with_layout(context), may_run_unchecked=on_failure == "run")
         self._has_hashed_files = has_hashed_files(context)
         self._running: RunningCall
         self._record_as: Callable[[Any], object] | None = None

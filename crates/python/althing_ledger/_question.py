@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 
 from . import _freshness
 from ._interruptions import ignoring, reraise_if_callers
+from ._probe import check_unless_hung
 from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
 from ._server import NotAllowed, Rejected, Shortage, Unreachable, ask, state_directory, timestamp
 from ._spool import EVENTS, log
@@ -31,7 +32,8 @@ class UnknownSubject(NotAllowed):
 class Question:
     """Whether a subject may act in a context."""
 
-    def __init__(self, subject: str, kind: str, context: Mapping[str, object]) -> None:
+    def __init__(self, subject: str, kind: str, context: Mapping[str, object], may_run_unchecked: bool = False) -> None:
+        self._may_run_unchecked = may_run_unchecked
         # Mapped here as well as in the server, so that both spellings share their remembered denials.
         if not str(subject).lower().startswith(("did:", "urn:")):
             subject = f"urn:{'model' if kind == 'model' else 'agent'}:{subject}"
@@ -125,7 +127,8 @@ class Question:
 
     def _send(self, query: str) -> dict[str, Any]:
         self._answered_query = query
-        return ask("GET", f"/v1/check?{query}")
+        target = f"/v1/check?{query}"
+        return check_unless_hung(target) if self._may_run_unchecked else ask("GET", target)
 
     def count_denial(self) -> None:
         """Reports a denied attempt. The gate aggregates them, which a short-lived process can't."""
