@@ -40,7 +40,7 @@ _lookups: dict[Name, tuple[threading.Thread, float]] = {}
 
 
 def connect(name: Name, timeout: float, source: None = None) -> socket.socket:
-    """As `socket.create_connection`, but a shortage is not hidden by the failure of a later address."""
+    """As `socket.create_connection`, but a shortage or a ban is not hidden by the failure of a later address."""
     failure = OSError(f"{name[0]} has no address")
     for family, kind, protocol, _, address in _addresses(name):
         try:
@@ -52,7 +52,7 @@ def connect(name: Name, timeout: float, source: None = None) -> socket.socket:
                 return connection
         except OSError as error:
             reraise_if_callers(error)
-            if failure.errno in SHORTAGES:
+            if failure.errno in SHORTAGES or isinstance(failure, PermissionError):
                 continue
             failure = error
             if error.errno == errno.EADDRNOTAVAIL and not _has_route(family, address):
@@ -109,8 +109,8 @@ def _refresh(name: Name) -> None:
 def _look_up(name: Name) -> Addresses:
     try:
         addresses = _last_good[name] = socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
-    except socket.gaierror:
-        # Without a free descriptor, a lookup can fail as if the name were unknown. Opening a socket names the cause.
+    except OSError:
+        # Without a free descriptor, a lookup can fail with any error. Opening a socket names the cause.
         socket.socket().close()
         raise
     return addresses

@@ -173,6 +173,9 @@ def _failure(error: Exception) -> Unreachable:
     if isinstance(error, (ssl.SSLError, HTTPException)) or not isinstance(error, OSError):
         advice = "check the port in ALTHING_URL, and whether it needs http or https"
         return Rejected(f"{address()} uses another protocol: {error!r}; {advice}")
+    if isinstance(error, PermissionError):
+        advice = "check this machine's firewall, sandbox or security policy"
+        return Rejected(f"this process is not permitted to connect to {address()}: {error}; {advice}")
     if error.errno in SHORTAGES:
         return Shortage(f"{address()} can't be asked, because this process is out of {SHORTAGES[error.errno]}: {error}")
     return Unreachable(f"{address()} does not answer: {error}")

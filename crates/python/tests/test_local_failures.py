@@ -27,11 +27,11 @@ def no_free_descriptor():
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
-@pytest.mark.parametrize("is_lookup_misleading", [False, True])
-def test_a_lack_of_descriptors_runs_no_model_and_is_no_lasting_denial(ledger, model, monkeypatch, is_lookup_misleading):
-    def unknown(*_, **__):
-        """Some C libraries say this if they can't open `/etc/hosts`."""
-        raise socket.gaierror(socket.EAI_NONAME, "unknown")
+# C libraries report these if they can't open `/etc/hosts`, or a module that `nsswitch.conf` names.
+@pytest.mark.parametrize("lookup_error", [None, socket.gaierror(socket.EAI_NONAME, ""), OSError(errno.EBUSY, "")])
+def test_a_lack_of_descriptors_runs_no_model_and_is_no_lasting_denial(ledger, model, monkeypatch, lookup_error):
+    def fail(*_, **__):
+        raise lookup_error
 
     monkeypatch.setenv("ALTHING_URL", f"http://localhost:{ledger.port}")
     predict = althing.audited(model)(lambda: 1)
@@ -39,8 +39,8 @@ def test_a_lack_of_descriptors_runs_no_model_and_is_no_lasting_denial(ledger, mo
     _idle.close_all()
     _resolver._last_good.clear()
     with monkeypatch.context() as patch:
-        if is_lookup_misleading:
-            patch.setattr(socket, "getaddrinfo", unknown)
+        if lookup_error:
+            patch.setattr(socket, "getaddrinfo", fail)
         with pytest.raises(althing.Unreachable, match="out of file descriptors"), no_free_descriptor():
             predict()
     ledger.kill()
@@ -48,15 +48,17 @@ def test_a_lack_of_descriptors_runs_no_model_and_is_no_lasting_denial(ledger, mo
 
 
 @pytest.mark.parametrize(
-    ("failures", "has_route", "is_outage"),
+    ("failures", "has_route", "problem"),
     [
-        ([errno.EADDRNOTAVAIL], True, False),
-        ([errno.EADDRNOTAVAIL, errno.ECONNREFUSED], True, False),
-        ([errno.ECONNREFUSED, errno.EADDRNOTAVAIL], True, False),
-        ([errno.ECONNREFUSED, errno.EADDRNOTAVAIL], False, True),  # `localhost` on a machine without IPv6
+        ([errno.EADDRNOTAVAIL], True, "out of local ports"),
+        ([errno.EADDRNOTAVAIL, errno.ECONNREFUSED], True, "out of local ports"),
+        ([errno.ECONNREFUSED, errno.EADDRNOTAVAIL], True, "out of local ports"),
+        ([errno.ECONNREFUSED, errno.EADDRNOTAVAIL], False, None),  # `localhost` on a machine without IPv6
+        ([errno.EACCES, errno.ECONNREFUSED], True, "not permitted to connect"),
+        ([errno.ECONNREFUSED, errno.EPERM], True, "not permitted to connect"),
     ],
 )
-def test_a_lack_of_ports_runs_no_model(ledger, model, monkeypatch, failures, has_route, is_outage):
+def test_a_lack_of_ports_or_a_local_ban_runs_no_model(ledger, shared_model, monkeypatch, failures, has_route, problem):
     class Failing(socket.socket):
         def connect(self, address):
             code = failures[address[1] - ledger.port]
@@ -70,11 +72,11 @@ def test_a_lack_of_ports_runs_no_model(ledger, model, monkeypatch, failures, has
     monkeypatch.setattr(_resolver, "_addresses", lambda _: addresses)
     monkeypatch.setattr(socket, "socket", Failing)
     _idle.close_all()
-    predict = althing.audited(model)(lambda: 1)
-    if is_outage:
+    predict = althing.audited(shared_model)(lambda: 1)
+    if problem is None:
         assert predict() == 1
     else:
-        with pytest.raises(althing.Unreachable, match="out of local ports"):
+        with pytest.raises(althing.Unreachable, match=problem):
             predict()
 
 
