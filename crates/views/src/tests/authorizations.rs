@@ -3,7 +3,7 @@
 use althing::rules::action::RevocationTerms;
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
-use althing::{Action, Context, GrantKind, GrantTerms, Scope};
+use althing::{Action, Context, Digest, GrantKind, GrantTerms, Scope};
 
 use super::settled;
 use crate::View;
@@ -40,6 +40,24 @@ fn check(group: &TestGroup, artifact: &str) -> CheckView {
         &actions::model("x"),
         &context,
     )
+}
+
+#[test]
+fn a_denial_for_a_shortened_digest_says_so() {
+    let digest = Digest::of(b"weights").to_string();
+    let mut terms = terms();
+    terms.scope.allow("artifact", &digest).unwrap();
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    group.pass(&[0, 1], Action::AuthorizeModel(terms));
+
+    for (stated, is_shortened) in [
+        (&digest[..8], true),
+        (&digest[1..9], false),
+        ("sha256:", false),
+    ] {
+        let sentence = check(&group, stated).sentence;
+        assert_eq!(sentence.contains("64 digits"), is_shortened, "{sentence}");
+    }
 }
 
 #[test]

@@ -117,12 +117,15 @@ impl GrantShortfall {
     }
 }
 
-/// Explains an artifact mismatch that comparing the digests would not reveal: renamed files, or a plain checksum.
+/// Explains an artifact mismatch that comparing the digests would not reveal: renamed files, a plain checksum, or
+/// a digest that was copied from a screen.
 fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
     let is_checksum_of = |checksum: &str, digest: &str| {
         let checksum = checksum.parse::<Digest>();
         checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)
     };
+    let is_start_of =
+        |digest: &String| digest.parse::<Digest>().is_ok() && digest.starts_with(found);
     if approved.contains(found) {
         Some("The files have the approved contents, but under different names.")
     } else if approved.iter().any(|value| is_checksum_of(found, value)) {
@@ -131,6 +134,8 @@ fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'stati
         Some(
             "The grant lists the file's sha256sum, not its artifact digest. Propose it again with --artifact PATH.",
         )
+    } else if approved.iter().any(is_start_of) {
+        Some("That digest is shortened. State all 64 digits, as `althing artifact` prints them.")
     } else {
         None
     }
