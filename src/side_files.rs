@@ -112,6 +112,8 @@ pub const WEBHOOK_SECRET: SideFile = SideFile::bare("webhook-secret");
 pub const DENIED_STARTS: SideFile = SideFile::bare("denied-starts.v1.json");
 /// The directory of the enforcement points' leases.
 pub const LEASES: SideFile = SideFile::bare("leases-v1");
+/// An empty file, dated by a recent yes to the Python package.
+pub const PYTHON_YES: SideFile = SideFile::bare("python-yes-v1");
 /// The directory of the members' confirmations of stops.
 pub const CONFIRMATIONS: SideFile = SideFile::bare("confirmations-v1");
 /// Which leases are recorded and confirmed, and whether confirmations are switched off.

@@ -22,7 +22,7 @@ use super::archive::{Content, Item, changed, is_open_lease};
 use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use althing::KeyStore;
-use althing::side_files::{NODE_KEYS, RESTORED_FROM};
+use althing::side_files::{NODE_KEYS, PYTHON_YES, RESTORED_FROM};
 use althing::storage::lock::{HeldLock as _, LockError, WriterLock};
 use althing::storage::{LockTimeout, OpenError, files};
 
@@ -44,7 +44,7 @@ const SEALS: &str = "SHA256SUMS";
 const IN_PROGRESS: [&str; 4] = ["next", "undecided", "wal", "lost+found"];
 
 /// Top-level entries that would be wrong anywhere else.
-const OF_THIS_PLACE: [&str; 2] = [NODE_KEYS.name(), RESTORED_FROM.name()];
+const OF_THIS_PLACE: [&str; 3] = [NODE_KEYS.name(), PYTHON_YES.name(), RESTORED_FROM.name()];
 
 /// The name suffixes of locks and of files that are still being written.
 const TRANSIENT: [&str; 6] = ["LOCK", ".lock", ".queue", ".sock", ".tmp", ".new"];

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::follower::Follower;
 use crate::node::cosigning::CheckpointKeeper;
-use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
+use crate::node::{EnforcementPoints, NextRound, Node, NodeError, SyncOptions};
 use crate::protocol::reliance::{Fitness, pause_before_attempt};
 use crate::protocol::timers::head_start;
 use crate::store::claim::Claim;
@@ -269,8 +269,9 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
             let round = node.confirmation_round(Duration::ZERO);
             let pause = match &round {
                 Ok(None) => TICK,
-                Ok(Some(false)) => IDLE,
-                Ok(Some(true)) | Err(_) => RENEWAL,
+                Ok(Some(NextRound::Idle)) => IDLE,
+                Ok(Some(NextRound::After(wait))) => *wait,
+                Ok(Some(NextRound::Soon)) | Err(_) => RENEWAL,
             };
             (seen, due) = (current, started + pause);
             let problem = round.as_ref().err().map(ToString::to_string);

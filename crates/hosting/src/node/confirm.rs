@@ -24,7 +24,9 @@ use uuid::Uuid;
 
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
-use crate::protocol::leases::{ListedReplica, SILENT_REPLICA, Start, Stop, Stored};
+use crate::protocol::leases::{
+    FirstSeen, ListedReplica, Reportable, SILENT_REPLICA, Start, Stop, Stored,
+};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::store::leases::{self, MAX_LEASES};
 use crate::store::place::Lock;
@@ -46,6 +48,17 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The holdings, with the directory's stamp and the stops for which they were listed.
 type CachedHoldings = (Stamp, Vec<ProposalId>, Arc<Holdings>);
+
+/// When a round should be repeated, even if nothing changes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum NextRound {
+    /// Nothing is under way.
+    Idle,
+    /// A stopped point has yet to end, or leases are being forwarded.
+    Soon,
+    /// The first report on a stop is held back for this long.
+    After(Duration),
+}
 
 /// This process's in-memory state for confirmations.
 #[derive(Default)]
@@ -97,6 +110,8 @@ struct ConfirmationProgress {
     /// The local time of each stop's decision, if it was measured or corrected, with the time of its entry. A failover
     /// can record a stop again at another time.
     starts: BTreeMap<ProposalId, (Timestamp, Start)>,
+    #[serde(default)]
+    first_seen: FirstSeen,
     /// The recent stops that it has reported on.
     #[serde(default)]
     reported: BTreeSet<ProposalId>,
@@ -366,7 +381,12 @@ impl EnforcementPoints<'_> {
         }
         // What this installation signs depends on the reports of its member's retired machines.
         self.fetch_postponed_confirmations();
-        let round = self.node.confirmation_round(LOCK_TIMEOUT);
+        let mut round = self.node.confirmation_round(LOCK_TIMEOUT);
+        // No other process may be left to make the report that is held back.
+        if let Ok(Some(NextRound::After(wait))) = round {
+            std::thread::sleep(wait);
+            round = self.node.confirmation_round(LOCK_TIMEOUT);
+        }
         if self.node.confirming.has_news.swap(false, Relaxed) {
             self.node.gossip(false);
         }
@@ -436,9 +456,11 @@ impl Node {
         }
     }
 
-    /// Runs one confirmation round. Returns whether the next round should follow soon, or `None` if another process
-    /// held the lock.
-    pub(crate) fn confirmation_round(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
+    /// Runs one confirmation round. Returns `None` if another process held the lock.
+    pub(crate) fn confirmation_round(
+        &self,
+        timeout: Duration,
+    ) -> Result<Option<NextRound>, NodeError> {
         self.change_progress_within(timeout, |progress| {
             // Read the ledger before the leases. A lease that is missed here was taken later, and its point checks
             // again before it starts.
@@ -447,7 +469,12 @@ impl Node {
             // covers.
             let replicas = self.listed_replicas(&authorizer)?;
             // A time that the caller has given must not expire a lease whose process is running.
-            let all = leases::load(self.dir(), authorizer.now().min(self.now()))?;
+            let now = authorizer.now().min(self.now());
+            let recent = Stop::recent(&authorizer);
+            let python_yes_at = leases::python_yes_at(self.dir());
+            let Reportable { stops, wait } = progress.first_seen.sift(recent, python_yes_at, now);
+
+            let all = leases::load(self.dir(), now)?;
             let (past, mut leases): (Vec<_>, Vec<_>) =
                 all.into_iter().partition(|stored| stored.notes.is_past);
             self.confirming.lease_count.store(leases.len(), Relaxed);
@@ -456,12 +483,13 @@ impl Node {
             let queued = queue_events(&leases, authorizer.state(), progress);
 
             let mut kept = BTreeSet::new();
-            let signed = self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut kept);
+            let signed =
+                self.confirm_stops(&authorizer, &stops, &leases, &replicas, progress, &mut kept);
             let recorded = self.record_events(progress);
             let mut unsent = BTreeSet::new();
             // A replica that has never had a lease may be an auditor's, and the member should not wait for its reports.
             let forwarded = if LEASES.exists(self.dir()) {
-                self.forward_leases(&authorizer, &leases, &replicas, progress, &mut unsent)
+                self.forward_leases(&stops, &leases, &replicas, progress, &mut unsent)
             } else {
                 Ok(false)
             };
@@ -477,15 +505,20 @@ impl Node {
 
             let is_forwarding = forwarded?;
             recorded.and(pruned)?;
-            Ok(is_unfinished || is_forwarding)
+            Ok(match wait {
+                Some(wait) => NextRound::After(wait),
+                None if is_unfinished || is_forwarding => NextRound::Soon,
+                None => NextRound::Idle,
+            })
         })
     }
 
-    /// Counts the leases for each recent stop, and signs the confirmations. Adds the counted leases to `kept`, and
+    /// Counts the leases for each stop, and signs the confirmations. Adds the counted leases to `kept`, and
     /// returns whether any of them is still running.
     fn confirm_stops(
         &self,
         authorizer: &Authorizer,
+        stops: &[Stop],
         leases: &[Stored],
         replicas: &[ListedReplica],
         progress: &mut ConfirmationProgress,
@@ -508,7 +541,7 @@ impl Node {
             progress.since = authorizer.state().entries;
         }
 
-        let mut stops = Stop::recent(authorizer);
+        let mut stops = stops.to_vec();
         stops.retain(|stop| stop.entry.is_none_or(|entry| entry > progress.since));
         let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
         let mut counts = Vec::new();
@@ -614,6 +647,7 @@ impl Node {
                 key: None,
                 last_signed_at: None,
                 starts: BTreeMap::new(),
+                first_seen: FirstSeen::default(),
                 reported: BTreeSet::new(),
                 recorded: BTreeMap::new(),
                 forwarded: BTreeSet::new(),

@@ -156,6 +156,11 @@ impl EnforcementPoints<'_> {
         )?)
     }
 
+    /// Notes that the Python package was just told yes, so that the first report on a stop waits for its leases.
+    pub fn note_python_yes(&self) -> io::Result<()> {
+        leases::note_python_yes(self.node.dir(), self.node.ledger.now())
+    }
+
     /// The points that have not ended: the lost ones first, then by subject and age.
     pub fn leases(&self) -> Result<Vec<OpenLease>, NodeError> {
         let stored = leases::load(self.node.dir(), self.node.ledger.now())?.into_iter();

@@ -2,6 +2,7 @@
 //! have ended, and that count becomes its member's confirmation.
 
 mod count;
+mod delay;
 mod lease;
 mod merging;
 mod replica;
@@ -10,6 +11,7 @@ mod waiting;
 mod work;
 
 pub(crate) use count::{Start, Stop};
+pub(crate) use delay::{FirstSeen, Reportable};
 pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
 pub(crate) use merging::Merger;

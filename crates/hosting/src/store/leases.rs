@@ -19,7 +19,7 @@ use crate::protocol::leases::{
     CLEARED, KILLED, LOST_AFTER, Lease, LeaseNotes, LeaseToken, Point, Stored,
 };
 use crate::time::{ClockSetting, difference, shifted};
-use althing::side_files::{self, LEASES};
+use althing::side_files::{self, LEASES, PYTHON_YES};
 use althing::storage::files;
 use althing::{Seconds, Timestamp};
 
@@ -63,11 +63,11 @@ pub(crate) fn known(dir: &Path, id: Uuid) -> Option<LeaseFile> {
 
 /// When an open lease was last renewed.
 pub(crate) fn renewed_at(dir: &Path, id: Uuid) -> Option<Timestamp> {
-    let modified = path(dir, id, "open")
-        .symlink_metadata()
-        .ok()?
-        .modified()
-        .ok()?;
+    touched_at(&path(dir, id, "open"))
+}
+
+fn touched_at(path: &Path) -> Option<Timestamp> {
+    let modified = path.symlink_metadata().ok()?.modified().ok()?;
     let micros = modified.duration_since(UNIX_EPOCH).ok()?.as_micros();
     Timestamp::from_micros(micros.try_into().ok()?)
 }
@@ -132,6 +132,16 @@ pub(crate) fn renew_together(dir: &Path, set: Uuid, now: Timestamp) -> io::Resul
         files::create_new(&file, 0o600)?;
     }
     touch(&file, now)
+}
+
+/// Notes a yes to the Python package. The file is outside the leases' directory, which would mark an idle installation
+/// as one that runs models.
+pub(crate) fn note_python_yes(dir: &Path, now: Timestamp) -> io::Result<()> {
+    files::open_lock(&PYTHON_YES.path(dir), 0o600)?.set_modified(file_time(now))
+}
+
+pub(crate) fn python_yes_at(dir: &Path) -> Option<Timestamp> {
+    touched_at(&PYTHON_YES.path(dir))
 }
 
 pub(crate) fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {

@@ -12,18 +12,18 @@ use crate::error::CopyError;
 use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, Stop, Stored};
-use althing::authorization::{Authorizer, Fault};
+use althing::authorization::Fault;
 use althing::side_files::HOST_TOKEN;
 
 /// The maximum number of leases that a server accepts in one request.
 const BATCH: usize = 100;
 
 impl Node {
-    /// Sends the leases, and a report of the stops that are known here. Adds the leases that the server lacked to
+    /// Sends the leases, and a report that it enforces `stops`. Adds the leases that the server lacked to
     /// `unsent`, and returns whether another round should follow soon.
     pub(super) fn forward_leases(
         &self,
-        authorizer: &Authorizer,
+        stops: &[Stop],
         leases: &[Stored],
         replicas: &[ListedReplica],
         progress: &mut ConfirmationProgress,
@@ -47,7 +47,7 @@ impl Node {
         let due: Vec<_> = changed.flat_map(as_sent).collect();
         unsent.extend(due.iter().map(|lease| lease.id));
 
-        let mut stops = Stop::recent(authorizer);
+        let mut stops = stops.to_vec();
         stops.retain(|stop| !replicas.iter().any(|replica| replica.is_awaited(stop)));
         let report = ReplicaReport {
             id,

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::{ConfirmationProgress, Identity};
 use crate::error::CopyError;
 use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
-use crate::protocol::leases::UNLISTED;
+use crate::protocol::leases::{Stop, UNLISTED};
 use crate::protocol::role::Reason;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::store::leases::create_dir;
@@ -144,8 +144,8 @@ impl Node {
         }
 
         let reported = self.change_progress(|progress| {
-            let authorizer = self.ledger.authorizer()?;
-            self.forward_leases(&authorizer, &[], &[], progress, &mut BTreeSet::new())?;
+            let stops = Stop::recent(&self.ledger.authorizer()?);
+            self.forward_leases(&stops, &[], &[], progress, &mut BTreeSet::new())?;
             // From now on the server waits for this replica, which reports only if it has this directory.
             Ok(create_dir(&LEASES.path(self.dir()))?)
         });

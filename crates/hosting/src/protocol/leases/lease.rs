@@ -35,7 +35,7 @@ pub enum Point {
     Mcp,
     /// The LiteLLM callback.
     Litellm,
-    /// A stream under the Python package.
+    /// A stream or a slow call under the Python package.
     Python,
     /// A proxy that asks `/v1/gate`.
     Gate,

@@ -49,6 +49,37 @@ fn a_lease_without_a_term_stays_lost_until_it_is_cleared() {
 }
 
 #[test]
+fn after_a_yes_to_python_the_first_report_waits_a_second_for_its_lease() {
+    for machine in [1, FLEET] {
+        for (idle_seconds, first) in [(0, Outcome::Unconfirmed), (LONG, Outcome::NothingRunning)] {
+            let group = Group::after(&[]);
+            let lease = group.lease(machine);
+            let noted = group.at(machine, |points| points.note_python_yes());
+            noted.unwrap();
+            group.world.wait(idle_seconds);
+
+            // The simulated clock stands still during these rounds.
+            group.world.pass_at(0, &[0, 1], revoke("x"));
+            for step in [1, FLEET] {
+                group.world.step(step).unwrap();
+            }
+            for step in [FLEET, 1] {
+                group.at(step, |points| points.confirm()).unwrap();
+            }
+            assert_eq!(group.outcome(1), first, "{machine}");
+
+            group.world.wait(1);
+            let held = group.at(machine, |points| points.hold(lease, None));
+            held.unwrap();
+            for step in [FLEET, 1] {
+                group.at(step, |points| points.confirm()).unwrap();
+            }
+            assert_eq!(group.outcome(1), Outcome::StillRunning, "{machine}");
+        }
+    }
+}
+
+#[test]
 fn a_late_renewal_does_not_bring_back_a_withdrawn_term() {
     let group = Group::after(&[]);
     let lease = group.lease(0);
