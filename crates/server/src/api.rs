@@ -4,6 +4,7 @@
 //! and the OpenAPI document, so the two can't differ.
 
 pub(crate) mod blocks;
+pub(crate) mod checks;
 pub(crate) mod description;
 pub(crate) mod endpoints;
 pub(crate) mod events;

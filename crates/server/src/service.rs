@@ -81,6 +81,7 @@ pub(crate) struct Service {
     /// The latest authorizer, for requests that wait for a denial.
     pub(crate) answers: watch::Sender<Option<Authorizer>>,
     pub(crate) waiting_leases: Semaphore,
+    pub(crate) checks: crate::api::checks::Checks,
     pub(crate) gates: crate::api::leases::Gates,
     pub(crate) records: RecordDesk,
     pub(crate) denials: althing::DenialLog,
@@ -194,6 +195,7 @@ impl Service {
             ending: watch::Sender::new(false),
             answers: watch::Sender::new(None),
             waiting_leases: Semaphore::new((config.connections / 2).min(Semaphore::MAX_PERMITS)),
+            checks: crate::api::checks::Checks::default(),
             gates: crate::api::leases::Gates::default(),
             signer_key: (config.signer.as_ref()).map(|it| it.key.public_key().clone()),
             signer: config.signer.map(Mutex::new),

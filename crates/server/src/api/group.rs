@@ -4,10 +4,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Json;
 use axum::extract::Path;
+use axum::http::HeaderMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::api::checks::note_yes;
 use crate::api::history::entry;
 use crate::api::old_fields::{Grants, Member, Members, ProposalDetails};
 use crate::api::shown::Shown;
@@ -194,15 +196,27 @@ impl View for CheckAnswer {
 /// Returns whether a subject may act. The request is not queued, unless it asks about the past or for files.
 pub(crate) async fn check(
     asker: Asker,
+    headers: HeaderMap,
     mut parameters: Parameters,
 ) -> Result<Shown<CheckAnswer>, HttpError> {
     let asked = CheckRequest::take(&mut parameters)?;
     let wants_files = parameters.take("files")?.unwrap_or(false);
-    let moment = take_moment_or_last(&asker, &mut parameters).await?;
+    let past = take_past(&asker, &mut parameters).await?;
     parameters.end()?;
 
+    let is_present = past.is_none();
+    let moment = match past {
+        Some(past) => past,
+        None => Moment::of(asker.service.authorizer_or_last().await?),
+    };
     let query = asked.resolve(&moment.current)?;
-    let answer = moment.authorize(query.question())?;
+    let mut answer = moment.authorize(query.question())?;
+    if is_present {
+        answer.view.at = asker.service.checks.distinct_time(answer.at);
+        if answer.allowed {
+            note_yes(&asker, &headers);
+        }
+    }
     if !wants_files {
         return Ok(Shown::of(&CheckAnswer {
             answer,

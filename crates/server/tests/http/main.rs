@@ -10,6 +10,7 @@
 
 mod access;
 mod board;
+mod checks;
 mod conformance;
 mod decisions;
 mod described;

@@ -79,7 +79,9 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
 async fn authorize(asker: Asker, parameters: Parameters, explains: bool) -> Answer {
     let answer = match explains {
         true => group::why(asker.clone(), parameters).await?.into_json(),
-        false => group::check(asker.clone(), parameters).await?.into_json(),
+        false => group::check(asker.clone(), HeaderMap::new(), parameters)
+            .await?
+            .into_json(),
     };
     // The added fields never change, so the current state also serves for questions about the past.
     let moment = althing::ledger::Moment::of(asker.service.authorizer_or_last().await?);
