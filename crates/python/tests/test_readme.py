@@ -5,7 +5,9 @@ import builtins
 import json
 import re
 import runpy
+import subprocess
 import symtable
+import sys
 from pathlib import Path
 
 import pytest
@@ -29,6 +31,19 @@ def test_a_block_imports_what_it_uses(code):
     defined = {symbol.get_name() for symbol in table.get_symbols() if symbol.is_assigned() or symbol.is_imported()}
     missing = global_names(table) - defined - set(dir(builtins)) - READERS_OWN
     assert {name for name in missing if not name.startswith("__")} == set()
+
+
+def test_the_lines_in_the_projects_readme_run_until_the_model_is_stopped(machine):
+    readme = (Path(__file__).parents[3] / "README.md").read_text()
+    [code] = re.findall(r"^```python\n(.*?)^```$", readme, re.M | re.S)
+    [stop] = re.findall(r"`althing (stop .*?)`", code)
+
+    def run():
+        return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+
+    assert run().stdout == "{'urgent': True}\n"
+    machine.run(*stop.split())
+    assert "NotAllowed" in run().stderr
 
 
 @pytest.fixture
