@@ -19,14 +19,16 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import althing_ledger as althing
 
-ROUNDS = {"healthy": 21, "troubled": 3}
+ROUNDS = {"healthy": 21, "troubled": 3, "hung": 3}
 TIMED_CALLS = 40
 COUNTED_CALLS = 200
 BACKLOG = 5_000
 CONCURRENT_CALLS = 40
+HUNG_SECONDS = 10
 
 Figures = dict[str, float]
 
@@ -56,18 +58,19 @@ def time_calls(name: str, call: Callable[[int], object]) -> Figures:
     return {f"{name}, ms": statistics.median(seconds) * 1000, f"{name}, ms of CPU": cpu_seconds * 1000}
 
 
-def count_connections(call: Callable[[int], object]) -> Figures:
-    connections = 0
+def count_traffic(call: Callable[[int], object]) -> Figures:
+    counts = {"connections": 0, "requests": 0}
 
-    def count(event: str, _: object) -> None:
-        nonlocal connections
+    def count(event: str, arguments: tuple[Any, ...]) -> None:
         if event == "socket.connect":
-            connections += 1
+            counts["connections"] += 1
+        elif event == "http.client.send" and arguments[1].startswith((b"GET ", b"POST ")):
+            counts["requests"] += 1
 
     sys.addaudithook(count)
     for case in range(COUNTED_CALLS):
         call(case)
-    return {f"connections for {COUNTED_CALLS} calls": connections}
+    return {f"{name} for {COUNTED_CALLS} calls": number for name, number in counts.items()}
 
 
 def time_beside_a_backlog(call: Callable[[int], object]) -> Figures:
@@ -97,6 +100,26 @@ async def time_with_a_hung_server(server: int) -> Figures:
         os.kill(server, signal.SIGCONT)
 
 
+def count_calls_with_a_hung_server(server: int) -> Figures:
+    call = althing.audited("scorer")(predict)
+    call(0)
+
+    def rate() -> float:
+        calls = 0
+        started = time.perf_counter()
+        while time.perf_counter() < started + HUNG_SECONDS:
+            call(calls)
+            calls += 1
+        return calls / (time.perf_counter() - started)
+
+    os.kill(server, signal.SIGSTOP)
+    try:
+        rate()
+        return {f"calls a second, once the server has hung for {HUNG_SECONDS} s": rate()}
+    finally:
+        os.kill(server, signal.SIGCONT)
+
+
 def measure(situation: str, server: int) -> Figures:
     logging.disable(logging.WARNING)
     audited = althing.audited("scorer", on_failure="raise")
@@ -105,8 +128,10 @@ def measure(situation: str, server: int) -> Figures:
     stream = audited(chat)
     loop = asyncio.new_event_loop()
 
+    if situation == "hung":
+        return count_calls_with_a_hung_server(server)
     if situation == "troubled":
-        figures = count_connections(plain)
+        figures = count_traffic(plain)
         figures |= time_beside_a_backlog(plain)
         return figures | loop.run_until_complete(time_with_a_hung_server(server))
 
