@@ -5,6 +5,7 @@ import socket
 import ssl
 import time
 from datetime import datetime, timedelta, timezone
+from functools import lru_cache
 from hashlib import sha256
 from http.client import HTTPException, InvalidURL
 from pathlib import Path
@@ -90,17 +91,25 @@ def timestamp(seconds_ago: float = 0) -> str:
     return (datetime.now(timezone.utc) - timedelta(seconds=seconds_ago)).strftime(TIME_FORMAT)
 
 
-def _state() -> Path:
-    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    return Path(os.environ.get("ALTHING_STATE") or os.path.join(state, "althing"))
+def _state() -> str:
+    if chosen := os.environ.get("ALTHING_STATE"):
+        return chosen
+    return os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "althing")
+
+
+@lru_cache(maxsize=64)
+def _directory(state: str, purpose: str, server: Path | str) -> Path:
+    """Each call needs several of these, and building them would take a tenth of its time."""
+    name = sha256(bytes(server)).hexdigest() if isinstance(server, Path) else quote(server, safe="")
+    return Path(state, purpose, name)
 
 
 def ledger_state(purpose: str, ledger: Path) -> Path:
-    return _state() / purpose / sha256(bytes(ledger)).hexdigest()
+    return _directory(_state(), purpose, ledger)
 
 
 def state_directory(purpose: str) -> Path:
-    return ledger_state(purpose, _private.ledger) if _private else _state() / purpose / quote(address(), safe="")
+    return _directory(_state(), purpose, _private.ledger if _private else address())
 
 
 def address() -> str:
