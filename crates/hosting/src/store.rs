@@ -13,4 +13,5 @@ pub(crate) mod leases;
 pub(crate) mod listed_replicas;
 pub(crate) mod place;
 pub(crate) mod queue;
+pub(crate) mod record_tail;
 pub(crate) mod statements;

@@ -12,6 +12,7 @@ import sys
 import time
 from hashlib import sha256
 from pathlib import Path
+from urllib.request import urlopen
 
 import numpy as np
 import pytest
@@ -53,6 +54,22 @@ def test_a_denial_outlasts_outages_and_processes_until_the_server_allows(ledger,
     ledger.kill()
     assert predict() == 1
     assert "runs unchecked" in caplog.text
+
+
+def test_a_revoked_model_that_runs_during_a_restart_corrects_the_confirmation(ledger, model):
+    def outcomes():
+        # Unlike the command, the route shows only what the server has confirmed by itself.
+        with urlopen(f"http://{ledger.address}/v1/status") as response:
+            stops = [stop for stop in json.load(response)["confirmations"] if model in json.dumps(stop)]
+        return {member["outcome"] for stop in stops for member in stop["members"]}
+
+    revoke(ledger, model)
+    wait_until(lambda: "nothing-running" in outcomes(), "the confirmation")
+    ledger.kill()
+    assert althing.audited(model)(lambda: 1)() == 1
+    ledger.start()
+    assert althing.deliver() == 0
+    wait_until(lambda: "stopped" in outcomes(), "its correction")
 
 
 def test_allowing_a_new_version_does_not_revive_the_old_one(ledger, model):

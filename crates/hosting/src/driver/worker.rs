@@ -17,8 +17,10 @@ use crate::protocol::reliance::{Fitness, pause_before_attempt};
 use crate::protocol::timers::head_start;
 use crate::store::claim::Claim;
 use crate::store::leases::RENEWAL;
+use crate::store::record_tail;
 use crate::threads::{StopSignal, Threads};
-use crate::time::stamp;
+use crate::time::{Stamp, stamp};
+use althing::Head;
 use althing::authorization::Installation;
 use althing::side_files::{CONFIRMATIONS, LEASES, PENDING_STOPS};
 
@@ -234,12 +236,84 @@ impl BackgroundWorker {
     }
 }
 
+/// Runs a confirmation round whenever one is due, or something has changed that it depends on.
+struct Rounds {
+    due: Instant,
+    /// The ledger's head, and the stamps of the leases and the pending stops, at the last round.
+    seen: Option<(Option<Head>, [Option<Stamp>; 2])>,
+    seen_confirmations: Option<Stamp>,
+    own_confirmations: Vec<String>,
+    seen_records: Option<Stamp>,
+    /// When to look for new records, if they matter.
+    records_due: Option<Instant>,
+    reported_problem: Option<String>,
+}
+
+impl Rounds {
+    fn new() -> Self {
+        Self {
+            due: Instant::now(),
+            seen: None,
+            seen_confirmations: None,
+            own_confirmations: Vec::new(),
+            seen_records: None,
+            records_due: None,
+            reported_problem: None,
+        }
+    }
+
+    fn step(&mut self, node: &Node, now: Instant, warn: &Warn) {
+        let has_confirmations = self.have_own_confirmations_changed(node);
+        let has_records = self.have_records_grown(node, now);
+        let files = [LEASES, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
+        let current = Some((node.ledger().last_view().map(|view| view.head), files));
+        if current == self.seen && now < self.due && !has_confirmations && !has_records {
+            return;
+        }
+
+        // On a disk that is already full, the next round tries again.
+        let _ = Installation::at(node.dir()).reserve_inodes();
+        let round = node.confirmation_round(Duration::ZERO);
+        let pause = match &round {
+            Ok(None) => TICK,
+            Ok(Some(NextRound::Idle | NextRound::OnRecords)) => IDLE,
+            Ok(Some(NextRound::After(wait))) => *wait,
+            Ok(Some(NextRound::Soon)) | Err(_) => RENEWAL,
+        };
+        self.seen = current;
+        self.due = now + pause;
+        self.records_due = matches!(round, Ok(Some(NextRound::OnRecords))).then(|| now + RENEWAL);
+
+        let problem = round.as_ref().err().map(ToString::to_string);
+        if std::mem::replace(&mut self.reported_problem, problem.clone()) != problem {
+            round.err().iter().for_each(&**warn);
+        }
+    }
+
+    fn have_own_confirmations_changed(&mut self, node: &Node) -> bool {
+        let current = stamp(&CONFIRMATIONS.path(node.dir()));
+        if std::mem::replace(&mut self.seen_confirmations, current) == current {
+            return false;
+        }
+        let listed = node.own_confirmations();
+        std::mem::replace(&mut self.own_confirmations, listed) != self.own_confirmations
+    }
+
+    fn have_records_grown(&mut self, node: &Node, now: Instant) -> bool {
+        if self.records_due.is_none_or(|due| now < due) {
+            return false;
+        }
+        self.records_due = Some(now + RENEWAL);
+        let current = record_tail::last_change(node.dir());
+        std::mem::replace(&mut self.seen_records, current) != current
+    }
+}
+
 fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
-    let (mut seen, mut due, mut reported) = (None, Instant::now(), None);
+    let mut rounds = Rounds::new();
     let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
     let mut seen_stops = stamp(&PENDING_STOPS.path(node.dir()));
     let (_, mut seen_recorded) = node.members_and_stops();
-    let (mut seen_confirmations, mut own) = (None, Vec::new());
 
     loop {
         let (members, recorded) = node.members_and_stops();
@@ -254,32 +328,7 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
         }
 
         let started = Instant::now();
-        let confirmations = stamp(&CONFIRMATIONS.path(node.dir()));
-        if std::mem::replace(&mut seen_confirmations, confirmations) != confirmations {
-            let listed = node.own_confirmations();
-            if listed != own {
-                (own, due) = (listed, started);
-            }
-        }
-        let files = [LEASES, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
-        let current = Some((node.ledger().last_view().map(|view| view.head), files));
-        if current != seen || started >= due {
-            // On a disk that is already full, the next round tries again.
-            let _ = Installation::at(node.dir()).reserve_inodes();
-            let round = node.confirmation_round(Duration::ZERO);
-            let pause = match &round {
-                Ok(None) => TICK,
-                Ok(Some(NextRound::Idle)) => IDLE,
-                Ok(Some(NextRound::After(wait))) => *wait,
-                Ok(Some(NextRound::Soon)) | Err(_) => RENEWAL,
-            };
-            (seen, due) = (current, started + pause);
-            let problem = round.as_ref().err().map(ToString::to_string);
-            if std::mem::replace(&mut reported, problem.clone()) != problem {
-                round.err().iter().for_each(&**warn);
-            }
-        }
-
+        rounds.step(node, started, warn);
         if let Some(keeper) = &mut keeper {
             // The next step tries again. Until it succeeds, receipts rely on ballots, and say so.
             let _ = keeper.step(node);

@@ -9,6 +9,7 @@ mod identity;
 mod listing;
 mod machines;
 mod pruning;
+mod recorded;
 mod reinstalled;
 mod returning;
 
@@ -25,7 +26,7 @@ use uuid::Uuid;
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
 use crate::protocol::leases::{
-    FirstSeen, ListedReplica, Reportable, SILENT_REPLICA, Start, Stop, Stored,
+    FirstSeen, ListedReplica, Reportable, SILENT_REPLICA, Searched, Start, Stop, Stored,
 };
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::store::leases::{self, MAX_LEASES};
@@ -42,6 +43,7 @@ pub use database::note_move_to_database;
 use identity::Identity;
 pub use identity::{Original, set_original};
 pub use machines::OtherMachine;
+use recorded::add_recorded_calls;
 
 /// How long a command waits for another process's round.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,6 +56,8 @@ type CachedHoldings = (Stamp, Vec<ProposalId>, Arc<Holdings>);
 pub(crate) enum NextRound {
     /// Nothing is under way.
     Idle,
+    /// A new record could be of a call after a recent stop.
+    OnRecords,
     /// A stopped point has yet to end, or leases are being forwarded.
     Soon,
     /// The first report on a stop is held back for this long.
@@ -112,6 +116,8 @@ struct ConfirmationProgress {
     starts: BTreeMap<ProposalId, (Timestamp, Start)>,
     #[serde(default)]
     first_seen: FirstSeen,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    searched: Option<Searched>,
     /// The recent stops that it has reported on.
     #[serde(default)]
     reported: BTreeSet<ProposalId>,
@@ -129,6 +135,15 @@ struct ConfirmationProgress {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cut_off_at: Option<Timestamp>,
     unrecorded: Vec<RecordEvent>,
+}
+
+impl ConfirmationProgress {
+    /// Those of `stops` that this installation can confirm.
+    fn confirmable(&self, stops: &[Stop]) -> Vec<Stop> {
+        let mut stops = stops.to_vec();
+        stops.retain(|stop| !self.is_off && stop.entry.is_none_or(|entry| entry > self.since));
+        stops
+    }
 }
 
 /// Signs one member's confirmations during one round.
@@ -384,7 +399,7 @@ impl EnforcementPoints<'_> {
         let mut round = self.node.confirmation_round(LOCK_TIMEOUT);
         // No other process may be left to make the report that is held back.
         if let Ok(Some(NextRound::After(wait))) = round {
-            std::thread::sleep(wait);
+            threads::sleep(wait);
             round = self.node.confirmation_round(LOCK_TIMEOUT);
         }
         if self.node.confirming.has_news.swap(false, Relaxed) {
@@ -473,6 +488,7 @@ impl Node {
             let recent = Stop::recent(&authorizer);
             let python_yes_at = leases::python_yes_at(self.dir());
             let Reportable { stops, wait } = progress.first_seen.sift(recent, python_yes_at, now);
+            let has_calls = add_recorded_calls(self.dir(), &authorizer, &stops, progress)?;
 
             let all = leases::load(self.dir(), now)?;
             let (past, mut leases): (Vec<_>, Vec<_>) =
@@ -508,7 +524,9 @@ impl Node {
             Ok(match wait {
                 Some(wait) => NextRound::After(wait),
                 None if is_unfinished || is_forwarding => NextRound::Soon,
-                None => NextRound::Idle,
+                // A caller that goes on for days must not cause a new confirmation every few seconds.
+                None if has_calls || stops.is_empty() => NextRound::Idle,
+                None => NextRound::OnRecords,
             })
         })
     }
@@ -541,8 +559,7 @@ impl Node {
             progress.since = authorizer.state().entries;
         }
 
-        let mut stops = stops.to_vec();
-        stops.retain(|stop| stop.entry.is_none_or(|entry| entry > progress.since));
+        let stops = progress.confirmable(stops);
         let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
         let mut counts = Vec::new();
         let mut is_unfinished = false;
@@ -648,6 +665,7 @@ impl Node {
                 last_signed_at: None,
                 starts: BTreeMap::new(),
                 first_seen: FirstSeen::default(),
+                searched: None,
                 reported: BTreeSet::new(),
                 recorded: BTreeMap::new(),
                 forwarded: BTreeSet::new(),

@@ -81,7 +81,7 @@ pub(crate) fn store(
     at: Timestamp,
 ) -> io::Result<()> {
     let ended = path(dir, lease.id, "ended");
-    if files::exists(&ended)? {
+    if files::exists(&ended)? && !is_later_call(lease, &ended)? {
         return Ok(());
     }
 
@@ -106,6 +106,15 @@ pub(crate) fn store(
         let _ = write(&target, &file, at);
     }
     touch(&target, at)
+}
+
+fn is_later_call(lease: &Lease, ended: &Path) -> io::Result<bool> {
+    if !lease.is_recorded_call() {
+        return Ok(false);
+    }
+    Ok(read(ended)?.is_none_or(|stored| {
+        stored.lease.is_recorded_call() && stored.lease.known_until() < lease.known_until()
+    }))
 }
 
 fn touch(path: &Path, at: Timestamp) -> io::Result<()> {

@@ -3,6 +3,7 @@
 //! unavailable only on a machine whose key or token is no longer valid.
 
 mod cases;
+mod recorded;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;

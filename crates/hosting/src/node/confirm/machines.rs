@@ -88,7 +88,7 @@ impl EnforcementPoints<'_> {
         };
         listed_replicas::update(dir, id, |replica| {
             replica.retired_at = None;
-            if let Some(lease) = leases.first() {
+            if let Some(lease) = leases.iter().find(|lease| !lease.is_recorded_call()) {
                 replica.machine = Some(lease.machine.clone());
             }
             if let Some(ReplicaId::Token { name, .. }) = client {

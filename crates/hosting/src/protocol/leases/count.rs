@@ -164,7 +164,7 @@ impl Stop {
     }
 
     /// Returns whether the stop names a subject, or an agent that delegated to it.
-    fn covers(&self, subject: &Subject, state: &State) -> bool {
+    pub(super) fn covers(&self, subject: &Subject, state: &State) -> bool {
         let mut holders = state.grants.holders(subject).into_iter();
         holders.any(|holder| self.target.covers(holder))
     }

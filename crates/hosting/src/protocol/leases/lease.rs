@@ -22,6 +22,8 @@ pub(crate) const CLEARED: &str = RecordEvent::CLEARED;
 pub(crate) const KILLED: &str = "killed";
 /// The cause with which the Python package ends the lease of a process that has died. Merged leases have it too.
 pub(super) const PROCESS_ENDED: &str = "process ended";
+/// The cause in a lease that stands for a call's record.
+pub(super) const RECORDED: &str = "recorded call";
 
 /// The kind of enforcement point that holds a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -156,6 +158,11 @@ impl Lease {
     pub fn is_unchanged(&self, authorizer: &Authorizer) -> bool {
         let answer = self.ask(|question| authorizer.authorize(question));
         answer.is_ok_and(|answer| answer.is_allowed() && answer.verdict().grant == self.grant)
+    }
+
+    /// Returns whether it stands for the latest of some recorded calls, so that a later one takes its place.
+    pub(crate) fn is_recorded_call(&self) -> bool {
+        self.end.as_ref().is_some_and(|end| end.cause == RECORDED)
     }
 
     /// The last time at which its work is known to have been running.
