@@ -161,6 +161,13 @@ impl PinnedHeads {
         Self { dir: dir.into() }
     }
 
+    /// The user's state directory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// The head that was last seen in the ledger directory `path`.
     ///
     /// # Errors

@@ -1,32 +1,67 @@
-//! Counts the records that the Python package keeps on disk, one file each, in `STATE/spool/SERVER/QUEUE`.
+//! Reads the records that the Python package keeps on disk, one file each, in `STATE/spool/SERVER/QUEUE`.
 //!
 //! `SERVER` is a quoted URL or, if the package runs the server itself, the SHA-256 of the ledger directory's path.
 
 use std::fs::{self, File, TryLockError};
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::storage::files;
 use crate::values::digest::Digest;
+use crate::values::time::Timestamp;
 
-/// Counts one queue of every spool that may be meant for `ledger`. A URL doesn't say which ledger it serves, so its
-/// spool always counts.
+/// The most waiting files that [`spooled_requests`] opens.
+const MOST_READ: usize = 200;
+
+/// The limit for the first line of a file, which is the target of its request.
+const MAX_TARGET_BYTES: u64 = 16 << 10;
+
 pub(crate) fn count(state_directory: &Path, ledger: &Path, queue: &str) -> u64 {
+    let files = complete_files(state_directory, ledger, queue);
+    files.filter(|(_, path)| !is_reserved(path)).count() as u64
+}
+
+/// The newest requests that have been waiting for a server since `since` or later: when each was spooled, and its path
+/// and query.
+#[doc(hidden)]
+#[must_use]
+pub fn spooled_requests(
+    state_directory: &Path,
+    ledger: &Path,
+    since: Timestamp,
+) -> Vec<(Timestamp, String)> {
+    let dated = complete_files(state_directory, ledger, "waiting").filter_map(|(name, path)| {
+        let nanos: u64 = name.split_once('-')?.0.parse().ok()?;
+        let at = Timestamp::from_micros(nanos / 1_000)?;
+        (at >= since).then_some((at, path))
+    });
+    let mut dated = Vec::from_iter(dated);
+    dated.sort_unstable();
+
+    let newest = dated.into_iter().rev().take(MOST_READ);
+    let waiting = newest.filter(|(_, path)| !is_reserved(path));
+    Vec::from_iter(waiting.filter_map(|(at, path)| {
+        let file = files::open(&path).ok()?.take(MAX_TARGET_BYTES);
+        Some((at, BufReader::new(file).lines().next()?.ok()?))
+    }))
+}
+
+/// One queue of every spool that may be meant for `ledger`. A URL doesn't say which ledger it serves, so its spool always
+/// counts.
+fn complete_files(
+    state_directory: &Path,
+    ledger: &Path,
+    queue: &str,
+) -> impl Iterator<Item = (String, PathBuf)> {
     let own = fs::canonicalize(ledger).ok();
     let own = own.map(|path| Digest::of(path.as_os_str().as_bytes()));
 
-    let mut count = 0;
-    for (name, spool) in entries(&files::resolve(&state_directory.join("spool"))) {
-        if name.parse().is_ok_and(|other| Some(other) != own) {
-            continue;
-        }
-        for (name, path) in entries(&spool.join(queue)) {
-            // A file gets its name, which begins with the time, once it is complete.
-            let is_complete = name.starts_with(|first: char| first.is_ascii_digit());
-            count += u64::from(is_complete && !is_reserved(&path));
-        }
-    }
-    count
+    entries(&files::resolve(&state_directory.join("spool")))
+        .filter(move |(name, _)| !name.parse().is_ok_and(|other| Some(other) != own))
+        .flat_map(move |(_, spool)| entries(&spool.join(queue)))
+        // A file gets its name, which begins with the time, once it is complete.
+        .filter(|(name, _)| name.starts_with(|first: char| first.is_ascii_digit()))
 }
 
 /// A directory that this user can't list holds none of their records. After a long outage, a spool has more files than

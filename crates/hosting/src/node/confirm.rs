@@ -33,7 +33,7 @@ use crate::store::leases::{self, MAX_LEASES};
 use crate::store::place::Lock;
 use crate::threads;
 use crate::time::Stamp;
-use althing::authorization::{Authorizer, Fault, Role};
+use althing::authorization::{Authorizer, Fault, PinnedHeads, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
@@ -488,7 +488,8 @@ impl Node {
             let recent = Stop::recent(&authorizer);
             let python_yes_at = leases::python_yes_at(self.dir());
             let Reportable { stops, wait } = progress.first_seen.sift(recent, python_yes_at, now);
-            let has_calls = add_recorded_calls(self.dir(), &authorizer, &stops, progress)?;
+            let spool = self.pinned_heads.as_ref().map(PinnedHeads::dir);
+            let has_calls = add_recorded_calls(self.dir(), spool, &authorizer, &stops, progress)?;
 
             let all = leases::load(self.dir(), now)?;
             let (past, mut leases): (Vec<_>, Vec<_>) =

@@ -108,6 +108,15 @@ pub(crate) fn store(
     touch(&target, at)
 }
 
+/// Stores the lease that stands for a call, unless that of a later one is stored. Returns whether it did.
+pub(crate) fn store_call(dir: &Path, lease: &Lease) -> io::Result<bool> {
+    let is_new = is_later_call(lease, &path(dir, lease.id, "ended"))?;
+    if is_new {
+        store(dir, lease, None, lease.known_until())?;
+    }
+    Ok(is_new)
+}
+
 fn is_later_call(lease: &Lease, ended: &Path) -> io::Result<bool> {
     if !lease.is_recorded_call() {
         return Ok(false);
@@ -189,13 +198,22 @@ fn amend(dir: &Path, id: Uuid, change: impl FnOnce(&mut LeaseFile)) -> io::Resul
     if !files::exists(&target)? {
         target = path(dir, id, "open");
     }
+    amend_file(dir, id, &target, change)
+}
+
+fn amend_file(
+    dir: &Path,
+    id: Uuid,
+    target: &Path,
+    change: impl FnOnce(&mut LeaseFile),
+) -> io::Result<()> {
     let renewed_at = renewed_at(dir, id);
-    let Some(mut file) = read(&target)? else {
+    let Some(mut file) = read(target)? else {
         return Ok(());
     };
     change(&mut file);
     let renewed_at = renewed_at.unwrap_or_else(|| file.lease.known_until());
-    write(&target, &file, renewed_at)
+    write(target, &file, renewed_at)
 }
 
 /// Keeps an ended lease only as evidence. An expiry is now written too, so that a step of the clock can't undo it.
@@ -207,6 +225,17 @@ pub(crate) fn keep_as_past(dir: &Path, lease: &Lease, is_followed: bool) -> io::
         file.notes.is_past = true;
         file.notes.is_resolved |= is_followed;
     })
+}
+
+/// Gives both files of a lease its context. The one that is loaded comes last, so that a failure leads to a repeat.
+pub(crate) fn replace_context(dir: &Path, lease: &Lease) -> io::Result<()> {
+    for state in ["open", "ended"] {
+        let target = path(dir, lease.id, state);
+        amend_file(dir, lease.id, &target, |file| {
+            file.lease.context.clone_from(&lease.context);
+        })?;
+    }
+    Ok(())
 }
 
 pub(crate) fn note_first_use(dir: &Path, id: Uuid, at: Timestamp) -> io::Result<()> {

@@ -224,7 +224,12 @@ fn idle_rounds_read_neither_the_pending_stops_nor_the_reports_again() {
         confirm();
         (bytes_read(step), bytes_read(confirm))
     });
-    assert!(many.0 < 2 * few.0 && many.1 < 2 * few.1, "{few:?} {many:?}");
+    // A round reads its own notes about each stop, but one signature alone has over 2,000 bytes.
+    let notes = 7 * 400;
+    assert!(
+        many.0 < 2 * few.0 && many.1 < few.1 + notes,
+        "{few:?} {many:?}"
+    );
 }
 
 #[test]

@@ -90,3 +90,30 @@ fn a_report_without_records_gives_no_count_of_uses() {
         .stdout;
     assert!(report.contains("Use is unknown") && !report.contains("Not allowed:"));
 }
+
+#[test]
+fn a_confirmation_covers_the_calls_that_wait_in_the_spool() {
+    let place = Place::founded();
+    place.pass("authorize-model triage --scope ward=a");
+    place.pass("revoke-model triage");
+    let running = || {
+        let status = place.json("status --state state");
+        status["confirmations"][0]["members"][0]["running"].clone()
+    };
+
+    fs::create_dir_all(place.path("state/spool/server/waiting")).unwrap();
+    for (subject, ward, expected) in [("other", "a", 0), ("triage", "b", 0), ("triage", "a", 1)] {
+        let name = format!(
+            "state/spool/server/waiting/{}000-a",
+            place.tick().as_micros()
+        );
+        let query = format!("subject=urn%3Amodel%3A{subject}&context=ward%3D{ward}");
+        place.file(&name, format!("/v1/records/prediction?{query}\n{{}}"));
+        assert_eq!(running(), expected, "{subject} {ward}");
+    }
+
+    // Once it has arrived, the record is the same call.
+    let line = "record prediction --subject triage --context ward=a";
+    place.run_with(line, b"1").exits(0);
+    assert_eq!(running(), 1);
+}

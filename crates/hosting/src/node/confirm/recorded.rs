@@ -7,10 +7,13 @@ use super::ConfirmationProgress;
 use crate::protocol::leases::{CallsAfterStops, Searched, Stop};
 use crate::store::{leases, record_tail};
 use althing::authorization::Authorizer;
+use althing::records::spooled_requests;
 
-/// Searches the new records, and for a new stop those since its date. Returns whether it has stored a lease.
+/// Searches the new records, for a new stop those since its date, and the spool in this user's state directory. Returns
+/// whether it has stored a lease.
 pub(super) fn add_recorded_calls(
     dir: &Path,
+    state_directory: Option<&Path>,
     authorizer: &Authorizer,
     stops: &[Stop],
     progress: &mut ConfirmationProgress,
@@ -29,12 +32,20 @@ pub(super) fn add_recorded_calls(
 
     let mut calls = CallsAfterStops::new(&stops, authorizer);
     searched.until = record_tail::read_after(dir, searched.until, |record| calls.add(record));
-    let found = calls.into_leases();
-    for lease in &found {
-        leases::store(dir, lease, None, lease.known_until())?;
-        // It may have taken the place of one that a server already has.
-        progress.forwarded.remove(&lease.id);
+    if let (Some(spool), Some(since)) = (state_directory, stops.iter().map(|it| it.at).min()) {
+        for (at, target) in spooled_requests(spool, dir, since) {
+            calls.add_spooled(at.min(authorizer.now()), &target);
+        }
+    }
+
+    let mut has_stored = false;
+    for lease in calls.into_leases() {
+        if leases::store_call(dir, &lease)? {
+            has_stored = true;
+            // It may have taken the place of one that a server already has.
+            progress.forwarded.remove(&lease.id);
+        }
     }
     progress.searched = Some(searched);
-    Ok(!found.is_empty())
+    Ok(has_stored)
 }

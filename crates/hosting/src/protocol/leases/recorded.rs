@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -14,7 +15,7 @@ use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::records::{Assessment, Assessor, RecordKind, RecordMark, StoredRecord};
 use althing::rules::grants::CheckReason;
-use althing::{Digest, GrantKind, ProposalId, State, Timestamp};
+use althing::{Digest, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// A place in the records. Their times never decrease, and unlike their numbers, they are not reused after a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -87,9 +88,29 @@ impl<'a> CallsAfterStops<'a> {
         if !self.was_disallowed(record) {
             return;
         }
-        let Some(mut lease) = lease_of(record) else {
+        let (Some(subject), Some(kind)) = (record.subject(), grant_kind(record.kind)) else {
             return;
         };
+        // The caller's clock may be ahead.
+        let at = record.happened_at.min(record.line.timestamp);
+        let lease = lease_of(kind, subject, Lease::pairs(&record.context()), at);
+        self.add_call(lease, record.grant(), record.reason);
+    }
+
+    /// Adds a call whose record has been waiting in the Python package's spool since `at`, just after its end. Its
+    /// service may never run again to deliver it. `target` is the path and query to which it would be posted.
+    pub(crate) fn add_spooled(&mut self, at: Timestamp, target: &str) {
+        let Some(lease) = spooled_call(at, target) else {
+            return;
+        };
+        let (_, verdict) = lease.ask(|it| it.in_history(self.authorizer.state(), at));
+        if !verdict.is_allowed() {
+            self.add_call(lease, None, None);
+        }
+    }
+
+    /// Without a `reason`, the call gets the one that its record is going to have, so that the two count as one.
+    fn add_call(&mut self, mut lease: Lease, grant: Option<GrantId>, reason: Option<CheckReason>) {
         let state = self.authorizer.state();
         let stops = self.stops.iter();
         let causes = stops.filter(|stop| has_disallowed(stop, &lease, state));
@@ -98,8 +119,9 @@ impl<'a> CallsAfterStops<'a> {
         };
 
         // Contexts are left out of the id, because each call may have its own, and a backlog would fill the table.
-        let reason = record.reason.map(|reason| reason.to_string());
-        let key = serde_json::json!([stop.proposal, lease.subject, record.grant(), reason]);
+        let grant = grant.filter(|_| reason == Some(CheckReason::Granted));
+        let reason = reason.unwrap_or(stop.reason).to_string();
+        let key = serde_json::json!([stop.proposal, lease.subject, grant, reason]);
         let hash = Digest::of(key.to_string().as_bytes());
         lease.id = Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
 
@@ -143,19 +165,50 @@ fn has_disallowed(stop: &Stop, call: &Lease, state: &State) -> bool {
     matches!(before.reason, CheckReason::Granted | CheckReason::Frozen)
 }
 
-fn lease_of(record: &StoredRecord<'_>) -> Option<Lease> {
-    // The caller's clock may be ahead.
-    let at = record.happened_at.min(record.line.timestamp);
+const fn grant_kind(kind: RecordKind) -> Option<GrantKind> {
+    match kind {
+        RecordKind::Prediction => Some(GrantKind::Model),
+        RecordKind::Action => Some(GrantKind::Agent),
+        _ => None,
+    }
+}
+
+/// Reads a target such as `/v1/records/prediction?subject=urn%3Amodel%3Ax&context=env%3Dprod`.
+fn spooled_call(at: Timestamp, target: &str) -> Option<Lease> {
+    let (kind, query) = target.strip_prefix("/v1/records/")?.split_once('?')?;
+    let (mut subject, mut context) = (None, BTreeMap::new());
+    for (name, value) in query.split('&').filter_map(|pair| pair.split_once('=')) {
+        let value = value.replace('+', " ");
+        let value = percent_decode_str(&value).decode_utf8_lossy();
+        match (name, value.split_once('=')) {
+            ("subject", _) => subject = value.parse().ok(),
+            ("context", Some((key, value))) => {
+                context.insert(key.to_owned(), value.to_owned());
+            }
+            _ => {}
+        }
+    }
+    Some(lease_of(
+        grant_kind(kind.parse().ok()?)?,
+        subject?,
+        context,
+        at,
+    ))
+}
+
+fn lease_of(
+    kind: GrantKind,
+    subject: Subject,
+    context: BTreeMap<String, String>,
+    at: Timestamp,
+) -> Lease {
     let lease = Lease {
         id: Uuid::nil(),
         // Earlier releases could not read another kind of point, and none is shown once its lease has ended.
         point: Point::Python,
-        kind: match record.kind {
-            RecordKind::Action => GrantKind::Agent,
-            _ => GrantKind::Model,
-        },
-        subject: record.subject()?,
-        context: Lease::pairs(&record.context()),
+        kind,
+        subject,
+        context,
         // The record itself is the evidence of that grant's use.
         grant: None,
         entry: 0,
@@ -167,5 +220,5 @@ fn lease_of(record: &StoredRecord<'_>) -> Option<Lease> {
         term_ms: None,
         end: None,
     };
-    Some(lease.ended(at, RECORDED, false))
+    lease.ended(at, RECORDED, false)
 }
