@@ -48,11 +48,8 @@ impl Node {
                 has_ended_for(lease, lag.saturating_add(RETENTION)) && !is_kept && !is_unsent;
             match evidence.get(&lease.id) {
                 Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
-                Some((work, is_followed)) if is_past => {
-                    let past = work.lease.with_named_context(authorizer.state());
-                    if !notes.is_past || *is_followed || past.context != lease.context {
-                        leases::keep_as_past(self.dir(), &past, *is_followed)?;
-                    }
+                Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
+                    leases::keep_as_past(self.dir(), &work.lease, *is_followed)?;
                 }
                 Some(_) => {}
                 None if is_past => removed.push(lease),
@@ -60,6 +57,14 @@ impl Node {
                 None if !is_unsent => waiting_for_host.push(lease),
                 None if progress.may_withhold(lease) => waiting_for_server.push(lease),
                 None => {}
+            }
+
+            let is_lasting = is_kept || evidence.contains_key(&lease.id);
+            if is_lasting && has_ended_for(lease, RETENTION) {
+                let named = lease.with_named_context(authorizer.state());
+                if named.context != lease.context {
+                    leases::replace_context(self.dir(), &named)?;
+                }
             }
         }
 

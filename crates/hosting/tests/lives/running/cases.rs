@@ -80,6 +80,27 @@ fn after_a_yes_to_python_the_first_report_waits_a_second_for_its_lease() {
 }
 
 #[test]
+fn after_an_outage_the_first_report_waits_for_the_next_attempt_of_python() {
+    let group = Group::after(&[]);
+    let lease = group.lease(1);
+    group.at(1, |points| points.note_python_yes()).unwrap();
+    group.world.wait(LONG);
+    group.world.pass_at(0, &[0, 1], revoke("x"));
+    group.world.wait(10);
+
+    for _ in 0..2 {
+        group.world.step(1).unwrap();
+        group.at(1, |points| points.confirm()).unwrap();
+        assert_eq!(group.outcome(1), Outcome::Unconfirmed);
+        group.world.wait(3);
+    }
+    group.at(1, |points| points.hold(lease, None)).unwrap();
+    group.world.wait(1);
+    group.at(1, |points| points.confirm()).unwrap();
+    assert_eq!(group.outcome(1), Outcome::StillRunning);
+}
+
+#[test]
 fn a_late_renewal_does_not_bring_back_a_withdrawn_term() {
     let group = Group::after(&[]);
     let lease = group.lease(0);
@@ -345,6 +366,28 @@ impl Group {
         paths
             .filter(|path| path.extension().is_some_and(|it| it == "ended"))
             .count()
+    }
+}
+
+#[test]
+fn an_ended_lease_keeps_no_context_that_may_name_a_person() {
+    let mut group = Group::after(&[]);
+    let mut lease = group.lease(1);
+    lease.context.insert("patient".into(), "ida-k".into());
+    group
+        .at(1, |points| points.hold(lease.clone(), None))
+        .unwrap();
+    group.processes.push(Process {
+        machine: 1,
+        lease,
+        ended_at: None,
+    });
+    group.live(&[(Revoke, 0), (Wait, 0), (Wait, 0)]);
+
+    assert_eq!(group.ended_leases(1), 1);
+    for file in fs::read_dir(LEASES.path(group.world.dir(1))).unwrap() {
+        let text = fs::read_to_string(file.unwrap().path()).unwrap();
+        assert!(!text.contains("ida-k"), "{text}");
     }
 }
 
