@@ -1,4 +1,5 @@
-//! The CPU time of a million records: to record, verify and count them, also after a stop that arrived late.
+//! The CPU time of a million records: to record, verify and count them, also after a stop that arrived late,
+//! and to verify an auditor's copy of them.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -17,12 +18,13 @@ pub fn measure() -> Outcome {
         "to verify them",
         "for `status`",
         "for `status`, just after a late stop that precedes the last 1,000",
+        "to verify a copy, with `verify` and, if that leaves them out, `records verify`",
     ];
     let set_up = |build: Option<&Path>| Ok(build.map(Path::to_owned));
     side_by_side::report(rows, ROUNDS, set_up, round)
 }
 
-fn round(build: &mut Option<PathBuf>, _: usize) -> Outcome<[f64; 4]> {
+fn round(build: &mut Option<PathBuf>, _: usize) -> Outcome<[f64; 5]> {
     let run = |dir: &Path, line: &str, input: Option<&Path>| {
         let own = command(dir, line)?;
         match build.as_deref() {
@@ -59,7 +61,25 @@ fn round(build: &mut Option<PathBuf>, _: usize) -> Outcome<[f64; 4]> {
     if !verified.contains(&format!("\"after_stop\":{UNAWARE_CALLS},")) {
         return Err(format!("expected {UNAWARE_CALLS} calls after the stop: {verified}").into());
     }
-    Ok([recording, verifying, status, after_stop])
+
+    let audit = new_dir()?;
+    let audit = audit.path();
+    run(host, "records anchor", None)?;
+    run(host, &format!("export --records {}", audit.display()), None)?;
+    let mut auditing = run(audit, "verify", None)?;
+    if !verifies_records(build.as_deref(), audit)? {
+        auditing += run(audit, VERIFY, None)?;
+    }
+    Ok([recording, verifying, status, after_stop, auditing])
+}
+
+/// Returns whether a build's `verify` covers the records of a copy.
+fn verifies_records(build: Option<&Path>, copy: &Path) -> Outcome<bool> {
+    let mut verify = command(copy, "verify --json")?;
+    if let Some(build) = build {
+        verify = with_build(build, &verify);
+    }
+    Ok(output(&mut verify)?.contains("\"completeness\""))
 }
 
 /// Runs a command under the shell's `time`, which works for any build.
