@@ -131,7 +131,7 @@ impl Installation {
         Marker::Copy.create(&self.dir, &Note::default())
     }
 
-    /// The name of the empty file that [marks a copy](Self::mark_copy), for a copy that is written to an archive.
+    /// The name of the file that [marks a copy](Self::mark_copy), for a copy that is written to an archive.
     #[doc(hidden)]
     #[must_use]
     pub fn copy_marker() -> String {

@@ -37,6 +37,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "chain",
             "keys",
             "ledger",
+            "ledger_files",
             "names",
             "receipts",
             "rules",

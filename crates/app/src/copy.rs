@@ -7,7 +7,8 @@ use althing::{Checkpoint, LedgerId};
 /// The name and the content of each file. `althing export --records` and the board's download both write these.
 pub fn files(ledger: LedgerId, checkpoint: Option<&Checkpoint>) -> Vec<(String, String)> {
     let mut files = vec![
-        (Installation::copy_marker(), String::new()),
+        // Some tools for sharing folders drop empty files.
+        (Installation::copy_marker(), "{}\n".to_owned()),
         ("README.txt".to_owned(), readme(ledger)),
     ];
     files.extend(checkpoint.map(|it| (CHECKPOINT.name().to_owned(), it.to_string())));

@@ -12,7 +12,7 @@ use crate::invitations::Invitations;
 use crate::status::LocalWork;
 use althing::authorization::{Authorizer, Role};
 use althing::ledger::Moment;
-use althing::records::UseCounts;
+use althing::records::{RecordLog, UseCounts};
 use althing::side_files::CONFIRMATIONS;
 use althing::{State, Subject};
 use althing_hosting::Node;
@@ -119,7 +119,8 @@ impl<'a> Situation<'a> {
 
     /// Whether this is a copy of the ledger alone, without the members' confirmations of stops.
     pub fn is_export(&self) -> bool {
-        self.authorizer.health().role() == Role::Copy && !CONFIRMATIONS.exists(self.dir())
+        let is_marked = self.authorizer.health().role() == Role::Copy;
+        (is_marked || RecordLog::at(self.dir()).is_export()) && !CONFIRMATIONS.exists(self.dir())
     }
 
     pub fn dir(&self) -> &'a Path {

@@ -108,6 +108,11 @@ impl CliError {
         )
     }
 
+    /// Returns whether a file could not be read or written, which says nothing about its content.
+    pub fn is_io(&self) -> bool {
+        matches!(self.code.rsplit('.').next(), Some("io" | "permission"))
+    }
+
     /// A failure with the chain of its causes.
     fn caused(exit: ExitReason, code: &str, error: &dyn Error) -> Self {
         let mut failure = Self::new(exit, code, error.to_string());

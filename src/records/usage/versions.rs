@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use super::tally::Series;
 use super::uses::{MOST_NAMES, OTHER_NAMES, UsedName};
 use crate::records::StoredRecord;
-use crate::records::import::log_line::unquoted;
 use crate::rules::grants::CheckReason;
+use crate::values::artifact_scope::ARTIFACT;
 use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
+
+const VERSION: &str = "version";
 
 /// One version of a model or agent, as records name it.
 #[doc(hidden)]
@@ -40,7 +42,7 @@ impl VersionTally {
         let version = UsedVersion {
             name: UsedName::of(record),
             grant: record.grant().filter(|_| is_granted),
-            version: record.version.map(|text| unquoted(text).into_owned()),
+            version: stated_version(record, is_granted),
         };
         self.add_series(version, Series::of(record));
     }
@@ -73,4 +75,18 @@ impl VersionTally {
         uses.sort_by_key(|found| (found.version.name.clone(), found.first_at));
         uses
     }
+}
+
+/// A caller may name its version in the context. Without a grant, its files are all that tell one version from another.
+fn stated_version(record: &StoredRecord<'_>, is_granted: bool) -> Option<String> {
+    if let Some(version) = record.version() {
+        return Some(version.into_owned());
+    }
+    // Most records have no such key, and reading a context is slow.
+    if is_granted && !record.context?.contains(VERSION) {
+        return None;
+    }
+    let context = record.context();
+    let files = || context.named(ARTIFACT).filter(|_| !is_granted);
+    context.named(VERSION).or_else(files).map(str::to_owned)
 }

@@ -48,6 +48,11 @@ fn a_bad_answer_costs_no_record_and_excuses_no_call() {
     let other = state.grants.of(GrantKind::Model, &actions::model("other"))[0];
     let cases = [
         ("/output", json!(1), "after-stop"),
+        (
+            "/althing_answer/at",
+            json!(yes.at().to_string().replace('Z', "+00:00")),
+            "after-stop",
+        ),
         ("/timestamp", json!(later(yes.at(), 60)), "after-stop"),
         ("/timestamp", json!(later(yes.at(), 61)), "not-allowed"),
         (

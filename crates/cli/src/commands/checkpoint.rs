@@ -1,5 +1,6 @@
 //! `althing checkpoint`: create, sign and verify checkpoints.
 
+mod copied;
 mod held;
 mod witness;
 
@@ -22,6 +23,7 @@ use althing::rules::Command;
 use althing::rules::tree_head::TreeHead;
 use althing_hosting::internal::{Receipts, Replication};
 
+pub use copied::CheckpointCoverage;
 pub use held::HeldCheckpoint;
 
 /// Create, sign and verify checkpoints.
@@ -198,7 +200,9 @@ fn not_signed(error: SignError, view: &LedgerView, session: &CliSession) -> CliE
 
 /// Reads a checkpoint; standard input for `-`.
 pub fn read(path: &Path) -> Result<Checkpoint, CliError> {
-    Ok(Checkpoint::parse(read_text(path)?.as_bytes())?)
+    // Mail and Git convert line ends, and a checkpoint has no carriage return of its own.
+    let text = read_text(path)?.replace("\r\n", "\n");
+    Ok(Checkpoint::parse(text.as_bytes())?)
 }
 
 /// Checks that `expected` is a head that the ledger once had (CKPT-7).

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::checkpoint::CheckpointCoverage;
+use super::verify::ASK_AGAIN;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{self, CliOutput};
@@ -18,6 +20,9 @@ use althing_views::input;
 use althing_views::layout::escaped;
 use althing_views::pages::report::Period;
 use althing_views::wording::findings;
+
+const RESTORE: &str = "the report says so too. If another machine of this member anchors under the same name, give this \
+ one its own with `althing serve --record-log NAME`; otherwise restore the records from a backup";
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -51,8 +56,15 @@ pub fn run(
         SettledState::of(&authorizer).at,
     );
     let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
+    let is_copy = session.is_copy()?;
+    let uncovered = if is_copy {
+        uncovered_entries(session)?
+    } else {
+        None
+    };
+
     let dir = session.dir()?;
-    let report = report::assemble(
+    let mut report = report::assemble(
         node,
         dir,
         session.memory().dir(),
@@ -61,6 +73,10 @@ pub fn run(
         Access::Own,
     )
     .map_err(|error| CliError::file(dir, &error))?;
+    if let Some(integrity) = &mut report.integrity {
+        integrity.findings.extend(uncovered);
+        Finding::sort(&mut integrity.findings);
+    }
     write_text(&arguments.out, &report.file(), output)?;
 
     let mut integrity = report.integrity.unwrap_or_default();
@@ -70,11 +86,23 @@ pub fn run(
         // Warn even under `--quiet`, or the report could be mistaken for a complete one.
         let _ = write!(io::stderr(), "{}", output::warning(&escaped(&line.text)));
     }
-    integrity.failure.map_or(Ok(ExitReason::Ok), |failure| {
-        Err(
-            CliError::new(ExitReason::Mismatch, "report.records", findings::failure(&failure))
-                .hint("the report says so too. If another machine of this member anchors under the same name, give this \
-                 one its own with `althing serve --record-log NAME`; otherwise restore the records from a backup"),
-        )
-    })
+    let Some(failure) = integrity.failure else {
+        return Ok(ExitReason::Ok);
+    };
+    let message = findings::failure(&failure);
+    let hint = if is_copy { ASK_AGAIN } else { RESTORE };
+    Err(CliError::new(ExitReason::Mismatch, "report.records", message).hint(hint))
+}
+
+/// The finding about a copy's checkpoint. If the two don't match, there is no report, because a ledger that was cut off
+/// would show a revoked model as approved.
+fn uncovered_entries(session: &CliSession) -> Result<Option<Finding>, CliError> {
+    match CheckpointCoverage::of(&session.view()?, None, session) {
+        Ok(coverage) => Ok(coverage.finding),
+        Err(failure) if failure.is_io() => Err(failure),
+        Err(failure) => {
+            let message = format!("the copy's checkpoint fails the check: {}", failure.message);
+            Err(CliError::new(failure.exit, "report.checkpoint", message).hint(ASK_AGAIN))
+        }
+    }
 }

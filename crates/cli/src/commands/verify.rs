@@ -25,6 +25,8 @@ use althing_hosting::internal::codes;
 use althing_views::layout::{Text, dim, escaped, fields, green, red};
 use copy::VerifiedCopy;
 
+pub use copy::ASK_AGAIN;
+
 /// Arguments of `verify`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -168,7 +170,9 @@ pub fn run(
     }
 
     let mut given = None;
-    let verified = session.view_verifying_all().and_then(|view| {
+    let replayed = session.view_verifying_all();
+    let replayed = replayed.map_err(|failure| session.with_ordinary_cause(failure));
+    let verified = replayed.and_then(|view| {
         if let Some(file) = &verify.checkpoint {
             let given = given.insert(checkpoint::read(file)?);
             checkpoint::check_head(given.head(), &view, session)?;
@@ -180,7 +184,7 @@ pub fn run(
     });
 
     let (report, exit) = match verified {
-        Ok(view) => sound(&view, given, session)?,
+        Ok(view) => sound(&view, given.as_ref(), session)?,
         Err(failure) => {
             let is_found = [
                 ExitReason::ChainBroken,
@@ -203,7 +207,7 @@ pub fn run(
 /// Builds the report for a ledger that verifies. It may still note a torn write or a head dated in the future.
 fn sound(
     view: &LedgerView,
-    given: Option<Checkpoint>,
+    given: Option<&Checkpoint>,
     session: &CliSession,
 ) -> Result<(VerifyReport, ExitReason), CliError> {
     let seq = view.head.seq;
@@ -285,7 +289,7 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
         let is_damage =
             failure.exit != ExitReason::Mismatch && failure.code != codes::EVENT_UNKNOWN;
         let remedy = if session.is_auditors_copy() {
-            copy::ASK_AGAIN
+            ASK_AGAIN
         } else {
             REPAIR
         };

@@ -7,7 +7,7 @@ use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::State;
-use althing::authorization::{Installation, Unavailable};
+use althing::authorization::{Installation, Role, Unavailable};
 use althing::values::time::Seconds;
 
 impl CliSession {
@@ -35,6 +35,12 @@ impl CliSession {
 
         Installation::at(dir).mark_copy()?;
         Ok(true)
+    }
+
+    /// Returns whether the ledger is a copy, by its marker or by its records.
+    pub fn is_copy(&self) -> Result<bool, CliError> {
+        let role = self.node()?.ledger().authorizer()?.health().role();
+        Ok(role == Role::Copy || self.is_auditors_copy())
     }
 }
 

@@ -1,16 +1,22 @@
 //! Hints about common harmless causes of a missing or refused ledger, such as converted line endings.
 
 use std::io::{BufRead as _, BufReader, Read as _};
+use std::path::Path;
 
 use super::CliSession;
 use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerReader;
 use althing_hosting::internal::codes;
+use althing_views::layout::shell_word;
 
 /// Limits how much of a damaged ledger is read for a diagnosis.
 const MAX_EXAMINED_BYTES: u64 = 64 << 20;
+
+/// Limits how much of a directory is searched for a copy.
+const MAX_EXAMINED_NAMES: usize = 1_000;
 
 impl CliSession {
     /// Adds the likely cause to a failure, if it is one of the common ones.
@@ -27,6 +33,11 @@ impl CliSession {
                 "only `check`, `run`, `mcp` and `propose --remote` ask the server in ALTHING_URL"
                     .to_owned(),
             );
+        }
+
+        if let Some(hint) = self.misplaced_path(&failure) {
+            let message = format!("{} is not a ledger directory", self.ledger_name());
+            return CliError::new(ExitReason::Failure, codes::LEDGER_NOT_FOUND, message).hint(hint);
         }
 
         if failure.code == codes::KEY_NOT_FOUND && server_url().is_some() {
@@ -55,6 +66,28 @@ impl CliSession {
         }
 
         failure
+    }
+
+    /// Recognizes a path that is one level above or below a ledger directory, and names the right one.
+    fn misplaced_path(&self, failure: &CliError) -> Option<String> {
+        let has_ledger = |dir: &Path| dir.join("ledger").is_dir();
+        let meant = match failure.code.as_str() {
+            // Records are a hash chain too, with events that no ledger has.
+            codes::EVENT_UNKNOWN => {
+                let dir = self.ledger.canonicalize().ok()?;
+                let above = dir.parent().filter(|_| dir.ends_with("records"));
+                above.filter(|above| has_ledger(above))?.to_owned()
+            }
+            codes::LEDGER_NOT_FOUND => {
+                let entries = self.ledger.read_dir().ok()?.take(MAX_EXAMINED_NAMES);
+                let paths = entries.flatten().map(|entry| entry.path());
+                let copies = paths.filter(|it| CHECKPOINT.exists(it) && has_ledger(it));
+                copies.min()?
+            }
+            _ => return None,
+        };
+        let meant = shell_word(&meant.to_string_lossy());
+        Some(format!("did you mean --ledger {meant}?"))
     }
 
     /// Detects whether a text tool, such as an editor or Git, has altered the ledger, and says how to undo that.

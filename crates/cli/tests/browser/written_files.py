@@ -1,11 +1,13 @@
 """Measures each kind of HTML or SVG file that the program writes: written_files.py ALTHING CHROMIUM [PICTURES].
 
-With PICTURES it also saves the manual's diagram of a consensus round there.
+With PICTURES it also saves the manual's pictures of a consensus round and of a report there.
 """
 
 import json
+import shlex
 import sys
 import tempfile
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from common import HOSTILE, Browser, Ledger, check, close, looks_right
@@ -121,6 +123,48 @@ def exports_fit(browser, althing, directory):
         measure(browser, directory / name)
 
 
+def report_of_a_copy_opens_with_its_findings(browser, althing, directory, pictures):
+    """A clinic with one model in use, one that was revoked, and one that nobody has approved."""
+    start = datetime.now(timezone.utc).replace(hour=9, minute=0, second=0) - timedelta(days=4)
+
+    def run(day, line, **options):
+        now = (start + timedelta(days=day)).strftime("%Y-%m-%dT%H:%M:%SZ")
+        places = [f"--{place}={directory / place}" for place in ("ledger", "keys", "state")]
+        return althing.output(*shlex.split(line), *places, "--now", now, **options)
+
+    def decide(day, action, model, title):
+        run(day, f"propose {action} {model} --title '{title}' --as clinic --approve")
+        run(day, f"vote {model} approve --as university")
+        if action == "authorize-model":
+            run(day, f"vote {model} approve --as lab")
+
+    for member in "clinic", "university", "lab":
+        run(0, f"key new {member}")
+    run(0, "init --name 'Hospital consortium' --founder clinic --founder university --founder lab")
+    decide(0, "authorize-model", "triage", "Triage")
+    decide(0, "authorize-model", "sepsis-warning", "Sepsis warning")
+    for model, calls in ("triage", 640), ("sepsis-warning", 200), ("meeting-notes", 50):
+        run(1, f"record prediction --subject {model}", stdin="1\n" * calls)
+    decide(2, "revoke-model", "sepsis-warning", "Too many false alarms")
+    run(3, "records anchor --as clinic")
+
+    copy, file = directory / "audit", directory / "report.html"
+    run(3, f"export --records {copy}")
+    for member in "clinic", "university":
+        run(3, f"checkpoint sign {copy}/checkpoint.txt --as {member}")
+    since = start.date().isoformat()
+    althing.output("report", "--ledger", copy, "--state", directory / "auditor", "--since", since, "--out", file)
+
+    page = browser.open(file.as_uri(), "file:", width=1000, height=1200, device_scale_factor=1.5)
+    end = page.locator("#limits").bounding_box()
+    first_page = {"x": 0, "y": 0, "width": 1000, "height": end["y"] + end["height"] + 16}
+    check(first_page["height"] < 1200, "the findings, the systems and the limits fit on one page")
+    check(page.get_by_text("50 predictions of meeting-notes were not allowed").is_visible(), "the finding is shown")
+    if pictures:
+        page.screenshot(path=pictures / "report.png", clip=first_page)
+    close(page, file.name)
+
+
 def main():
     althing = Runner(str(Path(sys.argv[1]).resolve()))
     browser = Browser(sys.argv[2])
@@ -134,6 +178,8 @@ def main():
             simulation_shows_its_verdict_and_diagrams(browser, althing, scenario, directory / f"{scenario.stem}.html")
         round_is_accessible(browser, directory / "cluster-equivocating-proposer.html", pictures)
         exports_fit(browser, althing, directory)
+        (directory / "clinic").mkdir()
+        report_of_a_copy_opens_with_its_findings(browser, althing, directory / "clinic", pictures)
     print("every written file fits a desktop and a phone")
 
 

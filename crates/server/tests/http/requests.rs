@@ -175,9 +175,11 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
             ("/report?since=2020-01-01", ", may still be running</span>"),
             ("/inventory.csv?by=use", ",may still be running,"),
         ] {
+            // The report flags a use on its first page, and again in its inventory.
+            let places = if path.starts_with("/report") { 2 } else { 1 };
             assert_eq!(
                 chair.get(path).text().matches(flag).count(),
-                expected,
+                expected * places,
                 "{path}"
             );
         }

@@ -160,6 +160,7 @@ impl Report<'_> {
 
                 h3 { "Stops and other endings" }
                 (listed("Stops and other endings", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
+                p.quiet { "An expiry or a replacement is listed here only if someone has to switch the system off by hand." }
                 @if self.names.may_have_software() && self.outcomes.as_ref().is_some_and(|all| !all.is_empty()) {
                     p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                     p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }

@@ -79,7 +79,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
                 ("are", "were")
             };
             format!(
-                "{} {is} dated {}, before a stop, but {was} recorded more than five minutes after it. \
+                "{} {is} dated {}, before a stop or a replacement, but {was} recorded more than five minutes after it. \
                  A late import does that, and so does a service that reuses an old answer.",
                 calls_of(calls),
                 when(calls)
@@ -134,8 +134,8 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
         Finding::NotCosigned { count } => {
             let entries = if *count == 1 { "entry" } else { "entries" };
             format!(
-                "No majority has signed a checkpoint of the last {count} {entries}, so this copy may lack \
-                 decisions that the other members have."
+                "This copy has no checkpoint in which a majority has signed its last {count} {entries}, so it may \
+                 lack decisions that the other members have."
             )
         }
         Finding::Restored {

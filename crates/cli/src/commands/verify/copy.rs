@@ -2,21 +2,19 @@
 
 use serde::Serialize;
 
-use crate::commands::checkpoint::{self, HeldCheckpoint};
+use crate::commands::checkpoint::{CheckpointCoverage, HeldCheckpoint};
 use crate::commands::records::{FindingView, add_findings, by_assessment, verify_any};
 use crate::error::CliError;
 use crate::problem::VerifyFinding;
 use crate::session::CliSession;
-use althing::authorization::Role;
 use althing::ledger::LedgerView;
 use althing::records::{CallCounts, Completeness, Finding, RecordLog};
-use althing::side_files::CHECKPOINT;
 use althing::values::slug::Slug;
 use althing::{Checkpoint, State, Timestamp};
 use althing_views::layout::{Text, escaped, green, plural, red, time};
 
 /// An auditor can't repair a copy, so the hints for an operator don't apply.
-pub(super) const ASK_AGAIN: &str =
+pub const ASK_AGAIN: &str =
     "rely on nothing in this copy. Keep it, and ask the member for the cause and for a new one";
 
 #[derive(Serialize)]
@@ -47,11 +45,10 @@ impl VerifiedCopy {
     /// Returns `None` on an installation. `given` is the checkpoint from `--checkpoint`.
     pub(super) fn of(
         view: &LedgerView,
-        given: Option<Checkpoint>,
+        given: Option<&Checkpoint>,
         session: &CliSession,
     ) -> Result<Option<Self>, CliError> {
-        let role = session.node()?.ledger().authorizer()?.health().role();
-        if role != Role::Copy && !session.is_auditors_copy() {
+        if !session.is_copy()? {
             return Ok(None);
         }
 
@@ -67,14 +64,12 @@ impl VerifiedCopy {
         };
 
         let mut findings = Vec::new();
-        match best_checkpoint(view, given, session) {
-            Ok(held) => {
-                let settled = held.as_ref().filter(|held| held.view.is_settled);
-                if let count @ 1.. = view.head.seq - settled.map_or(0, |held| held.view.size) {
-                    findings.push(Finding::NotCosigned { count });
-                }
-                copy.checkpoint = held;
+        match CheckpointCoverage::of(view, given, session) {
+            Ok(coverage) => {
+                findings.extend(coverage.finding);
+                copy.checkpoint = coverage.held;
             }
+            Err(failure) if failure.is_io() => return Err(failure),
             Err(failure) => copy.checkpoint_failure = Some(failure),
         }
 
@@ -94,6 +89,7 @@ impl VerifiedCopy {
                 let absent = RecordLog::at(dir).absent_logs(state, &[], None);
                 findings.extend(Finding::of_absent_logs(&absent, state));
             }
+            Err(failure) if failure.is_io() => return Err(failure),
             Err(failure) => copy.records_failure = Some(failure),
         }
 
@@ -197,23 +193,6 @@ pub(super) fn problem(failure: &CliError) -> VerifyFinding {
         hint: Some(ASK_AGAIN.to_owned()),
         ..VerifyFinding::new(failure.code.clone(), 0, 0, message)
     }
-}
-
-/// Verifies the copy's checkpoint and the given one, and returns the one that proves more.
-fn best_checkpoint(
-    view: &LedgerView,
-    given: Option<Checkpoint>,
-    session: &CliSession,
-) -> Result<Option<HeldCheckpoint>, CliError> {
-    let path = CHECKPOINT.path(session.ledger_dir());
-    let own = path.exists().then(|| checkpoint::read(&path)).transpose()?;
-    let mut all = Vec::new();
-    for checkpoint in own.iter().chain(&given) {
-        all.push(HeldCheckpoint::of(checkpoint, view, session)?);
-    }
-    Ok(all
-        .into_iter()
-        .max_by_key(|held| (held.view.is_settled, held.view.size)))
 }
 
 fn founded_at(state: &State) -> Timestamp {

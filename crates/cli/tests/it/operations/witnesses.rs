@@ -39,7 +39,11 @@ fn a_witness_gets_the_hosts_signature_and_must_return_its_own() {
         .stdout;
     place.file("note", &original);
     let checkpoint = Checkpoint::parse(original.as_bytes()).unwrap();
-    let of_host = &checkpoint.note().signatures()[1];
+    let report = place.json("checkpoint vkey");
+    let parts: Vec<&str> = report["vkey"].as_str().unwrap().splitn(3, '+').collect();
+    assert!(place.json("node show ada").to_string().contains(parts[0]));
+    let mut signatures = checkpoint.note().signatures().iter();
+    let of_host = signatures.find(|it| it.name == parts[0]).unwrap();
     let echo = format!("{of_host}\n");
     let cosignature = format!("— witness.example/w1 {}\n", BASE64.encode([1; 76]));
     let cases: [(&[(u16, &str)], i32); 9] = [
@@ -67,9 +71,7 @@ fn a_witness_gets_the_hosts_signature_and_must_return_its_own() {
         );
     }
 
-    let report = place.json("checkpoint vkey");
     assert_eq!(report["origin"], original.lines().next().unwrap());
-    let parts: Vec<&str> = report["vkey"].as_str().unwrap().splitn(3, '+').collect();
     let material = BASE64.decode(parts[2]).unwrap();
     assert_eq!(
         (parts[0], material[0], material.len()),

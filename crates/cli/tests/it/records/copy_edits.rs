@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use althing::authorization::Installation;
 use althing::records::RecordLog;
 use althing::storage::LockTimeout;
 
@@ -189,6 +190,13 @@ const EDITS: &[Edit] = &[
         &["checkpoint.malformed"],
     ),
     (
+        "the checkpoint's line ends are converted",
+        |copy| copy.change("checkpoint.txt", |text| text.replace('\n', "\r\n")),
+        0,
+        ONE,
+        &["not_allowed"],
+    ),
+    (
         "a verdict is changed",
         |copy| copy.change(RECORDS, |text| text.replacen("no-grant", "granted", 1)),
         10,
@@ -294,6 +302,12 @@ fn each_edit_of_a_copy_fails_or_is_a_finding() {
         if found.0 != *code || !found.1.starts_with(headline) || found.2 != *names {
             wrong.push((name, found));
         }
+
+        // An auditor may skip `verify`, so the report must be no easier to satisfy.
+        let report = copy.auditor.run("report --since 2020-01-01 --out -");
+        assert_eq!(report.code == 0, *code == 0, "{name}: {}", report.stderr);
+        let is_warned = report.stdout.contains("no checkpoint in which a majority");
+        assert_eq!(is_warned, names.contains(&"not_cosigned"), "{name}");
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
@@ -374,6 +388,47 @@ fn a_report_from_a_copy_has_the_members_counts_and_calls_its_stops_unknown() {
     }
     assert!(own.contains("not confirmed by all<") && own.contains("may still be running"));
     assert!(again.contains("confirmation unknown") && !again.contains("may still be running"));
+}
+
+#[test]
+fn a_copy_without_its_marker_still_calls_its_stops_unknown() {
+    let member = member();
+    let copy = Copy::of(&member, "audit");
+    let marker = Installation::copy_marker();
+    assert_ne!(fs::metadata(copy.path(&marker)).unwrap().len(), 0);
+    copy.remove(&marker);
+
+    let report = copy.auditor.ok("report --since 2020-01-01 --out -").stdout;
+    assert!(report.contains("confirmation unknown") && !report.contains("may still be running"));
+}
+
+#[test]
+fn the_report_names_the_version_of_a_call_that_was_not_allowed() {
+    let place = Place::founded();
+    let line = "record prediction --subject rogue --context version=7.1";
+    place.run_with(line, b"1").exits(0);
+    let report = place.ok("report --since 2020-01-01 --out -").stdout;
+    let (_, versions) = report.split_once("Use by version").unwrap();
+    assert!(versions.contains("7.1") && !versions.contains("not stated"));
+}
+
+#[test]
+fn an_auditor_who_slips_is_told_what_to_give() {
+    let member = member();
+    let auditor = Copy::of(&member, "audit").auditor;
+    copy_dir(&member.path("older"), &auditor.path("inbox/older"));
+    auditor.ok("verify");
+
+    for path in ["inbox", "inbox/older/records"] {
+        let refused = auditor.run(&format!("verify --ledger {path} --json"));
+        let error = refused.exits(1).json()["error"].clone();
+        assert_eq!(error["code"], "ledger.not-found");
+        assert!(error["hint"].as_str().unwrap().ends_with("inbox/older?"));
+    }
+
+    let earlier = auditor.run("verify --ledger inbox/older").exits(12).stdout;
+    assert!(earlier.says("--state") && !earlier.says("--forget"));
+    auditor.ok("verify --ledger inbox/older --state empty");
 }
 
 #[test]

@@ -121,7 +121,7 @@ impl Report<'_> {
                             (said(&self.approvers(id)))
                             small { "on " (parts::day(grant.granted_at)) ", decision " (id.short()) }
                         },
-                        None => "The records name no approval.",
+                        None => "Not recorded as allowed.",
                     }
                 }
                 td { (used.count) }
