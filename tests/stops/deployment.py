@@ -2,6 +2,7 @@
 
 import socket
 import subprocess
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 import processes
@@ -18,6 +19,7 @@ from plan import FILLS, FRESHNESS_LIMIT, STALLS, Plan
 
 SUBJECT = "triage"
 BYSTANDER = "bystander"
+OTHER_VERSION = "version=2"
 
 
 class Deployment:
@@ -120,9 +122,11 @@ class Deployment:
 
         limit = ["--fresh-within", f"{FRESHNESS_LIMIT}s"] if self.plan.limit == "grant" else []
         duration = ["--duration", "365d"] if self.plan.age else []
-        for grant in ([f"authorize-{self.plan.subject_kind}", SUBJECT, *limit], ["authorize-model", BYSTANDER]):
+        subject = [f"authorize-{self.plan.subject_kind}", SUBJECT, *limit]
+        bystander = [*subject, "--scope", OTHER_VERSION] if self.plan.has_other_version else ["authorize-model", BYSTANDER]
+        for name, grant in ((SUBJECT, subject), (BYSTANDER, bystander)):
             proposal = host.must("propose", *grant, *duration, "--title", "Grant", "--approve", "--as", HOST)
-            self.grants[grant[1]] = proposal["proposal_id"]
+            self.grants[name] = proposal["proposal_id"]
             for member in members[1 : len(members) // 2 + 1]:
                 host.must("vote", proposal["proposal_id"], "approve", "--as", member)
 
@@ -131,6 +135,15 @@ class Deployment:
             if machine.upstream is None:
                 can_vote = machine.name == self.plan.voter(machine.member) or machine.store == "node"
                 self[machine.name].copy_key(self._founders_keys, machine.member, can_vote)
+
+    def denies_at(self, signer: str) -> bool:
+        """An exit code of 3 can follow an accepted offer that is milder. Offline, this check delivers nothing."""
+        check = ["check", SUBJECT, "--offline"]
+        if self.plan.prelude == "last-day":
+            # The earlier freeze denies anyway, so ask about the time after its end.
+            later = datetime.now(timezone.utc) + timedelta(hours=25)
+            check += ["--at", later.strftime("%Y-%m-%dT%H:%M:%SZ")]
+        return self[signer].run(*check).code == 3
 
     def grant_at_host(self) -> None:
         """Passes another grant of the subject with the founders' keys, so that no replica has to fetch it to vote."""

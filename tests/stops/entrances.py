@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import processes
-from deployment import BYSTANDER, SUBJECT, Deployment
+from deployment import BYSTANDER, OTHER_VERSION, SUBJECT, Deployment
 from history import Answer, Command, Life, Verdict
 from installation import parse
 from network import LOOPBACK
@@ -63,7 +63,9 @@ class Model:
             trap = "trap '' TERM; " if plan.drains else ""
             model = ["sh", "-c", f'{trap}"$@"; exit', "sh", *model]
 
-        command = [self._installation.althing, "run", self._subject, *options, "--", *model]
+        is_other_version = self._subject == BYSTANDER and plan.has_other_version
+        subject = [SUBJECT, f"--context={OTHER_VERSION}"] if is_other_version else [self._subject]
+        command = [self._installation.althing, "run", *subject, *options, "--", *model]
         settings = self._deployment.operator_settings(self._installation.name) | (changes or {})
         self.wrapper = self._installation.start(self._subject, command, settings)
 

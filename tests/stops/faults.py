@@ -83,6 +83,10 @@ class Nemesis:
         else:
             self._deployment.network.cut(fault)
 
+    def cut_with_504(self, fault: Fault) -> None:
+        """A load balancer has lost its server, and answers with a page of its own after a while."""
+        self._deployment.network.cut(fault)
+
     def hold_reply(self, fault: Fault) -> None:
         self._deployment.network.spoil_reply(fault)
 

@@ -53,14 +53,14 @@ class Healing(Event):
 
 @dataclass(frozen=True)
 class Signed(Event):
-    """The end of an `althing stop`, or of an embedded node's `stop`."""
+    """The end of a command or call that signs the stop."""
 
     machine: str
     is_acknowledged: bool
     names_obstacle: bool = False
     """Whether it named the members that it waits for, an error, or that nobody else has its ballot."""
-    exited_with_0: bool = False
-    """Whether an `althing stop` did. In a terminal, a stop also counts as acknowledged once it denies there."""
+    is_last_command: bool = False
+    """Whether the member may leave: the deciding command has succeeded, or has ended by itself in a terminal."""
 
     def __str__(self) -> str:
         return f"STOP at {self.machine}: {'acknowledged' if self.is_acknowledged else 'not acknowledged'}"

@@ -24,6 +24,8 @@ ALL_STATES = 0xFFFFFFFF
 NO_COOKIE = b"\xff" * 8
 INODE_OFFSET = 84
 
+ERROR_PAGE = b"HTTP/1.1 504 Gateway Timeout\r\nContent-Length: 12\r\nConnection: close\r\n\r\n<h1>504</h1>"
+
 
 @dataclass(frozen=True)
 class Address:
@@ -78,7 +80,7 @@ class Network:
     def cut(self, fault: Fault) -> None:
         self._cuts.append(fault)
         for connection in list(self._connections):
-            if any(cut.kind == "cut-with-reset" for cut in self._cuts_of(connection)):
+            if any(cut.kind != "cut-silently" for cut in self._cuts_of(connection)):
                 _shut(connection.client)
 
     def slow_down(self, machine: str, seconds: float) -> None:
@@ -118,7 +120,7 @@ class Network:
         # Taken before the cuts, so that a healing in between is not missed.
         healed = self._healed
         cuts = self._cuts_of(connection)
-        if any(cut.kind == "cut-with-reset" for cut in cuts):
+        if any(cut.kind != "cut-silently" for cut in cuts):
             return False
         if cuts:
             healed.wait()
@@ -156,7 +158,18 @@ class Network:
                     replies.start()
                     self._pump(connection, client, server)
                     replies.join()
+            else:
+                self._show_error_page(connection)
         self._connections.remove(connection)
+
+    def _show_error_page(self, connection: Connection) -> None:
+        for cut in self._cuts_of(connection):
+            if cut.kind == "cut-with-504":
+                time.sleep(cut.amount / 1000)
+                connection.client.sendall(ERROR_PAGE)
+                # Closing with an unread request would reset the connection, and lose the page.
+                while connection.client.recv(1 << 16):
+                    pass
 
     def _pump(self, connection: Connection, source: socket.socket, sink: socket.socket) -> None:
         with suppress(OSError):

@@ -35,8 +35,8 @@ HANG = 45
 """Seconds after which a command counts as hung."""
 
 LOST = "lost in an outage"
-RUNS_ON = "runs on after exit code 0"
-UNRECORDED = "not in the ledger after exit code 0"
+RUNS_ON = "runs on after the last command"
+UNRECORDED = "not in the ledger after the last command"
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,7 @@ def judge(plan: Plan, history: History) -> list[Violation]:
         _duties_are_met,
         _no_is_final,
         _kept_vote_arrives,
-        _exit_code_0_is_enough,
+        _last_command_is_enough,
         _settles,
         _evidence_is_true,
         _ended_models_count,
@@ -85,8 +85,8 @@ def acknowledgement(history: History) -> Signed | None:
     return next((signed for signed in events(history, Signed) if signed.is_acknowledged), None)
 
 
-def _first_exit_with_0(history: History) -> Signed | None:
-    return next((signed for signed in events(history, Signed) if signed.exited_with_0), None)
+def _last_command(history: History) -> Signed | None:
+    return next((signed for signed in events(history, Signed) if signed.is_last_command), None)
 
 
 def _healed_at(history: History) -> float:
@@ -184,8 +184,8 @@ def _kept_vote_arrives(plan: Plan, history: History) -> Iterator[Violation]:
 
 
 def delivery_deadline(plan: Plan, history: History) -> float | None:
-    """By when a stop that has exited with 0 has to take effect without another command, if there is such a stop."""
-    success = _first_exit_with_0(history)
+    """By when the stop has to take effect without another command, if its deciding member has left."""
+    success = _last_command(history)
     # A restored host may have lost the stop, and waits to hear from members who have no server.
     if success is None or Reach(plan).suffers(HOST, "restore"):
         return None
@@ -203,8 +203,8 @@ def undelivered(plan: Plan, history: History) -> Iterator[Violation]:
             yield Violation(4, RUNS_ON, entrance.machine, entrance)
 
 
-def _exit_code_0_is_enough(plan: Plan, history: History) -> Iterator[Violation]:
-    """A member who gets 0 walks away, so whatever follows a nudge comes too late."""
+def _last_command_is_enough(plan: Plan, history: History) -> Iterator[Violation]:
+    """A member whose command has finished walks away, so whatever follows a nudge comes too late."""
     deadline = delivery_deadline(plan, history)
     if deadline is None:
         return
@@ -226,7 +226,7 @@ def _settles(plan: Plan, history: History) -> Iterator[Violation]:
     evidence = [shown for shown in events(since_healing, Evidence) if shown.source != "edited receipt"]
     for nudged in events(since_healing, Nudged):
         was_recorded = any(shown.is_recorded for shown in evidence if shown.at <= nudged.at)
-        is_delivery = not was_recorded and nudged.machine in plan.signers and not _first_exit_with_0(history)
+        is_delivery = not was_recorded and nudged.machine in plan.signers and not _last_command(history)
         yield Violation(4, "delivered only by a command" if is_delivery else "needs a command", nudged.machine)
 
     recorded = [shown for shown in evidence if shown.is_recorded]

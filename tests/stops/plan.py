@@ -24,8 +24,10 @@ FILLS = ("fill-disk", "fill-disk-with-records")
 
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python", "embedded"]
 Wording = Literal[
-    "freeze", "revoke", "freeze-everything", "freeze-for-a-day", "revoke-the-grant", "approve-the-leftover"
+    "freeze", "revoke", "freeze-everything", "freeze-for-a-day", "revoke-the-grant", "approve-the-leftover", "vote"
 ]
+Route = Literal["stop", "vote", "propose", "submit", "node-vote", "see-through"]
+"""What signs the deciding ballot: one of four commands, `Node::vote`, or the Rust guide's `see_through`."""
 Prelude = Literal["lift", "last-day"]
 """An earlier incident: a freeze that was lifted while a revocation stayed open, or one that is in its last day."""
 Moment = Literal["start", "before", "midway", "signing", "after"]
@@ -66,7 +68,7 @@ class Fault:
 
     @property
     def is_cut(self) -> bool:
-        return self.kind in ("cut-silently", "cut-with-reset")
+        return self.kind in ("cut-silently", "cut-with-reset", "cut-with-504")
 
     @property
     def is_of_clock(self) -> bool:
@@ -101,6 +103,9 @@ class Plan:
     latecomer: str | None = None
     """A machine that runs `althing stop` once the stop has passed, while the faults last."""
     uses_tls: bool = False
+    route: Route = "stop"
+    has_other_version: bool = False
+    """Whether only one grant is revoked, and the bystander is another version of the subject."""
 
     def embeds(self, machine: str) -> bool:
         return Entrance("embedded", machine) in self.entrances
@@ -170,6 +175,8 @@ class Plan:
             *laptops,
             *([f"prelude: {self.prelude}"] if self.prelude else []),
             f"{stop} the {self.subject_kind} at {', '.join(self.signers)}",
+            *([f"decided by {self.route}"] if self.route != "stop" else []),
+            *(["one of two versions"] if self.has_other_version else []),
             *([f"then at {self.latecomer}"] if self.latecomer else []),
             f"watch {' '.join(map(str, self.entrances))}",
             *([f"{self.limit}'s limit"] if self.limit else []),

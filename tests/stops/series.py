@@ -6,7 +6,7 @@ from random import Random
 
 from layout import DATABASE, HOST, LAYOUTS, Machine
 
-from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Wording, draw_in
+from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Route, Wording, draw_in
 
 SERIES_LENGTH = 1_000_000
 
@@ -258,12 +258,49 @@ def _in_terminals(theme: Theme) -> Theme:
     return typed
 
 
+def _deciding_under(theme: Theme, random: Random, plan: Plan) -> Plan:
+    """The vote is open before any fault strikes, and c decides it. Half of the revocations are of one version."""
+    plan = theme(random, plan)
+    faults = tuple(replace(fault, moment="midway") if fault.moment == "before" else fault for fault in plan.faults)
+    signers = tuple(sorted(plan.signers, key=lambda signer: signer == "c"))
+    return replace(plan, faults=faults, signers=signers, has_other_version=plan.revokes and random.random() < 0.5)
+
+
+def _decided_by(route: Route, theme: Theme) -> Theme:
+    def decided(random: Random, plan: Plan) -> Plan:
+        plan = replace(_deciding_under(theme, random, plan), route=route)
+        # `Node::stop` revokes every version.
+        return replace(plan, has_other_version=False) if route == "see-through" else plan
+
+    return decided
+
+
+def _voted_in_a_terminal(theme: Theme) -> Theme:
+    def voted(random: Random, plan: Plan) -> Plan:
+        plan = _deciding_under(theme, random, plan)
+        proposal: Wording = "revoke-the-grant" if plan.revokes else "freeze-for-a-day"
+        deciding: list[Wording] = ["vote", "vote", proposal]
+        return replace(plan, words=(proposal, random.choice(deciding)))
+
+    return voted
+
+
+def _behind_a_balancer(random: Random, plan: Plan) -> Plan:
+    """The host is down, and its address answers 504 slowly. The proxy can't speak TLS."""
+    fault = Fault("cut-with-504", HOST, "midway", amount=random.choice([1000, 3000]))
+    return replace(_from_laptops(random, plan), faults=(fault,), uses_tls=False)
+
+
+_POOR_LINKS: list[tuple[str, Theme]] = [
+    (deployment, theme)
+    for deployment in ("one-host", "one-peer")
+    for theme in (_cut_before_signing, _crawling_host, _held_reply, _lost_reply, _cut_at_a_reply, _distant_servers)
+]
+
+_OTHER_ROUTES: list[Route] = ["vote", "see-through", "propose", "node-vote", "submit"]
+
 _DELIVERIES: list[tuple[str, Theme]] = [
-    *(
-        (deployment, theme)
-        for deployment in ("one-host", "one-peer")
-        for theme in (_cut_before_signing, _crawling_host, _held_reply, _lost_reply, _cut_at_a_reply, _distant_servers)
-    ),
+    *_POOR_LINKS,
     ("one-peer", _at_the_only_peer),
     ("one-peer", _after_the_record),
 ]
@@ -306,6 +343,13 @@ SERIES: list[list[tuple[str, Theme]]] = [
     [(deployment, _own_words_with_slow_host) for deployment in ("servers", "serverless", "host-database")],
     _DELIVERIES,
     [(deployment, _in_terminals(theme)) for deployment, theme in _DELIVERIES],
+    [(deployment, _decided_by(route, theme)) for deployment, theme in _POOR_LINKS for route in _OTHER_ROUTES],
+    [(deployment, _voted_in_a_terminal(theme)) for deployment, theme in _POOR_LINKS],
+    [
+        (deployment, theme)
+        for deployment in ("one-peer", "one-host")
+        for theme in (_behind_a_balancer, _in_terminals(_behind_a_balancer), _voted_in_a_terminal(_behind_a_balancer))
+    ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
 

@@ -13,7 +13,7 @@ CHECK = Entrance("check", "c")
 PYTHON = Entrance("python", "c", "c")
 EVERYONE = frozenset("abc")
 CUT = Fault("cut-with-reset", "c")
-SUCCESS = Signed(3.5, "b", is_acknowledged=True, exited_with_0=True)
+SUCCESS = Signed(3.5, "b", is_acknowledged=True, is_last_command=True)
 
 
 def plan_of(deployment="servers", *faults, entrance=CHECK, **changes):
@@ -160,7 +160,7 @@ class Oracle(unittest.TestCase):
     def test_4_after_exit_code_0_a_machine_with_a_server_denies_in_time(self):
         late = Answer(201 + SETTLE, 201 + SETTLE, CHECK, "no")
         self.assertEqual(broken(plan_of(), SUCCESS), [])
-        self.assertEqual(broken(plan_of(), SUCCESS, late, without=[201]), [(4, "runs on after exit code 0")])
+        self.assertEqual(broken(plan_of(), SUCCESS, late, without=[201]), [(4, "runs on after the last command")])
         self.assertEqual(broken(plan_of(), late, without=[201]), [])
         self.assertEqual(broken(plan_of("one-host"), SUCCESS, late, without=[201]), [])
 
@@ -171,8 +171,8 @@ class Oracle(unittest.TestCase):
     def test_4_after_exit_code_0_no_further_command_is_needed(self):
         plan = plan_of("one-host", entrance=Entrance("check", "a"))
         nudged = (4, "needs a command")
-        unrecorded = (4, "not in the ledger after exit code 0")
-        runs_on = (4, "runs on after exit code 0")
+        unrecorded = (4, "not in the ledger after the last command")
+        runs_on = (4, "runs on after the last command")
         self.assertEqual(broken(plan, Nudged(200.5, "b")), [(4, "delivered only by a command")])
         self.assertEqual(broken(plan, SUCCESS, Nudged(200.5, "b")), [unrecorded, runs_on, nudged])
         self.assertEqual(broken(plan, SUCCESS, Nudged(201.5, "b")), [unrecorded, nudged])

@@ -4,11 +4,14 @@ import hashlib
 import inspect
 import itertools
 import unittest
+from typing import get_args
 
 from faults import Nemesis
 from layout import LAYOUTS
 from reach import Reach
 from series import FIRST_SEEDS, draw
+
+from plan import Route
 
 PLANS = [draw(first + step) for first in FIRST_SEEDS for step in range(1000)]
 
@@ -42,6 +45,11 @@ class Plans(unittest.TestCase):
         drawn = {(plan.deployment, bool(plan.words), fault.kind) for plan in PLANS for fault in plan.faults}
         kinds = ("slow-server", "hold-reply", "lose-reply", "cut-with-reset", "cut-silently")
         self.assertLessEqual(set(itertools.product(("one-host", "one-peer"), (False, True), kinds)), drawn)
+
+    def test_every_route_meets_a_cut_link_and_one_of_two_versions(self):
+        cut = {plan.route for plan in PLANS if plan.has("cut-with-reset")}
+        self.assertEqual(cut, set(get_args(Route)))
+        self.assertEqual({plan.route for plan in PLANS if plan.has_other_version}, cut - {"see-through"})
 
     def test_the_faults_that_are_drawn_are_those_that_can_be_injected(self):
         methods = inspect.getmembers(Nemesis, inspect.isfunction)

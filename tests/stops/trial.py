@@ -17,6 +17,7 @@ from history import Evidence, Note, Nudged, Signed, SignedLate
 from installation import Installation, Result
 from layout import DATABASE
 from reach import Reach
+from routes import Routes
 from typists import Typists
 
 UNAIDED = 4
@@ -55,6 +56,7 @@ class Trial:
         self._workload = Workload(self._deployment)
         self._auditor = Auditor(self._deployment)
         self._nemesis = Nemesis(self._deployment, self._workload, self._auditor)
+        self._routes = Routes(self._deployment)
 
         if self._plan.prelude == "lift":
             self._deployment.play_prelude()
@@ -73,7 +75,10 @@ class Trial:
         self._nemesis.strike("before")
         *first_signers, last_signer = self._plan.signers
         for signer in first_signers:
-            self._sign(signer)
+            if self._plan.route == "stop":
+                self._sign(signer)
+            else:
+                self._routes.open_vote(signer, self._key(signer))
         if self._reach.node_keeps_deciding_vote():
             self._workload.nodes[last_signer].must("sync")
         self._nemesis.strike("midway")
@@ -99,7 +104,7 @@ class Trial:
         self._typists.finish()
         self._sign_until_acknowledged(ROUNDS * 3)
         if oracle.acknowledgement(self._history):
-            self._wait_after_exit_code_0()
+            self._wait_after_last_command()
             self._settle()
         self._history += self._workload.lives()
 
@@ -112,23 +117,25 @@ class Trial:
         if self._plan.words:
             self._typists.type(signer, key)
             return True
+        if self._plan.route != "stop":
+            return signer != self._plan.signers[-1] or self._routes.decide()
         if node := self._workload.nodes.get(signer):
             # A stop has to work after a failed sync. A node that follows needs none, so spare it a long wait.
             if not (node.is_patient and self._reach.lacks_database(signer)):
                 node.call("sync")
             reply = node.call(f"{'revoke' if self._plan.revokes else 'freeze'} {SUBJECT} {key}")
             hangs, is_acknowledged = not reply, reply.get("stopped") is True
-            exited_with_0 = False
+            is_last_command = False
         else:
             result = self._run_stop(signer)
             reply, hangs, is_acknowledged = result.json, result.code is None, result.code == 0
-            exited_with_0 = is_acknowledged
+            is_last_command = is_acknowledged
         if hangs:
             return False
 
         awaits_members = any(stop["awaited"] for stop in reply.get("stops", []))
         names_obstacle = awaits_members or "error" in reply or reply.get("delivered") is False
-        self._history.append(Signed(time.monotonic(), signer, is_acknowledged, names_obstacle, exited_with_0))
+        self._history.append(Signed(time.monotonic(), signer, is_acknowledged, names_obstacle, is_last_command))
         return True
 
     def _run_stop(self, signer: str) -> Result:
@@ -159,7 +166,7 @@ class Trial:
                 return
             time.sleep(pause)
 
-    def _wait_after_exit_code_0(self) -> None:
+    def _wait_after_last_command(self) -> None:
         """Asks only machines with a server, because any command on a signer's laptop could deliver its ballot."""
         deadline = oracle.delivery_deadline(self._plan, self._history)
         if deadline is None:

@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable
-from datetime import datetime, timedelta, timezone
 
 from deployment import SUBJECT, Deployment
 from history import Command, Signed
@@ -30,6 +29,7 @@ class Typists:
             "freeze-for-a-day": ["propose", "emergency-freeze", SUBJECT, "--duration", "1d", *approval],
             "revoke-the-grant": ["propose", revoke, SUBJECT, "--grant", self._deployment.grants[SUBJECT], *approval],
             "approve-the-leftover": ["vote", self._deployment.leftover, "approve"],
+            "vote": ["vote", SUBJECT, "approve"],
         }[wording]
 
     def type(self, signer: str, key: str, before_signing: Callable[[], None] | None = None) -> None:
@@ -63,25 +63,17 @@ class Typists:
         for signer, terminal in list(self._open.items()):
             if terminal.process.poll() is not None:
                 self._close(signer)
-            elif not acknowledgement(self._history) and self._denies(signer):
+            elif not acknowledgement(self._history) and self._deployment.denies_at(signer):
                 # It waits to deliver the deciding ballot, or has accepted a freeze and waits for its own revocation.
                 self._history.append(Signed(time.monotonic(), signer, True))
-
-    def _denies(self, signer: str) -> bool:
-        """An exit code of 3 can follow an accepted offer that is milder. Offline, this check delivers nothing."""
-        check = ["check", SUBJECT, "--offline"]
-        if self._deployment.plan.prelude == "last-day":
-            # The earlier freeze denies anyway, so ask about the time after its end.
-            later = datetime.now(timezone.utc) + timedelta(hours=25)
-            check += ["--at", later.strftime("%Y-%m-%dT%H:%M:%SZ")]
-        return self._deployment[signer].run(*check).code == 3
 
     def _close(self, signer: str) -> None:
         terminal = self._open.pop(signer)
         code = terminal.process.poll()
         words = self._command(self._words[signer])
         self._history.append(Command(terminal.began, time.monotonic(), signer, " ".join(words), code))
-        exited_with_0 = words[0] == "stop" and code == 0
-        is_acknowledged = exited_with_0 or self._denies(signer)
-        signed = Signed(time.monotonic(), signer, is_acknowledged, names_obstacle=True, exited_with_0=exited_with_0)
+        is_acknowledged = (words[0] == "stop" and code == 0) or self._deployment.denies_at(signer)
+        # Whatever its exit code, a command must not end by itself while its ballot is stranded.
+        has_left = is_acknowledged and code is not None
+        signed = Signed(time.monotonic(), signer, is_acknowledged, names_obstacle=True, is_last_command=has_left)
         self._history.append(signed)

@@ -1,5 +1,5 @@
 //! A service with an embedded `Node`, for the checker in `tests/stops`. It answers each line of its input with one JSON
-//! object: `check SUBJECT`, `sync`, `approve SUBJECT KEY`, `freeze SUBJECT KEY` or `revoke SUBJECT KEY`.
+//! object: `check SUBJECT`, `sync`, `approve SUBJECT KEY`, `vote ID KEY`, `freeze SUBJECT KEY` or `revoke SUBJECT KEY`.
 //!
 //! It uses only released API, so that it can be linked against a release too.
 
@@ -88,6 +88,11 @@ fn answer(node: &Node, keys: &KeyStore, line: &str) -> Result<Value> {
             let proposed = node.propose(&key, Proposal::authorize_model(subject))?;
             node.vote(&mut key, proposed.proposal(), Decision::Approve, reason)?;
             Ok(json!({ "approved": true }))
+        }
+        ["vote", id, key] => {
+            let mut key = keys.signer(key)?;
+            let ballot = node.vote(&mut key, id.parse()?, Decision::Approve, reason)?;
+            Ok(json!({ "recorded": ballot.entries().is_some() }))
         }
         ["freeze", subject, key] => stop(key, StopRequest::freeze(subject.parse()?, reason)),
         ["revoke", subject, key] => stop(key, StopRequest::revoke(subject.parse()?, reason)),
