@@ -40,12 +40,9 @@ pub fn assemble<'a>(
     let uses = match &integrity {
         Some(records) if records.failure.is_none() && records.has_records() => {
             let until = period.last.next();
-            Some(UseCounts::assessed_between(
-                dir,
-                state,
-                period.first,
-                until,
-            )?)
+            let uses = UseCounts::assessed_between(dir, state, period.first, until)?;
+            let is_pruned = records.pruned_until().is_some_and(|at| at > period.last);
+            Some(uses).filter(|uses| !is_pruned || !uses.names.is_empty())
         }
         _ => None,
     };

@@ -8,11 +8,12 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use crate::copy;
 use crate::invitations::Invitations;
 use crate::status::LocalWork;
-use althing::authorization::{Authorizer, Role};
+use althing::authorization::Authorizer;
 use althing::ledger::Moment;
-use althing::records::{RecordLog, UseCounts};
+use althing::records::UseCounts;
 use althing::side_files::CONFIRMATIONS;
 use althing::{State, Subject};
 use althing_hosting::Node;
@@ -119,8 +120,7 @@ impl<'a> Situation<'a> {
 
     /// Whether this is a copy of the ledger alone, without the members' confirmations of stops.
     pub fn is_export(&self) -> bool {
-        let is_marked = self.authorizer.health().role() == Role::Copy;
-        (is_marked || RecordLog::at(self.dir()).is_export()) && !CONFIRMATIONS.exists(self.dir())
+        copy::is_copy(self.node, self.authorizer) && !CONFIRMATIONS.exists(self.dir())
     }
 
     pub fn dir(&self) -> &'a Path {

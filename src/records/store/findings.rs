@@ -58,8 +58,10 @@ pub enum Finding {
         backup_at: Option<Timestamp>,
     },
     /// Had the `count` records not been retracted, `violations` would not be allowed, and `after_stop` be after a stop.
+    /// Those figures leave out the `pruned` ones.
     Retracted {
         count: u64,
+        pruned: u64,
         violations: u64,
         after_stop: u64,
         at: Timestamp,
@@ -304,6 +306,9 @@ impl RecordLog {
             for (retraction, withdrawn) in audit.retractions.iter().zip(&audit.withdrawn) {
                 findings.push(Finding::Retracted {
                     count: retraction.count(),
+                    pruned: (account.pruned + 1)
+                        .saturating_sub(*retraction.records().start())
+                        .min(retraction.count()),
                     violations: withdrawn.not_allowed,
                     after_stop: withdrawn.after_stop,
                     at: retraction.at(),

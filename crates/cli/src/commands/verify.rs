@@ -151,6 +151,10 @@ const SHOWN_PROBLEMS: usize = 10;
 const REPAIR: &str = "nothing was changed; ask another member for their replica, or save the intact part with `althing repair \
  --out NEWDIR`";
 
+/// The hint for a ledger that does not match the given checkpoint.
+const NOT_AS_SIGNED: &str = "if the checkpoint is this group's and the ledger is meant to be current, get the complete \
+ ledger from another member";
+
 /// The most problems that one report lists.
 const MAX_PROBLEMS: usize = 100;
 
@@ -175,7 +179,8 @@ pub fn run(
     let verified = replayed.and_then(|view| {
         if let Some(file) = &verify.checkpoint {
             let given = given.insert(checkpoint::read(file)?);
-            checkpoint::check_head(given.head(), &view, session)?;
+            let held = checkpoint::check_head(given.head(), &view, session);
+            held.map_err(|failure| failure.hint(NOT_AS_SIGNED))?;
         }
         if let Some(name) = session.compare_with_upstream()? {
             output.note(&format!("{} matches, row by row", escaped(&name)));
@@ -252,7 +257,8 @@ fn sound(
         merkle_root: Some(view.merkle.root()),
         problems,
         copy,
-        has_records: session.ledger_dir().join("records").exists(),
+        has_records: session.ledger_dir().join("records").exists()
+            || !view.state.records.is_empty(),
     };
     Ok((report, exit))
 }

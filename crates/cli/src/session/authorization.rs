@@ -7,8 +7,9 @@ use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::State;
-use althing::authorization::{Installation, Role, Unavailable};
+use althing::authorization::{Installation, Unavailable};
 use althing::values::time::Seconds;
+use althing_app::copy;
 
 impl CliSession {
     /// The operator's freshness limit.
@@ -37,10 +38,9 @@ impl CliSession {
         Ok(true)
     }
 
-    /// Returns whether the ledger is a copy, by its marker or by its records.
     pub fn is_copy(&self) -> Result<bool, CliError> {
-        let role = self.node()?.ledger().authorizer()?.health().role();
-        Ok(role == Role::Copy || self.is_auditors_copy())
+        let node = self.node()?;
+        Ok(copy::is_copy(node, &node.ledger().authorizer()?))
     }
 }
 

@@ -1,14 +1,14 @@
 //! Hints about common harmless causes of a missing or refused ledger, such as converted line endings.
 
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::path::Path;
 
 use super::CliSession;
+use crate::commands::verify::ASK_AGAIN;
 use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerReader;
+use althing_app::copy;
 use althing_hosting::internal::codes;
 use althing_views::layout::shell_word;
 
@@ -48,9 +48,14 @@ impl CliSession {
 
         if failure.code == codes::CHECKPOINT_TRUNCATED && self.is_auditors_copy() {
             return failure.hint(
-                "this machine has seen a later state of the ledger. That is normal for an earlier export: verify it \
-                 with --state and an empty directory. If it was handed over as the latest, it was cut off",
+                "this machine has seen a later state of the ledger. That is normal for an earlier export: add \
+                 `--state \"$(mktemp -d)\"`. If it was handed over as the latest, it was cut off",
             );
+        }
+
+        // An operator's way out would have the auditor change the evidence.
+        if failure.code == "records.other" && self.is_copy().unwrap_or(false) {
+            return failure.hint(ASK_AGAIN);
         }
 
         if failure.code == codes::RECORDS_NO_PERSONS && self.is_auditors_copy() {
@@ -70,19 +75,22 @@ impl CliSession {
 
     /// Recognizes a path that is one level above or below a ledger directory, and names the right one.
     fn misplaced_path(&self, failure: &CliError) -> Option<String> {
-        let has_ledger = |dir: &Path| dir.join("ledger").is_dir();
         let meant = match failure.code.as_str() {
             // Records are a hash chain too, with events that no ledger has.
             codes::EVENT_UNKNOWN => {
                 let dir = self.ledger.canonicalize().ok()?;
                 let above = dir.parent().filter(|_| dir.ends_with("records"));
-                above.filter(|above| has_ledger(above))?.to_owned()
+                above
+                    .filter(|above| above.join("ledger").is_dir())?
+                    .to_owned()
             }
             codes::LEDGER_NOT_FOUND => {
-                let entries = self.ledger.read_dir().ok()?.take(MAX_EXAMINED_NAMES);
-                let paths = entries.flatten().map(|entry| entry.path());
-                let copies = paths.filter(|it| CHECKPOINT.exists(it) && has_ledger(it));
-                copies.min()?
+                let entries = self.ledger.read_dir().into_iter().flatten().flatten();
+                let below = entries.take(MAX_EXAMINED_NAMES).map(|entry| entry.path());
+                // The default directory is below the current one, which may be the copy.
+                let above = std::path::absolute(&self.ledger).ok()?.parent()?.to_owned();
+                let near = below.chain([above]);
+                near.filter(|it| copy::has_files(it)).min()?
             }
             _ => return None,
         };

@@ -88,6 +88,14 @@ impl ReportedRecords<'_> {
 }
 
 impl Integrity {
+    /// If records of the period were pruned, when the first remaining one was written.
+    pub fn pruned_until(&self) -> Option<Timestamp> {
+        self.findings.iter().find_map(|finding| match finding {
+            Finding::Pruned { kept_since, .. } => Some(*kept_since),
+            _ => None,
+        })
+    }
+
     /// Returns whether there are records, so that a count of 0 means something.
     pub fn has_records(&self) -> bool {
         self.completeness

@@ -87,6 +87,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
         }
         Finding::Retracted {
             count,
+            pruned,
             violations,
             after_stop,
             at,
@@ -95,6 +96,11 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             let mut withdrawn = many(*violations, "violation");
             if *after_stop > 0 {
                 withdrawn += &format!(" and {} after a stop", many(*after_stop, "call"));
+            }
+            if pruned == count {
+                "what is now unknown, because they were pruned".clone_into(&mut withdrawn);
+            } else if *pruned > 0 {
+                withdrawn += &format!(", and perhaps more among the {pruned} that were pruned");
             }
             format!(
                 "A retraction of {} on {} withdrew {withdrawn}. The reason given: {reason}",
@@ -128,7 +134,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             records_are(*count)
         ),
         Finding::AbsentLog { count, member, log } => format!(
-            "The log `{log}` of {member} is not here, so its {} not counted. It is on another machine, or was deleted.",
+            "The log `{log}` of {member} is not here, so its {} not counted. It is on another machine, or was cut or deleted.",
             records_are(*count)
         ),
         Finding::NotCosigned { count } => {

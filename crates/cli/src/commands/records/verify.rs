@@ -115,7 +115,7 @@ pub fn verify_all(
         owners.extend(audits.iter().find_map(|(audit, ..)| audit.member));
     }
     if owners.is_empty() && !state.records.is_empty() {
-        session.warn("these records match no anchor, so nothing shows whose they are; to compare them with a member's anchors, run `althing records verify --member NAME`");
+        session.warn("these records match no member's latest anchor, so nothing shows whose they are; to compare them with a member's anchors, run `althing records verify --member NAME`");
     }
 
     // A log is absent only if it is none of these. The first log's findings say so.

@@ -98,6 +98,16 @@ impl<'a> Copy<'a> {
         self.remove("records/anchor.json");
     }
 
+    fn unmark(&self) {
+        for entry in fs::read_dir(self.path("")).unwrap() {
+            let name = entry.unwrap().file_name().into_string().unwrap();
+            if name.starts_with("local.v1.") {
+                self.remove(&name);
+            }
+        }
+        self.remove("records/settings.json");
+    }
+
     /// The exit code, the headline, and the codes of the problems or else the kinds of the findings.
     fn verify(&self) -> (i32, String, Vec<String>) {
         let shown = self.auditor.run("verify");
@@ -273,15 +283,20 @@ const EDITS: &[Edit] = &[
         &["contradicted_anchors", "restored", "not_anchored"],
     ),
     (
+        "the revocation is cut off, and the copy loses its markers",
+        |copy| {
+            copy.take("ledger", "older");
+            copy.unmark();
+        },
+        12,
+        BAD_CHECKPOINT,
+        &["checkpoint.truncated"],
+    ),
+    (
         "the copy poses as an installation",
         |copy| {
-            for entry in fs::read_dir(copy.path("")).unwrap() {
-                let name = entry.unwrap().file_name().into_string().unwrap();
-                if name.starts_with("local.v1.") {
-                    copy.remove(&name);
-                }
-            }
-            copy.remove("records/settings.json");
+            copy.unmark();
+            copy.remove("README.txt");
             let shown = copy.auditor.ok("verify").stdout;
             assert!(shown.says("Not checked: the records"));
         },
@@ -348,6 +363,7 @@ fn a_log_that_ends_early_is_not_called_altered() {
     copy.take("records", "older");
     let said = copy.auditor.run("records verify").exits(12).stderr;
     assert!(said.says("older state of the log") && !said.says("altered"));
+    assert!(!said.says("--in-place"));
 }
 
 #[test]
@@ -419,7 +435,7 @@ fn an_auditor_who_slips_is_told_what_to_give() {
     copy_dir(&member.path("older"), &auditor.path("inbox/older"));
     auditor.ok("verify");
 
-    for path in ["inbox", "inbox/older/records"] {
+    for path in ["inbox", "inbox/older/records", "inbox/older/ledger"] {
         let refused = auditor.run(&format!("verify --ledger {path} --json"));
         let error = refused.exits(1).json()["error"].clone();
         assert_eq!(error["code"], "ledger.not-found");

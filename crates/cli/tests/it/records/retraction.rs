@@ -219,3 +219,30 @@ fn run_history(seed: u64) -> usize {
 fn each_row_counts_once_after_any_retractions_and_interruptions() {
     assert!((0..6).map(run_history).sum::<usize>() > 6);
 }
+
+#[test]
+fn pruning_makes_neither_a_retraction_nor_a_day_look_harmless() {
+    let place = place();
+    let day = place.now()[..10].to_owned();
+    let log = place.file("log", format!("{}\n", json!({"at": place.now()})));
+    let first =
+        place.json(&format!("record prediction --subject large {log}"))["first_record"].clone();
+    place.wait_days(40);
+    place.ok(&format!("records retract {first} --reason typo"));
+    place.ok("records anchor --as ada");
+    place.ok("records prune --before 2020-06-01 --no-input");
+
+    let findings = place.json("records verify")["findings"].clone();
+    let mut findings = findings.as_array().unwrap().iter();
+    let retracted = findings.find(|it| it["kind"] == "retracted").unwrap();
+    assert_eq!(retracted["pruned"], 1);
+
+    let report = |until: &str| {
+        place
+            .ok(&format!("report --since {day} {until} --out -"))
+            .stdout
+    };
+    assert!(report(&format!("--until {day}")).contains("Use is unknown"));
+    let whole = report("");
+    assert!(whole.contains("because their records were pruned") && !whole.contains("No findings"));
+}

@@ -14,7 +14,7 @@ use crate::uses::{denied_of, set_aside_of, sum};
 use crate::wording::words;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, ProposalStatus};
+use althing::{Action, GrantId, ProposalStatus, Timestamp};
 
 const HEADINGS: [&str; 7] = [
     "System",
@@ -87,7 +87,8 @@ impl Report<'_> {
 
     fn findings(&self) -> Markup {
         let mut all = self.integrity.iter().flat_map(|it| &it.findings);
-        let is_clean = self.uses.is_some() && all.all(althing::records::Finding::is_routine);
+        let is_counted = self.uses.is_some() && self.pruned_until().is_none();
+        let is_clean = is_counted && all.all(althing::records::Finding::is_routine);
         // A copy is always out of date, and the report says what it covers.
         let warning = self.authorizer.health().warning();
         let warning = warning.filter(|_| self.outcomes.is_some());
@@ -98,6 +99,10 @@ impl Report<'_> {
             @if let Some(integrity) = &self.integrity { (completeness::findings(integrity, &self.names)) }
             @if self.uses.is_none() { p.notice.open { "No records were counted, so it is unknown whether anything ran without approval." } }
         }
+    }
+
+    fn pruned_until(&self) -> Option<Timestamp> {
+        self.integrity.as_ref()?.pruned_until()
     }
 
     fn system_table(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
@@ -192,7 +197,10 @@ impl Report<'_> {
             ul #limits {
                 @if is_copy {
                     li { "Whether a stop took effect, because a copy holds no confirmations. Ask a member for the stop's receipt." }
-                    li { "Decisions after " (words::day(self.authorizer.view().state.now)) ", when this copy's history ends." }
+                }
+                li { "Decisions after " (words::day(self.authorizer.view().state.now)) ", when the history that was read ends." }
+                @if let Some(at) = self.pruned_until() {
+                    li { strong { "Uses before " (words::day(at)) ", allowed or not, because their records were pruned." } }
                 }
                 @if self.uses.is_some() {
                     li { "Uses that were never recorded, and those in other members' records." }
