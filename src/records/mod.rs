@@ -63,7 +63,7 @@ pub use store::retraction::Retracted;
 pub use store::retraction::{Retraction, RetractionError};
 pub use store::search::RecordQuery;
 #[doc(hidden)]
-pub use store::spool::spooled_requests;
+pub use store::spool::{spooled_leases, spooled_requests};
 pub use store::stored::StoredRecord;
 #[doc(hidden)]
 pub use store::verifying::ReviewOptions;

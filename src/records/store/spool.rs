@@ -11,11 +11,11 @@ use crate::storage::files;
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
-/// The most waiting files that [`spooled_requests`] opens.
+/// The most files of a queue that are read.
 const MOST_READ: usize = 200;
 
-/// The limit for the first line of a file, which is the target of its request.
-const MAX_TARGET_BYTES: u64 = 16 << 10;
+/// How much of a file is read. Its first line is the target of its request, and its second the body.
+const MAX_READ_BYTES: u64 = 16 << 10;
 
 pub(crate) fn count(state_directory: &Path, ledger: &Path, queue: &str) -> u64 {
     let files = complete_files(state_directory, ledger, queue);
@@ -42,8 +42,22 @@ pub fn spooled_requests(
     let newest = dated.into_iter().rev().take(MOST_READ);
     let waiting = newest.filter(|(_, path)| !is_reserved(path));
     Vec::from_iter(waiting.filter_map(|(at, path)| {
-        let file = files::open(&path).ok()?.take(MAX_TARGET_BYTES);
+        let file = files::open(&path).ok()?.take(MAX_READ_BYTES);
         Some((at, BufReader::new(file).lines().next()?.ok()?))
+    }))
+}
+
+/// The bodies of the requests about leases, including those that stand in for calls that are still running.
+#[doc(hidden)]
+#[must_use]
+pub fn spooled_leases(state_directory: &Path, ledger: &Path) -> Vec<String> {
+    let mut all = Vec::from_iter(complete_files(state_directory, ledger, "leases"));
+    all.sort_unstable();
+
+    let newest = all.into_iter().rev().take(MOST_READ);
+    Vec::from_iter(newest.filter_map(|(_, path)| {
+        let file = files::open(&path).ok()?.take(MAX_READ_BYTES);
+        BufReader::new(file).lines().nth(1)?.ok()
     }))
 }
 

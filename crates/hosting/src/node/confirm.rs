@@ -9,6 +9,7 @@ mod identity;
 mod listing;
 mod machines;
 mod pruning;
+mod python;
 mod recorded;
 mod reinstalled;
 mod returning;
@@ -486,8 +487,8 @@ impl Node {
             // A time that the caller has given must not expire a lease whose process is running.
             let now = authorizer.now().min(self.now());
             let recent = Stop::recent(&authorizer);
-            let python_yes_at = leases::python_yes_at(self.dir());
-            let Reportable { stops, wait } = progress.first_seen.sift(recent, python_yes_at, now);
+            let clients = || self.python_clients(authorizer.state());
+            let Reportable { stops, wait } = progress.first_seen.sift(recent, clients, now);
             let spool = self.pinned_heads.as_ref().map(PinnedHeads::dir);
             let has_calls = add_recorded_calls(self.dir(), spool, &authorizer, &stops, progress)?;
 

@@ -7,6 +7,7 @@ use std::io;
 use super::Node;
 use super::parts::Replication;
 use crate::store::installation::roster::Roster;
+use crate::store::leases;
 use crate::store::place::Lock;
 use althing::side_files::SERVER_LOCK;
 use althing::storage::files;
@@ -16,6 +17,8 @@ impl Replication<'_> {
     /// Shows other processes that a server runs in this directory, until the result is dropped.
     pub fn mark_served(&self) -> io::Result<File> {
         let lock = self.node.server_lock()?;
+        // Only the lock's owner can date it. Without the date, a late lease still corrects a confirmation.
+        let _ = leases::note_server_start(&lock, self.node.ledger.now());
         lock.lock_shared()?;
         Ok(lock)
     }

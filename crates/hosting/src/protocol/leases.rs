@@ -12,7 +12,7 @@ mod waiting;
 mod work;
 
 pub(crate) use count::{Start, Stop};
-pub(crate) use delay::{FirstSeen, Reportable};
+pub(crate) use delay::{FirstSeen, PythonClients, Reportable};
 pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
 pub(crate) use merging::Merger;

@@ -8,6 +8,7 @@
 //! sleep or a step of the clock every lease looks silent, so its file also says how the clock was set.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -19,7 +20,7 @@ use crate::protocol::leases::{
     CLEARED, KILLED, LOST_AFTER, Lease, LeaseNotes, LeaseToken, Point, Stored,
 };
 use crate::time::{ClockSetting, difference, shifted};
-use althing::side_files::{self, LEASES, PYTHON_YES};
+use althing::side_files::{self, LEASES, PYTHON_YES, SERVER_LOCK};
 use althing::storage::files;
 use althing::{Seconds, Timestamp};
 
@@ -160,6 +161,21 @@ pub(crate) fn note_python_yes(dir: &Path, now: Timestamp) -> io::Result<()> {
 
 pub(crate) fn python_yes_at(dir: &Path) -> Option<Timestamp> {
     touched_at(&PYTHON_YES.path(dir))
+}
+
+/// Dates a server's lock with the server's start.
+pub(crate) fn note_server_start(lock: &File, now: Timestamp) -> io::Result<()> {
+    lock.set_modified(file_time(now))
+}
+
+pub(crate) fn server_started_at(dir: &Path) -> Option<Timestamp> {
+    touched_at(&SERVER_LOCK.path(dir))
+}
+
+pub(crate) fn is_stored(dir: &Path, id: Uuid) -> bool {
+    ["open", "ended"]
+        .iter()
+        .any(|state| path(dir, id, state).exists())
 }
 
 pub(crate) fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {

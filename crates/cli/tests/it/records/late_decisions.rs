@@ -117,3 +117,25 @@ fn a_confirmation_covers_the_calls_that_wait_in_the_spool() {
     place.run_with(line, b"1").exits(0);
     assert_eq!(running(), 1);
 }
+
+#[test]
+fn a_stop_is_not_confirmed_while_a_lease_of_its_model_waits_in_the_spool() {
+    for (subject, is_held) in [("triage", true), ("other", false)] {
+        let place = Place::founded();
+        place.pass("authorize-model triage");
+        fs::create_dir_all(place.path("state/spool/server/leases")).unwrap();
+        let id = "0f0e0d0c-0b0a-4908-8706-050403020100";
+        let body = json!({"leases": [{"id": id, "subject": format!("urn:model:{subject}")}]});
+        let file = "state/spool/server/leases/1-a";
+        place.file(file, format!("/v1/leases\n{body}"));
+        place.pass("revoke-model triage");
+
+        let is_unconfirmed = || {
+            let status = place.json("status --state state");
+            status["confirmations"][0]["members"][0]["outcome"] == "unconfirmed"
+        };
+        assert_eq!(is_unconfirmed(), is_held, "{subject}");
+        fs::remove_file(place.path(file)).unwrap();
+        assert!(!is_unconfirmed());
+    }
+}

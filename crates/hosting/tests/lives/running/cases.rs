@@ -101,6 +101,34 @@ fn after_an_outage_the_first_report_waits_for_the_next_attempt_of_python() {
 }
 
 #[test]
+fn a_server_that_has_just_started_waits_for_python_only_if_it_has_served_it() {
+    for (has_served, first) in [
+        (true, Outcome::Unconfirmed),
+        (false, Outcome::NothingRunning),
+    ] {
+        let group = Group::after(&[]);
+        if has_served {
+            group.at(1, |points| points.note_python_yes()).unwrap();
+        }
+        group.world.wait(LONG);
+        let server = group.world.node(1).unwrap();
+        let _lock = Replication::of(&server).mark_served().unwrap();
+        group.world.pass_at(0, &[0, 1], revoke("x"));
+
+        for step in [1, FLEET] {
+            group.world.step(step).unwrap();
+        }
+        for (seconds, outcome) in [(0, first), (7, Outcome::NothingRunning)] {
+            group.world.wait(seconds);
+            for step in [FLEET, 1] {
+                group.at(step, |points| points.confirm()).unwrap();
+            }
+            assert_eq!(group.outcome(1), outcome, "{has_served}");
+        }
+    }
+}
+
+#[test]
 fn a_late_renewal_does_not_bring_back_a_withdrawn_term() {
     let group = Group::after(&[]);
     let lease = group.lease(0);

@@ -1,0 +1,43 @@
+//! Gathers what shows that a lease of the Python package may still be missing.
+
+use serde::Deserialize;
+use uuid::Uuid;
+
+use crate::node::{Node, Replication};
+use crate::protocol::leases::PythonClients;
+use crate::store::leases;
+use althing::authorization::PinnedHeads;
+use althing::records::spooled_leases;
+use althing::{State, Subject};
+
+/// The body of a request to `/v1/leases`, as far as it matters here.
+#[derive(Deserialize)]
+struct Request {
+    leases: Vec<SpooledLease>,
+}
+
+#[derive(Deserialize)]
+struct SpooledLease {
+    id: Uuid,
+    subject: Subject,
+}
+
+impl Node {
+    pub(super) fn python_clients(&self, state: &State) -> PythonClients {
+        let dir = self.dir();
+        let state_directory = self.pinned_heads.as_ref().map(PinnedHeads::dir);
+        let bodies = state_directory.map_or_else(Vec::new, |it| spooled_leases(it, dir));
+        let requests = bodies
+            .iter()
+            .flat_map(|it| serde_json::from_str::<Request>(it));
+        let spooled = requests.flat_map(|request| request.leases);
+        let unsent = spooled.filter(|lease| !leases::is_stored(dir, lease.id));
+
+        PythonClients {
+            yes_at: leases::python_yes_at(dir),
+            server_started_at: leases::server_started_at(dir),
+            is_server_down: Replication::of(self).unserved_address(state).is_some(),
+            unsent: unsent.map(|lease| lease.subject).collect(),
+        }
+    }
+}
