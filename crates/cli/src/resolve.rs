@@ -23,6 +23,9 @@ use althing_views::wording::offers::deed;
 /// The most proposals or grants that an ambiguous name lists.
 const SHOWN_CHOICES: usize = 10;
 
+/// A shorter prefix, such as `2`, may just as well be the name of a version.
+const SHORT_ID_DIGITS: usize = 8;
+
 const CHOOSE: &str = "run the command again with one of these ids";
 
 /// A name as tables show it. They decode the percent-encoded names that the review board makes of non-ASCII ones.
@@ -310,6 +313,48 @@ pub fn grant_of(state: &State, subject: &Subject, text: &str) -> Result<GrantId,
         let headline = format!("no grant has the id {}", layout::quoted(text));
         with_grants(failure, headline, state, &ids, CHOOSE)
     })
+}
+
+/// As [`grant_of`], for a revocation, which may also name a version. Nothing verifies a name, but it can only stop.
+pub fn grant_to_revoke(
+    state: &State,
+    kind: GrantKind,
+    subject: &Subject,
+    text: &str,
+) -> Result<GrantId, CliError> {
+    let named = grants_named(state, kind, subject, text);
+    let by_id = state.proposals.with_id_prefix(text).map(|vote| vote.id);
+    let by_id = Vec::from_iter(by_id.filter(|id| state.grants.get(*id).is_some()));
+    if named.is_empty() || (!by_id.is_empty() && text.len() >= SHORT_ID_DIGITS) {
+        return grant_of(state, subject, text);
+    }
+
+    let ids = Vec::from_iter(BTreeSet::from_iter(named.into_iter().chain(by_id)));
+    unique("grant", text, ids.clone(), GrantId::short).map_err(|failure| {
+        let headline = format!("{} grants match {}", ids.len(), layout::quoted(text));
+        with_grants(failure, headline, state, &ids, CHOOSE)
+    })
+}
+
+/// The live grants of the version with this name or, so that a repeat works, its revoked ones.
+fn grants_named(state: &State, kind: GrantKind, subject: &Subject, name: &str) -> Vec<GrantId> {
+    let names = Names::of(state).for_terminal();
+    let standings = Standings::of(state);
+    let mut named = Vec::from_iter(standings.grants(kind, subject, state.now));
+    named.retain(|standing| {
+        let grant = state.grants.get(standing.id);
+        grant.is_some_and(|grant| names.label(&grant.terms).title() == Some(name))
+    });
+
+    if named.iter().any(|grant| !grant.has_ended()) {
+        named.retain(|grant| !grant.has_ended());
+    } else {
+        named.retain(|grant| {
+            let ending = grant.ended_by.and_then(|id| state.proposals.get(id));
+            ending.is_some_and(|vote| vote.content.action.revokes().is_some())
+        });
+    }
+    named.into_iter().map(|grant| grant.id).collect()
 }
 
 /// Lays an error out with the table of the grants to choose from, if there are any.

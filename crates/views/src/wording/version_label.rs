@@ -65,7 +65,7 @@ impl VersionLabel {
     }
 
     /// The title that the label shows.
-    pub(crate) fn title(&self) -> Option<&str> {
+    pub fn title(&self) -> Option<&str> {
         match &self.name {
             VersionName::None => None,
             VersionName::Passed { title, .. } => Some(title),

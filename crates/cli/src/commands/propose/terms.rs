@@ -161,7 +161,7 @@ pub struct RevocationArgs {
     /// The model or agent: a name such as gpt-4o, a DID or a URN.
     #[arg(value_parser = crate::resolve::shown_name)]
     subject: SubjectName,
-    /// Revoke only this grant: its id, or a prefix.
+    /// Revoke only this grant: its id, a prefix, or the exact name of its version.
     #[arg(long, value_name = "GRANT")]
     grant: Option<String>,
 }
@@ -171,7 +171,7 @@ impl RevocationArgs {
         let grant = self
             .grant
             .as_deref()
-            .map(|text| resolve::grant_of(state, &self.subject.subject(kind), text));
+            .map(|text| resolve::grant_to_revoke(state, kind, &self.subject.subject(kind), text));
         Ok(RevocationTerms {
             grant_id: grant.transpose()?,
             subject: self.subject.existing(state, kind).map_err(name_error)?,

@@ -248,3 +248,54 @@ fn a_version_is_revoked_by_the_id_of_its_renewal() {
     place.pass(&format!("revoke-model triage --grant {renewal}"));
     place.run("check triage --artifact v1").exits(3);
 }
+
+/// Approves new files under this name, and returns the grant.
+fn release(place: &Place, file: &str, name: &str, scope: &str) -> String {
+    place.file(file, file);
+    let terms = format!("authorize-model triage --artifact {file} {scope} --title '{name}'");
+    let proposed = place.json(&format!("propose {terms} --as ada"));
+    let id = proposed["proposal_id"].as_str().unwrap().to_owned();
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote {id} approve --as {member}"));
+    }
+    id
+}
+
+fn revoked_by(place: &Place, grant: &str) -> Result<String, Value> {
+    let line = format!("propose revoke-model triage --grant '{grant}' --title Unsafe --as ada");
+    let mut reply = place.run(&format!("{line} --json")).json();
+    let Some(vote) = reply["proposal_id"].as_str() else {
+        return Err(reply["error"]["code"].take());
+    };
+    Ok(terms(place, vote)["grant_id"].as_str().unwrap().to_owned())
+}
+
+#[test]
+fn a_version_is_revoked_by_its_exact_name_and_the_command_can_be_repeated() {
+    let place = Place::founded();
+    release(&place, "one", "Triage 1", "");
+    let second = release(&place, "two", "Triage 2", "");
+
+    assert_eq!(revoked_by(&place, "triage 2"), Err(json!("grant.unknown")));
+    assert_eq!(revoked_by(&place, "Triage 2"), Ok(second.clone()));
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote triage approve --as {member}"));
+    }
+    place.run("check triage --artifact two").exits(3);
+    place.ok("check triage --artifact one");
+    assert_eq!(revoked_by(&place, "Triage 2"), Ok(second));
+}
+
+#[test]
+fn a_name_that_fits_two_grants_or_a_short_id_revokes_nothing() {
+    let place = Place::founded();
+    let first = release(&place, "one", "Triage 1", "--scope env=prod");
+    release(&place, "one", "Triage 1", "--scope env=test");
+    release(&place, "two", &first[..2], "");
+    release(&place, "three", &first[..8], "");
+
+    for unclear in ["Triage 1", &first[..2]] {
+        assert_eq!(revoked_by(&place, unclear), Err(json!("grant.ambiguous")));
+    }
+    assert_eq!(revoked_by(&place, &first[..8]), Ok(first));
+}
