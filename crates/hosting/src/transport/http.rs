@@ -197,11 +197,12 @@ impl HttpHost {
         self.is_waiting_after_restore.store(is_waiting, SeqCst);
 
         let url = self.url.clone();
+        // Overload and failures say nothing about the request, so it must not count as refused.
+        let is_outage = matches!(answer.status, 408 | 429 | 500..);
         match problem {
-            // Overload and failures say nothing about the request, so it must not count as refused.
             Ok(Problem {
                 code, detail, hint, ..
-            }) if matches!(answer.status, 408 | 429 | 500..) => {
+            }) if is_outage => {
                 let hint = match hint {
                     // A restored server's hint is for its own operator, and would advise this member to stand.
                     Some(hint) if !is_waiting => format!("; {hint}"),
@@ -217,6 +218,11 @@ impl HttpHost {
                 code,
                 detail,
                 hint,
+            },
+            // A proxy answers with a page of its own.
+            Err(_) if is_outage => HostError::Unreachable {
+                url,
+                problem: format!("status {}", answer.status),
             },
             Err(_) => HostError::Malformed {
                 url,
@@ -717,6 +723,20 @@ mod tests {
             let error = host.refusal(&HttpResponse { status: 503, body });
             assert!(!error.is_refusal(), "{error}");
             assert_eq!(host.is_waiting_after_restore(), expected, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_proxys_error_page_is_an_outage() {
+        let host = HttpHost::new("http://localhost", Vec::new()).unwrap();
+        for (statuses, code) in [
+            ([408, 429, 500, 504], "host.unreachable"),
+            ([301, 400, 404, 499], "host.malformed"),
+        ] {
+            for status in statuses {
+                let body = b"<h1>Error</h1>".to_vec();
+                assert_eq!(host.refusal(&HttpResponse { status, body }).code(), code);
+            }
         }
     }
 
