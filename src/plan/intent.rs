@@ -126,7 +126,9 @@ impl Intent {
     }
 
     /// A file has to hold the statement that was asked for, even if that is a repeat.
-    pub(super) const fn avoids_repeats(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn avoids_repeats(&self) -> bool {
         self.skips_repeat && !self.is_for_file
     }
 

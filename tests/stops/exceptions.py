@@ -119,7 +119,7 @@ EXCEPTIONS = (
     Exemption(
         4,
         "If a stop could not be sent, a signer without a server sends it again only with its next command."
-        " `althing stop` does not exit with 0 in that case.",
+        " The command does not exit with 0 in that case.",
         "No process is left there to send it.",
         "delivered only by a command",
         _has_no_server,

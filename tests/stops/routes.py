@@ -6,6 +6,7 @@ import processes
 from deployment import SUBJECT, Deployment
 from entrances import EmbeddedProbe
 from history import Signed
+from layout import HOST
 
 from plan import Entrance
 
@@ -45,7 +46,9 @@ class Routes:
             return False
         # Success says only that a ballot is recorded, which need not have decided the stop.
         is_done = has_succeeded and self._deployment.denies_at(self._signer)
-        signed = Signed(time.monotonic(), self._signer, is_done, names_obstacle=True, is_last_command=is_done)
+        # These routes succeed only with the entry, which a slow host may record without its reply arriving in time.
+        has_arrived = is_done or self._deployment.denies_at(HOST)
+        signed = Signed(time.monotonic(), self._signer, has_arrived, names_obstacle=True, is_last_command=is_done)
         self._deployment.history.append(signed)
         return True
 

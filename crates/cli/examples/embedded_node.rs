@@ -1,7 +1,7 @@
 //! A service with an embedded `Node`, for the checker in `tests/stops`. It answers each line of its input with one JSON
 //! object: `check SUBJECT`, `sync`, `approve SUBJECT KEY`, `vote ID KEY`, `freeze SUBJECT KEY` or `revoke SUBJECT KEY`.
 //!
-//! It uses only released API, so that it can be linked against a release too.
+//! It uses only released API, so that each release has one that the checker can run.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -69,7 +69,9 @@ fn open(options: &Options) -> Result<Arc<Node>> {
 fn answer(node: &Node, keys: &KeyStore, line: &str) -> Result<Value> {
     let stop = |key: &str, request: StopRequest| -> Result<Value> {
         let outcome = node.stop(&mut keys.signer(key)?, &request)?;
-        Ok(serde_json::to_value(outcome)?)
+        let mut reply = serde_json::to_value(&outcome)?;
+        reply["outlasts_program"] = json!(outcome.outlasts_program());
+        Ok(reply)
     };
     let reason = "Tested".parse()?;
 

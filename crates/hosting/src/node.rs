@@ -154,8 +154,8 @@ use althing::storage::stalls;
 use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 
 pub use actions::{
-    AlsoSigned, Committed, EarlierAttempt, OtherStop, Plans, StopOutcome, StopRequest, StopSummary,
-    Submission,
+    AlsoSigned, Committed, EarlierAttempt, KeptStop, OtherStop, Plans, StopOutcome, StopRequest,
+    StopSummary, Submission,
 };
 pub use anchors::{AnchorOccasion, AnchorProgress, NextAnchor};
 pub use attendant::Attendant;

@@ -5,6 +5,8 @@ use serde::Serialize;
 
 use super::offers::Offers;
 use super::signing::{SigningArgs, StatementReport};
+use super::stop::follow_up::pursue_vote;
+use super::stop::waiting::{Wait, Waited};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
@@ -244,7 +246,7 @@ pub fn sign(
     // Check membership first, because other errors are irrelevant to someone who can't sign.
     key.member(&state)?;
 
-    let mut intent = repeatable(intent(&state)?, session);
+    let mut intent = repeatable(resolve(intent, &state, session)?, session);
     intent.is_for_file = signing.out.is_some();
     if let Some(path) = &signing.out {
         let plan = until_unchanged(session, || {
@@ -257,14 +259,27 @@ pub fn sign(
         return Ok(ExitReason::Ok);
     }
 
-    let (agreed, committed) = until_unchanged(session, || {
+    let known = session.view()?.head.seq;
+    let (agreed, mut committed, has_given_up) = until_unchanged(session, || {
         let agreed = agree(&key, &intent, session)?;
-        let committed = session.commit(&mut key, &agreed.plan)?;
-        Ok((agreed, committed))
+        let waited = commit(&mut key, &agreed.plan, session)?;
+        Ok((agreed, waited.result?, waited.was_ended))
     })?;
 
     // A stop counts even if it is only kept, so the offers follow either result.
     let mut offers = Offers::after(&agreed.plan, Prose::default(), session, output);
+    let is_kept_stop = committed.kept.is_some() && !agreed.plan.wanted_stops().is_empty();
+    if is_kept_stop && session.confirms() && !has_given_up {
+        pursue_vote(
+            &agreed,
+            &committed.statements,
+            &mut key,
+            &mut offers,
+            session,
+            output,
+        )?;
+        Plans::of(node).update_kept(known, &mut committed)?;
+    }
     let has_offers = !committed.other_stops.is_empty();
     let mut reported = recorded(committed, session)
         .and_then(|committed| report(agreed, committed, session, output));
@@ -279,6 +294,51 @@ pub fn sign(
         kept.causes.clear();
     }
     reported
+}
+
+/// Looks up what the member has named. A replica that could not sync may lack it, so a slow host first gets more time.
+fn resolve(
+    intent: &dyn Fn(&State) -> Result<Intent, CliError>,
+    state: &State,
+    session: &CliSession,
+) -> Result<Intent, CliError> {
+    let found = intent(state);
+    let may_be_missed = match found.as_ref().map(|intent| &intent.wish) {
+        // Without an open vote, a name selects the last one that has ended.
+        Ok(Wish::Vote { proposal, .. }) => {
+            let vote = state.proposals.get(*proposal);
+            vote.is_some_and(|vote| vote.ended.is_some())
+        }
+        Ok(_) => false,
+        Err(error) => error.code.ends_with(".unknown"),
+    };
+
+    let plans = Plans::of(session.node()?);
+    if may_be_missed
+        && session.trouble().is_some()
+        && plans.may_have_missed_entries()
+        && Wait::SlowHost
+            .run(session, || plans.catch_up_patiently())?
+            .result
+    {
+        return intent(&present_state(session)?);
+    }
+    found
+}
+
+/// Commits a plan. If it approves a stop, a terminal shows how the delivery goes.
+fn commit(
+    key: &mut JournaledKey,
+    plan: &Plan,
+    session: &CliSession,
+) -> Result<Waited<Result<Committed, CliError>>, CliError> {
+    if plan.wanted_stops().is_empty() {
+        return Ok(Waited {
+            result: session.commit(key, plan),
+            was_ended: false,
+        });
+    }
+    Wait::Delivery(plan).run(session, || session.commit(key, plan))
 }
 
 fn report(

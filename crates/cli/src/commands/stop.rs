@@ -1,6 +1,6 @@
 //! `althing stop`: stop a model or agent for the whole group.
 
-mod follow_up;
+pub mod follow_up;
 mod report;
 pub(super) mod waiting;
 
@@ -139,8 +139,8 @@ pub fn run(
     let signed = SignedStop {
         session,
         output,
-        offers: Offers::after(&plan.plan, stop.reason.clone(), session, output),
-        plan,
+        offers: &mut Offers::after(&plan.plan, stop.reason.clone(), session, output),
+        plan: &plan,
         revokes: stop.revoke,
         was_running: running.unwrap_or(false),
     };
@@ -149,14 +149,14 @@ pub fn run(
 }
 
 /// A stop that the member has signed, and has yet to be told about.
-struct SignedStop<'a> {
+struct SignedStop<'a, 's> {
     session: &'a CliSession,
     output: &'a CliOutput,
-    plan: WordedPlan,
+    plan: &'a WordedPlan,
     revokes: bool,
     /// False also on a replica that has missed the grant.
     was_running: bool,
-    offers: Offers<'a>,
+    offers: &'a mut Offers<'s>,
 }
 
 /// Extends the approval of a stop to identical ones, for every member whose voting key is here and needs no passphrase.

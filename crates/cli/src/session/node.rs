@@ -18,6 +18,9 @@ use althing_views::layout::{self, escaped};
 const MISSING_SETTINGS: &str = "this process may lack ALTHING_KEYS, for the member's keys, or ALTHING_CA_FILE, for a \
     private CA; MCP clients and service managers pass on only the variables that their configuration names";
 
+const STRANDED: &str = "repeat this command until it succeeds, because nothing else sends it. Meanwhile, ask the other \
+    members to run `althing block NAME`";
+
 impl CliSession {
     /// A node with the global options.
     pub fn builder(&self) -> NodeBuilder {
@@ -286,9 +289,21 @@ impl CliSession {
     /// The error for statements that were not recorded. If one is a stop, the error includes its progress.
     pub fn not_recorded(&self, error: NodeError, commands: &[Command]) -> CliError {
         let node = self.node.get().filter(|_| error.is_kept());
+        let Some(stop) = node.and_then(|node| Plans::of(node).describe_kept_stop(commands)) else {
+            return error.into();
+        };
+        let cause = match &error {
+            NodeError::Copy(CopyError::Kept(cause)) => cause.to_string(),
+            other => other.to_string(),
+        };
+
         let mut failure = CliError::from(error);
-        let progress = node.and_then(|node| Plans::of(node).describe_kept_stop(commands));
-        failure.causes.extend(progress);
+        if stop.is_stranded {
+            failure.message = format!("this is signed and kept, but no server has it ({cause})");
+            failure.causes.clear();
+            failure.hint = Some(STRANDED.to_owned());
+        }
+        failure.causes.push(stop.progress);
         failure
     }
 }

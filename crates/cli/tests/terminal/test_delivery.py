@@ -1,4 +1,4 @@
-"""What `althing stop` shows and waits for on a laptop whose link to the only server is poor."""
+"""What a command that signs a stop shows and waits for on a laptop whose link to the only server is poor."""
 
 import http.client
 import threading
@@ -54,7 +54,7 @@ class Forwarder(BaseHTTPRequestHandler):
 class Delivery(GroupTest):
     def setUp(self):
         super().setUp()
-        self.decide("authorize-model triage")
+        self.grant = self.decide("authorize-model triage")
         listen = f"serve --listen 127.0.0.1:{self.port}"
         self.enterContext(self.host.background(listen, stdout=DEVNULL, stderr=DEVNULL))
         wait_for_port(self.port)
@@ -127,3 +127,38 @@ class Delivery(GroupTest):
         terminal.read_until("Your vote is in the ledger now.")
         self.assertEqual(terminal.exit_code(), 3)
         self.host.run(f"{FREEZE} --as ada")
+
+    def at_question_of_vote(self):
+        """As `at_question`, for a vote on the revocation of one of two versions."""
+        self.decide("authorize-model triage --scope version=2")
+        self.host.run(f"propose revoke-model triage --grant {self.grant} --title Unsafe --approve --as ada")
+        terminal = self.enterContext(typed(self.laptop, "vote triage approve --as cy"))
+        terminal.read_until("Sign this?")
+        return terminal
+
+    def test_a_deciding_vote_waits_until_the_ledger_has_it(self):
+        terminal = self.at_question_of_vote()
+        self.link.is_down = True
+        terminal.answer("", "y")
+        self.assertIn("on this machine only", terminal.read_until(WAITING))
+        self.assertTrue(self.is_allowed_at_host())
+
+        self.link.is_down = False
+        self.assertEqual(terminal.exit_code(), 0)
+        self.assertFalse(self.is_allowed_at_host())
+        self.host.run("check triage --context version=2")
+
+    def test_a_stranded_vote_asks_to_be_repeated(self):
+        terminal = self.at_question_of_vote()
+        self.link.is_down = True
+        terminal.answer("", "y")
+        terminal.answer(WAITING, "")
+        self.assertNotIn("will be sent", terminal.read_until("repeat this command"))
+        self.assertEqual(terminal.exit_code(), 1)
+
+        error = self.laptop.run("vote triage approve --as cy", code=1)["error"]
+        self.assertEqual(error["code"], "host.kept")
+        self.assertIn("repeat this command", error["hint"])
+        self.link.is_down = False
+        self.laptop.run("vote triage approve --as cy")
+        self.assertFalse(self.is_allowed_at_host())

@@ -46,10 +46,8 @@ fn main() -> Result<()> {
     let timekeeper = thread::spawn(move || service::keep_time(&trusted, end));
 
     println!("ada and bo approve the model triage.");
-    let grant = ada
-        .propose(&ada_key, Proposal::authorize_model("triage"))?
-        .proposal();
-    ada.vote(&mut ada_key, grant, Approve, "Tested".parse()?)?;
+    let proposed = service::propose_once(&ada, &mut ada_key, Proposal::authorize_model("triage"))?;
+    let grant = proposed.proposals[0];
     bo.vote(&mut bo_key, grant, Approve, "Agreed".parse()?)?;
     let cy = open("cy")?.follow()?;
     let cursor = cy.node().ledger().view()?.head;

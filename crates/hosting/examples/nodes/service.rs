@@ -6,10 +6,13 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::ProposalBuilder;
 use althing::authorization::PinnedHeads;
 use althing::ledger::signing::JournaledKey;
+use althing::plan::Intent;
 use althing::storage::Upstream;
-use althing_hosting::{Node, NodeBuilder, NodeError, StopOutcome, StopRequest};
+use althing::values::label::Prose;
+use althing_hosting::{Committed, Node, NodeBuilder, NodeError, StopOutcome, StopRequest};
 
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -28,6 +31,19 @@ pub fn keep_time(node: &Node, end: Receiver<()>) {
             eprintln!("deadlines are not recorded: {error}");
         }
     }
+}
+
+/// Proposes and approves. After an error, call it again: it opens no second vote.
+pub fn propose_once(
+    node: &Node,
+    key: &mut JournaledKey,
+    proposal: ProposalBuilder,
+) -> Result<Committed, NodeError> {
+    // Ask the ledger, because `key.key.node_id()` is the member's id only until its first rotation.
+    let member = key.member(&*node.ledger().state()?)?;
+    let intent = Intent::propose_and_approve(proposal.build()?, Prose::default());
+    let plan = node.prepare(member, &intent.unless_repeated())?;
+    node.commit(key, &plan)
 }
 
 /// Signs a stop. After 90 days without an entry, the first signer has to vouch for the clock.
@@ -61,7 +77,7 @@ pub fn see_through(
     let started = Instant::now();
     while started.elapsed() < limit {
         match stop() {
-            Ok(outcome) if outcome.is_stopped() && outcome.is_delivered() => return Ok(true),
+            Ok(outcome) if outcome.is_stopped() && outcome.outlasts_program() => return Ok(true),
             Ok(outcome) => eprintln!("{outcome}"),
             Err(error) if error.code() == "stop.undelivered" => eprintln!("{error}"),
             Err(error) => return Err(error),

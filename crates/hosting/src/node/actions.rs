@@ -36,6 +36,7 @@ pub use committed::{AlsoSigned, Committed, Submission};
 pub use follow_up::OtherStop;
 pub use repeats::EarlierAttempt;
 pub use stop::StopRequest;
+pub use stop_delivery::KeptStop;
 pub use stop_outcome::{StopOutcome, StopSummary};
 
 /// What Althing's own programs do with plans, besides [`Node::prepare`] and [`Node::commit`].
@@ -133,8 +134,10 @@ impl Node {
     ///
     /// # Errors
     /// If the rules or the guards refuse it, or this machine's clock is known to be wrong. The code `host.trouble` means
-    /// that it [repeats](Intent::unless_repeated) a recorded statement, and that this node may lack later entries.
+    /// that it [repeats](Intent::unless_repeated) a recorded statement and this node may lack later entries, or that it
+    /// might repeat one and the shared store can't be read.
     pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
+        Plans::of(self).read_before_repeat(intent)?;
         let prepare = || {
             let now = self.time_for(intent)?;
             Plans::of(self).prepare_at(member, intent, now)

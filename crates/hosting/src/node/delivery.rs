@@ -13,12 +13,12 @@ use crate::protocol::delivery::{self, Delivery, Listing, Selection, UnrecordedSt
 use crate::protocol::exchange::id_of;
 use crate::protocol::facts::Facts;
 use crate::protocol::links::Peer;
-use crate::protocol::statements::proposal_of;
+use crate::protocol::statements::{may_be_stop, proposal_of};
 use crate::protocol::stops::{StopProgress, StopState};
 use crate::store::installation::guards::has_replicas;
 use crate::store::place::{is_node_running, is_same_url};
 use crate::store::queue;
-use althing::{NodeId, State};
+use althing::{Command, NodeId, State};
 
 /// What this process knows of the servers' copies of its pending stops.
 #[derive(Default)]
@@ -112,6 +112,19 @@ impl Node {
         Ok(delivery::unrecorded(&pool, selection, member, facts))
     }
 
+    /// The stops among `commands` that are pending here or recorded.
+    pub(super) fn submitted_stops(&self, commands: &[Command]) -> Vec<UnrecordedStop> {
+        let Ok(view) = self.latest_view() else {
+            return Vec::new();
+        };
+        // An ordinary vote should not pay for judging the pending stops.
+        if !commands.iter().any(|it| may_be_stop(it, &view.state)) {
+            return Vec::new();
+        }
+        let facts = Facts::new(&view.state, self.ledger.now());
+        delivery::submitted(&queue::stops(self.dir()), commands, facts)
+    }
+
     pub(super) fn delivery_of(&self, stops: &[UnrecordedStop]) -> Delivery {
         let Some(view) = self.ledger.last_view() else {
             return Delivery::Stranded;
@@ -127,9 +140,11 @@ impl Node {
             return Delivery::Acknowledged;
         }
 
-        let is_followed = Arc::strong_count(&self.acknowledgements.followers) > 1;
-        if is_followed || self.is_at_a_server(stops) || self.has_sending_process(stops) {
+        if self.is_at_a_server(stops) || self.has_sending_process(stops) {
             return Delivery::Sending;
+        }
+        if Arc::strong_count(&self.acknowledgements.followers) > 1 {
+            return Delivery::Following;
         }
         Delivery::Stranded
     }

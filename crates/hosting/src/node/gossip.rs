@@ -115,16 +115,10 @@ impl Node {
     /// Makes one exchange with every peer; a replica without a member's key asks the server that it follows. Former
     /// hosts without an announced address are included if `asks_everyone`. Returns whether a server was reached.
     pub(super) fn gossip(&self, asks_everyone: bool) -> bool {
-        self.gossip_about(&[], asks_everyone, ExchangeMode::Full)
+        self.gossip_with(asks_everyone, ExchangeMode::Full)
     }
 
-    /// As [`gossip`](Self::gossip), but the first message already has all statements on the proposals `stops`.
-    pub(super) fn gossip_about(
-        &self,
-        stops: &[Digest],
-        asks_everyone: bool,
-        mode: ExchangeMode,
-    ) -> bool {
+    pub(super) fn gossip_with(&self, asks_everyone: bool, mode: ExchangeMode) -> bool {
         if let Some((url, server)) = self.upstream(TIMEOUT) {
             return server
                 .stops(None, self.now())
@@ -143,7 +137,7 @@ impl Node {
                 .collect();
             let executor = self.settings.executor;
             has_reached |= executor
-                .map(&peers, |peer| self.exchange_once(peer, stops, mode))
+                .map(&peers, |peer| self.exchange_once(peer, mode))
                 .contains(&true);
         }
 
@@ -155,7 +149,7 @@ impl Node {
     pub(super) fn exchange_with_followed(&self) {
         for peer in self.peer_list(false) {
             if peer.is_followed {
-                self.exchange_once(&peer, &[], ExchangeMode::Full);
+                self.exchange_once(&peer, ExchangeMode::Full);
             }
         }
     }
@@ -165,7 +159,7 @@ impl Node {
     }
 
     /// Runs one exchange with a peer, and notes the outcome for `status`. Returns whether the peer was reached.
-    fn exchange_once(&self, peer: &Peer, stops: &[Digest], mode: ExchangeMode) -> bool {
+    fn exchange_once(&self, peer: &Peer, mode: ExchangeMode) -> bool {
         let connection = match self.connect_to_peer(peer, TIMEOUT) {
             Ok(connection) => connection,
             Err(error) => {
@@ -173,7 +167,7 @@ impl Node {
                 return false;
             }
         };
-        match self.exchange_with(peer, &connection, None, stops, mode) {
+        match self.exchange_with(peer, &connection, None, &[], mode) {
             Ok(_) => true,
             // The followed server may be a relay, or of a release without exchanges.
             Err(NodeError::Copy(CopyError::Host(error))) if peer.is_followed => {

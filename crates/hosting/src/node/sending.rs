@@ -18,7 +18,7 @@ use crate::protocol::statements::proposal_of;
 use crate::replica::{Replica, Settings};
 use crate::store::place::is_same_url;
 use crate::store::queue;
-use crate::threads;
+use crate::threads::{self, Executor};
 use crate::transport::breaker::Contact;
 use crate::transport::connection::Connection;
 use althing::Command;
@@ -61,6 +61,16 @@ impl Attempt<'_> {
         acknowledgements.cover(self.stops, |url| acknowledgements.is_answering(url))
     }
 
+    fn is_recorded(&self) -> bool {
+        let view = self.node.ledger.last_view();
+        view.is_some_and(|view| self.stops.iter().all(|stop| stop.is_in(&view.state)))
+    }
+
+    /// Returns whether the stops no longer depend on any one server.
+    fn is_safe(&self) -> bool {
+        self.is_acknowledged() || self.is_recorded()
+    }
+
     fn send_to(&self, recipient: &Recipient) {
         let peer = match recipient {
             Recipient::Host(url) => return self.submit_to(url),
@@ -71,7 +81,7 @@ impl Attempt<'_> {
             Err(NodeError::Copy(error)) if error.is_unreachable()
         );
         // The followed server may be a relay, or of a release without exchanges.
-        if peer.is_followed && !is_unreachable && !self.is_acknowledged() {
+        if peer.is_followed && !is_unreachable && !self.is_safe() {
             self.submit_to(&peer.url);
         }
     }
@@ -138,7 +148,7 @@ impl Attempt<'_> {
         let is_needless = || {
             started.elapsed() >= limit
                 && !self.node.acknowledgements.is_answering(url)
-                && (self.has_sender || self.is_acknowledged())
+                && (self.has_sender || self.is_safe())
         };
         self.node.cut_off_when(url, server, is_needless, requests)
     }
@@ -150,6 +160,15 @@ impl Node {
         if stops.is_empty() || self.options.is_offline {
             return;
         }
+        // A server leaves this to its background thread, so that no request waits for a peer.
+        let has_thread = self.server.is_some() && self.settings.executor == Executor::Threads;
+        if has_thread {
+            self.refresh_stop_news();
+            if !self.is_only_in_memory(stops) {
+                return;
+            }
+        }
+
         let attempt = Attempt {
             node: self,
             stops,
@@ -253,7 +272,7 @@ impl Node {
     }
 
     /// Runs `requests` to the server at `url`, and cuts them off once `should_end`, or the attendant gives up.
-    fn cut_off_when<T>(
+    pub(super) fn cut_off_when<T>(
         &self,
         url: &str,
         server: &Connection,

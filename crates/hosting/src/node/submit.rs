@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::gate::is_overdue;
-use super::{ExchangeMode, Node, NodeError};
+use super::{Node, NodeError};
 use crate::error::CopyError;
 use crate::lock;
 use crate::protocol::facts::Facts;
@@ -12,13 +12,13 @@ use crate::protocol::role::{Admission, Reason};
 use crate::protocol::situation::Situation;
 use crate::protocol::start::Phase;
 use crate::protocol::statements::{
-    date_after_future_entry, is_anchor, is_last_rotation, may_be_stop, proposal_of,
+    date_after_future_entry, is_anchor, is_last_rotation, may_be_stop,
 };
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
 use crate::store::statements::{SentStatement, sent};
-use crate::threads::{self, Executor};
+use crate::threads;
 use crate::transport::connection::HostError;
 use althing::authorization::Fault;
 use althing::ledger::time_after;
@@ -36,7 +36,7 @@ pub(super) type SubmitResult = Result<Vec<Entry>, NodeError>;
 impl Node {
     /// Submits signed statements in order, and returns the entries that they produced. The host records them in one
     /// write, and a replica stores them all before it sends the first. Freezes and revocations also go to the peers,
-    /// and deny as soon as they have enough approvals.
+    /// and deny as soon as they have enough approvals. While no server has taken one, this waits up to ten seconds.
     ///
     /// # Errors
     /// The first refusal by the rules or by the guards. The guards refuse statements that would not do what their
@@ -70,7 +70,15 @@ impl Node {
         let is_refused = matches!(admission, Admission::Refuse(reason) if !reason.is_temporary());
         // A database can hold up a write for a minute, during which checks are still answered.
         let may_wait = admission != Admission::Record || self.is_cache;
-        let has_pooled = may_wait && !is_refused && self.pool(commands, &[]);
+        // A replica also sends what it has pooled before, so that a repeat delivers it.
+        let has_pooled = may_wait
+            && !is_refused
+            && (self.pool(commands, &[]) || admission == Admission::Forward);
+        let pending = if has_pooled {
+            self.submitted_stops(commands)
+        } else {
+            Vec::new()
+        };
 
         let mut deliver = || {
             admission = self.await_start(admission, commands)?;
@@ -83,12 +91,11 @@ impl Node {
                 Admission::Refuse(reason) => Err(self.refuse(commands, reason)?),
             }
         };
-        let mut outcomes = if has_pooled {
-            self.settings
-                .executor
-                .join(deliver, || self.spread(commands))
-        } else {
+        let mut outcomes = if pending.is_empty() {
             deliver()
+        } else {
+            let executor = self.settings.executor;
+            executor.join(deliver, || self.send_stops(&pending))
         };
 
         if admission == Admission::Record {
@@ -106,7 +113,7 @@ impl Node {
                 Err(_) => self.pool(commands, &[]),
             };
             if is_news {
-                self.spread(commands);
+                self.send_stops(&self.submitted_stops(commands));
             }
             if let Ok(each) = &mut outcomes {
                 self.report_pooled_as_kept(commands, each);
@@ -290,7 +297,7 @@ impl Node {
     fn record_in_database(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         self.record(commands).or_else(|failure| {
             if self.pool(commands, &[]) {
-                self.spread(commands);
+                self.send_stops(&self.submitted_stops(commands));
             }
             Err(self.keep_stops(commands, failure)?)
         })
@@ -390,24 +397,19 @@ impl Node {
                     .map(|_| vec![Ok(Vec::new())]);
             }
 
-            let submitted = replica
-                .copy
-                .submit_each(host.as_ref(), commands, self.now());
+            let mut submit = || {
+                replica
+                    .copy
+                    .submit_each(host.as_ref(), commands, self.now())
+            };
+            // A member who watches a stop can end the wait.
+            let submitted = match self.attendant().and_then(|_| self.forwarding_url()) {
+                Some(url) => self.cut_off_when(&url, &host, || false, submit),
+                None => submit(),
+            };
             Ok(submitted.inspect_err(|_| replica.disconnect())?.1)
         })?;
         Ok(outcomes.into_iter().map(|outcome| Ok(outcome?)).collect())
-    }
-
-    /// Tells the peers about new stops. A server leaves that to its background thread, so that no request waits for a
-    /// peer.
-    fn spread(&self, commands: &[Command]) {
-        if self.server.is_some() && self.settings.executor == Executor::Threads {
-            self.refresh_stop_news();
-        } else {
-            let stops: Vec<_> = commands.iter().filter_map(proposal_of).collect();
-            // More ballots may follow, such as those on identical stops.
-            self.gossip_about(&stops, false, ExchangeMode::Enrolments);
-        }
     }
 
     /// Adds the stops and ballots among `commands` to the pending stops, where they count at once. `complete` names

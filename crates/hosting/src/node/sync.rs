@@ -154,7 +154,7 @@ impl Node {
         };
         let mut synced = executor.join(&mut sync_host, || {
             if options.asks_everyone || !self.is_polled() {
-                self.gossip_about(&[], options.asks_everyone, mode);
+                self.gossip_with(options.asks_everyone, mode);
             }
             if let Some(allowance) = &allowance {
                 self.limit_wait_for_host(allowance);

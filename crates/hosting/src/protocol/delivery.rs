@@ -7,18 +7,21 @@ use std::collections::BTreeSet;
 
 use super::exchange::id_of;
 use super::facts::Facts;
+use super::statements::{is_recorded, may_be_stop, proposal_of};
 use super::stops::{JudgedStop, Pool};
 use althing::plan::stale::{overlap, stop_target};
 use althing::rules::action::FreezeTarget;
 use althing::rules::statements;
-use althing::{Command, Digest, NodeId, ProposalId};
+use althing::{Command, Digest, NodeId, ProposalId, State};
 
 /// How far a stop's ballots have got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Delivery {
     /// Only this installation is known to have them, and nothing here will send them once the caller has ended.
     Stranded,
-    /// Only this installation is known to have them, but its server, cluster node or follower goes on sending them.
+    /// Only this installation is known to have them, and only the caller's follower goes on sending them.
+    Following,
+    /// Only this installation is known to have them, but its server or cluster node goes on sending them.
     Sending,
     /// A server of another installation has them, or there is no other installation.
     Acknowledged,
@@ -35,6 +38,17 @@ pub(crate) struct UnrecordedStop {
     pub(crate) awaits_ledger: bool,
     /// The ids that a server has to list.
     ids: BTreeSet<String>,
+}
+
+impl UnrecordedStop {
+    /// Returns whether a ledger has by now recorded all that has to be delivered.
+    pub(crate) fn is_in(&self, state: &State) -> bool {
+        let mut needed = self
+            .statements
+            .iter()
+            .filter(|it| self.ids.contains(&id_of(*it)));
+        needed.all(|it| is_recorded(it, state))
+    }
 }
 
 /// What a server has said that it has.
@@ -104,6 +118,41 @@ pub(crate) fn unrecorded(
         }
     }
     unrecorded
+}
+
+/// What has to be delivered of the stops that `commands` propose or vote on, whoever has signed them. It includes those
+/// that the ledger has just recorded, because the host's server may be down.
+pub(crate) fn submitted(
+    pool: &Pool,
+    commands: &[Command],
+    facts: Facts<'_>,
+) -> Vec<UnrecordedStop> {
+    let pending = pool.judge(facts);
+    let on_stops = commands.iter().filter(|it| may_be_stop(it, facts.state));
+    let hashes = BTreeSet::from_iter(on_stops.filter_map(proposal_of));
+
+    let mut stops = Vec::new();
+    for hash in hashes {
+        let stop = pending.iter().find(|stop| stop.hash == hash);
+        let mut own = commands.to_vec();
+        own.retain(|it| {
+            let is_pending = stop.is_some_and(|stop| stop.statements.contains(it));
+            proposal_of(it) == Some(hash) && (is_pending || is_recorded(it, facts.state))
+        });
+        let needed = stop
+            .filter(|it| it.denies())
+            .map_or(&own, |it| &it.statements);
+        let ids = BTreeSet::from_iter(needed.iter().map(id_of));
+        if !ids.is_empty() {
+            stops.push(UnrecordedStop {
+                hash,
+                awaits_ledger: own.iter().any(|it| !is_recorded(it, facts.state)),
+                ids,
+                statements: stop.map_or(own, |stop| stop.statements.clone()),
+            });
+        }
+    }
+    stops
 }
 
 fn is_ballot_of(statement: &Command, member: Option<NodeId>) -> bool {

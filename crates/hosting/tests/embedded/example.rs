@@ -10,7 +10,7 @@ use super::{events, is_allowed, service};
 use althing::ledger::LedgerOptions;
 use althing::ledger::clock::system_time;
 use althing::replay::replay;
-use althing::{Entry, Event, Head, MlDsaVerifier, Seconds, State};
+use althing::{Entry, Event, Head, MlDsaVerifier, Proposal, Seconds, State};
 use althing_hosting::{Follower, Node, StopRequest};
 
 fn start(site: &Site, store: &Arc<Store>, member: &str, day: u32) -> Follower {
@@ -105,4 +105,25 @@ fn a_projection_equals_a_replay_after_a_deadline_an_outage_and_91_quiet_days() {
         projected.hash(),
         replay(&bytes[..], &MlDsaVerifier).unwrap().state.hash()
     );
+}
+
+#[test]
+fn a_proposal_that_is_repeated_after_a_lost_reply_opens_no_second_vote() {
+    let store = Arc::default();
+    let mut site = Site::found(Some(&store));
+    let node = site.open("ada");
+    let mut propose = || {
+        let proposal = Proposal::authorize_model("billing");
+        service::propose_once(&node, &mut site.signers[0], proposal)
+    };
+
+    store.fail(Some(Failure::LostReplies));
+    assert!(!propose().is_ok_and(|it| it.kept.is_none()));
+    store.fail(Some(Failure::Outage));
+    assert_eq!(propose().unwrap_err().code(), "host.trouble");
+    store.fail(None);
+    assert!(propose().unwrap().statements.is_empty());
+
+    let state = site.open("bo").ledger().state().unwrap();
+    assert_eq!(state.proposals.open().count(), 1);
 }

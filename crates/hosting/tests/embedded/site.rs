@@ -18,6 +18,8 @@ use tempfile::TempDir;
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Failure {
     Outage,
+    /// An append is committed, but its reply does not arrive.
+    LostReplies,
     ReadsPanic,
     AppendsPanic,
     /// A query with `LIMIT 2`.
@@ -57,6 +59,11 @@ impl Upstream for Store {
             return Err(AppendError::HeadMoved { expected, found });
         }
         rows.push(batch.clone());
+        if self.has(Failure::LostReplies) {
+            return Err(AppendError::DurabilityUnknown(std::io::Error::other(
+                "timed out",
+            )));
+        }
         Ok(())
     }
 

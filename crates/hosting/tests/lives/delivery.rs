@@ -2,8 +2,9 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
-use althing::ProposalStatus;
+use althing::plan::Intent;
 use althing::testing::actions::{authorize, revoke};
+use althing::{Decision, ProposalStatus};
 use althing_hosting::internal::{Original, Replication, SyncOptions};
 use althing_hosting::{Node, NodeError, StopOutcome, StopRequest};
 
@@ -58,12 +59,35 @@ fn a_deciding_ballot_that_no_server_has_is_undelivered_until_it_is_repeated() {
     assert_result(&cut_off, true, false);
     assert_eq!(cut_off.not_reached().len(), 2);
     assert_eq!(world.answer(DECIDING, "x"), "revoked");
-    assert!(!stop(&world, DECIDING).is_delivered());
+    assert_result(&stop(&world, DECIDING), true, false);
     assert_eq!(world.answer(HOST, "x"), "granted");
 
     world.cut_off(DECIDING, false);
     assert_result(&stop(&world, DECIDING), true, true);
     assert_eq!(world.answer(HOST, "x"), "revoked");
+}
+
+#[test]
+fn a_vote_that_is_repeated_takes_its_ballot_to_a_peer() {
+    let world = group(Usage::Announced);
+    world.stop(HOST);
+    let (vote, _) = stop(&world, FIRST).votes().next().unwrap();
+    world.gossip(DECIDING);
+    let approve = || {
+        world.wait(1);
+        world.cli(DECIDING, |node| {
+            let mut key = world.key(DECIDING, &world.view(DECIDING).state);
+            let member = key.member(&world.view(DECIDING).state)?;
+            let intent = Intent::vote(vote, Decision::Approve, Default::default());
+            node.commit(&mut key, &node.prepare(member, &intent.unless_repeated())?)
+        })
+    };
+
+    for (is_cut_off, at_peer) in [(true, "granted"), (false, "revoked")] {
+        world.cut_off(DECIDING, is_cut_off);
+        assert!(approve().unwrap().kept.is_some());
+        assert_eq!(world.answer(FIRST, "x"), at_peer);
+    }
 }
 
 #[test]
@@ -105,7 +129,9 @@ fn a_follower_goes_on_sending_only_while_it_runs() {
     let follower = node.follow().unwrap();
     world.cut_off(DECIDING, true);
 
-    assert_result(&sign(&world, DECIDING, &node).unwrap(), true, true);
+    let followed = sign(&world, DECIDING, &node).unwrap();
+    assert_result(&followed, true, true);
+    assert!(!followed.outlasts_program());
     drop(follower);
     assert!(!sign(&world, DECIDING, &node).unwrap().is_delivered());
 }
@@ -119,6 +145,7 @@ fn a_server_in_the_directory_goes_on_sending_only_while_it_runs() {
 
     let outcome = stop_with(&world, DECIDING, || world.cut_off(DECIDING, true));
     assert_result(&outcome, true, true);
+    assert!(outcome.outlasts_program());
     drop(lock);
     assert!(!stop(&world, DECIDING).is_delivered());
 }

@@ -8,14 +8,18 @@ use std::time::Duration;
 
 use super::SignedStop;
 use super::waiting::{Wait, Waited, take_enter};
+use crate::commands::offers::Offers;
 use crate::error::CliError;
-use crate::session::discard_typed_input;
+use crate::output::CliOutput;
+use crate::session::{CliSession, discard_typed_input};
+use althing::Command;
 use althing::ledger::signing::JournaledKey;
 use althing_hosting::Committed;
 use althing_hosting::internal::{
     Delivery, EnforcementPoints, Plans, Replication, StopSummary, codes,
 };
 use althing_views::layout::{Text, escaped};
+use althing_views::wording::plan::WordedPlan;
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -30,7 +34,39 @@ and approves an identical stop if another member has opened one meanwhile.
 Press Enter to stop waiting.
 ";
 
-impl SignedStop<'_> {
+/// Does for a kept ballot of `vote` or `propose` what `stop` does for its own.
+pub fn pursue_vote(
+    plan: &WordedPlan,
+    statements: &[Command],
+    key: &mut JournaledKey,
+    offers: &mut Offers<'_>,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<(), CliError> {
+    let mut signed = SignedStop {
+        session,
+        output,
+        plan,
+        revokes: plan
+            .plan
+            .wanted_stops()
+            .iter()
+            .any(|it| it.revokes().is_some()),
+        // The vote may have been the deciding one, so only the ledger can overtake it.
+        was_running: false,
+        offers,
+    };
+    let plans = Plans::of(session.unsynced_node()?);
+    let outcome = signed.outcome()?;
+    signed.persist(outcome, true, key, |_, _| {
+        if let Some(stop) = plans.describe_kept_stop(statements) {
+            output.say(&Text::of(escaped(&stop.progress)).to_string());
+        }
+    })?;
+    Ok(())
+}
+
+impl SignedStop<'_, '_> {
     /// Reports the stop, after doing what a terminal allows. Returns whether it is complete and delivered.
     pub(super) fn follow_up(
         mut self,
@@ -38,12 +74,12 @@ impl SignedStop<'_> {
         key: &mut JournaledKey,
     ) -> Result<bool, CliError> {
         let node = self.session.unsynced_node()?;
-        // No wait makes a host trust its clock.
-        let may_wait = || self.session.confirms() && !Replication::of(node).doubts_clock();
         let has_given_up = committed.was_ended;
-        let mut outcome = match committed.result {
+        let outcome = match committed.result {
             Ok(committed) => committed.stop_summary,
-            Err(error) if error.code == codes::STOP_UNDELIVERED && may_wait() && !has_given_up => {
+            Err(error)
+                if error.code == codes::STOP_UNDELIVERED && self.may_wait()? && !has_given_up =>
+            {
                 self.session.warn(&escaped(&error.message));
                 self.output
                     .say("To stop a model now, run this where it is served: althing block NAME\n");
@@ -53,13 +89,30 @@ impl SignedStop<'_> {
             Err(error) => return Err(error),
         };
 
-        let mut is_willing = !has_given_up && !self.plan.plan.wanted_stops().is_empty();
+        let is_willing = !has_given_up && !self.plan.plan.wanted_stops().is_empty();
+        let outcome = self.persist(outcome, is_willing, key, |stop, now| stop.report(now, true))?;
+        if let Some(outcome) = &outcome {
+            self.report(outcome, false);
+        }
+        // Only now, because an offer may have needed another ballot.
+        EnforcementPoints::of(node).fetch_postponed_confirmations();
+        Ok(outcome.is_some_and(|outcome| outcome.stopped && outcome.delivered))
+    }
+
+    /// Asks about offers, and waits while the member `is_willing`. Calls `explain` before each wait.
+    fn persist(
+        &mut self,
+        mut outcome: Option<StopSummary>,
+        mut is_willing: bool,
+        key: &mut JournaledKey,
+        explain: impl Fn(&Self, &StopSummary),
+    ) -> Result<Option<StopSummary>, CliError> {
         while let Some(current) = &outcome {
             if !current.stopped && self.offers.unasked()?.is_some() {
                 self.offers.ask(key)?;
                 is_willing = true;
-            } else if is_willing && may_wait() && self.is_worth_waiting(current)? {
-                self.report(current, true);
+            } else if is_willing && self.may_wait()? && self.is_worth_waiting(current)? {
+                explain(self, current);
                 self.wait(current.delivered, key)?;
                 is_willing = false;
             } else {
@@ -67,13 +120,13 @@ impl SignedStop<'_> {
             }
             outcome = self.outcome()?;
         }
+        Ok(outcome)
+    }
 
-        if let Some(outcome) = &outcome {
-            self.report(outcome, false);
-        }
-        // Only now, because an offer may have needed another ballot.
-        EnforcementPoints::of(node).fetch_postponed_confirmations();
-        Ok(outcome.is_some_and(|outcome| outcome.stopped && outcome.delivered))
+    /// No wait makes a host trust its clock.
+    fn may_wait(&self) -> Result<bool, CliError> {
+        let node = self.session.unsynced_node()?;
+        Ok(self.session.confirms() && !Replication::of(node).doubts_clock())
     }
 
     /// How far the member's own stop has come or, if an accepted offer has done as much, that one.
@@ -156,8 +209,9 @@ impl SignedStop<'_> {
         if self.offers.unasked()?.is_none() {
             self.output.say("\n");
         }
-        // The result of a stop that has passed says this itself.
-        if let Some(outcome) = self.outcome()?
+        // The result of a vote, or of a stop that has passed, says this itself.
+        if self.plan.plan.intent.is_stop()
+            && let Some(outcome) = self.outcome()?
             && !outcome.stopped
             && outcome.delivery == Delivery::Recorded
         {

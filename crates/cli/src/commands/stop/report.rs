@@ -36,7 +36,7 @@ impl CommandReport for StopReport<'_> {
     }
 }
 
-impl SignedStop<'_> {
+impl SignedStop<'_, '_> {
     /// Prints the outcome. The stop has been sent, so nothing may fail now: if the ledger can't be read, the report
     /// only has less detail.
     pub(super) fn report(&self, outcome: &StopSummary, will_wait: bool) {
@@ -61,7 +61,7 @@ impl SignedStop<'_> {
         }
         self.output.report(&StopReport {
             outcome,
-            plan: &self.plan,
+            plan: self.plan,
             text,
         });
 

@@ -16,26 +16,6 @@ use althing::{
 /// Called with each statement before it leaves this process. An error keeps the statement from being submitted.
 pub(super) type Log<'a> = &'a mut dyn FnMut(&Command) -> io::Result<()>;
 
-/// How signed statements leave this process.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Route {
-    /// To the ledger, which the caller waits for.
-    Ordinary,
-    /// To any server first. This succeeds whether or not they are recorded.
-    Urgent,
-}
-
-impl Route {
-    const fn of(plan: &Plan) -> Self {
-        match plan.intent.wish {
-            Wish::Stop { .. } | Wish::FreezeEverything { .. } | Wish::AcceptOffer { .. } => {
-                Self::Urgent
-            }
-            _ => Self::Ordinary,
-        }
-    }
-}
-
 /// The statements of one step.
 struct SignedStep {
     /// The hash of the proposal that they are about.
@@ -70,7 +50,7 @@ impl Plans<'_> {
     pub fn approve_identical_stops(self, key: &mut JournaledKey) -> Vec<AlsoSigned> {
         let mut twins = Vec::new();
         self.node
-            .submit_twins(key, Route::Ordinary, &mut |_| Ok(()), &mut twins);
+            .submit_twins(key, false, &mut |_| Ok(()), &mut twins);
         twins
     }
 }
@@ -112,7 +92,8 @@ impl Node {
         plan: &Plan,
         log: Log<'_>,
     ) -> Result<(Committed, Vec<Digest>), NodeError> {
-        let route = Route::of(plan);
+        // A stop succeeds once a server has its ballots, whereas any other plan needs the ledger.
+        let is_stop = plan.intent.is_stop();
         let known = self.latest_view()?.head.seq;
         let mut committed = Committed::default();
         let mut votes = Vec::new();
@@ -122,21 +103,21 @@ impl Node {
             self.submit_step(plan, signed, log, &mut committed)
         });
         // A step that has failed must not keep an earlier one on this machine.
-        if route == Route::Urgent {
+        if is_stop {
             self.deliver_stops(&votes, plan.member, &mut committed)?;
         }
         submitted?;
 
-        if route == Route::Urgent {
+        if is_stop {
             self.submit_extras(key, plan, Action::is_stop, log, &mut committed);
-            self.submit_twins(key, route, log, &mut committed.also_signed);
+            self.submit_twins(key, is_stop, log, &mut committed.also_signed);
             self.finish_stop(key, plan, known, log, &mut committed);
             // Only now does the ledger show whether the stop has ended the votes that these are about.
             self.submit_extras(key, plan, |it| !it.is_stop(), log, &mut committed);
             self.check_delivery(&votes, plan.member, &committed)?;
         } else {
             self.submit_extras(key, plan, |_| true, log, &mut committed);
-            self.submit_twins(key, route, log, &mut committed.also_signed);
+            self.submit_twins(key, is_stop, log, &mut committed.also_signed);
         }
 
         // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
@@ -160,8 +141,8 @@ impl Node {
                 && selected(&extra.step.action)
                 && self.is_still_open(&extra.step)
             {
-                let route = Route::of(plan);
-                let signed = self.submit_extra(key, plan, extra.purpose, &extra.step, route, log);
+                let is_stop = plan.intent.is_stop();
+                let signed = self.submit_extra(key, plan, extra.purpose, &extra.step, is_stop, log);
                 committed.also_signed.push(signed);
             }
         }
@@ -196,15 +177,15 @@ impl Node {
             return Ok(());
         }
 
-        let is_urgent = Route::of(plan) == Route::Urgent;
-        if is_urgent && self.pool_for_sending(&signed.commands)? {
+        let is_stop = plan.intent.is_stop();
+        if is_stop && self.pool_for_sending(&signed.commands)? {
             committed.statements.extend(signed.commands);
             return Ok(());
         }
         match self.submit(&signed.commands) {
             Ok(entries) => committed.entries.extend(entries),
             Err(error) => {
-                let is_on_its_way = if is_urgent {
+                let is_on_its_way = if is_stop {
                     // A stop travels to the peers, whatever the host says.
                     self.stop_progress(&signed.vote).is_some()
                         && (error.is_kept() || self.is_pending(id))
@@ -238,19 +219,19 @@ impl Node {
         plan: &Plan,
         purpose: Purpose,
         step: &PlanStep,
-        route: Route,
+        is_stop: bool,
         log: Log<'_>,
     ) -> AlsoSigned {
         let submitted = self.sign_step(key, plan, step).and_then(|signed| {
             signed.commands.iter().try_for_each(log)?;
-            let is_pooled = route == Route::Urgent && self.pool_for_sending(&signed.commands)?;
+            let is_pooled = is_stop && self.pool_for_sending(&signed.commands)?;
             if !is_pooled
                 && let Err(error) = self.submit(&signed.commands)
                 && !error.is_kept()
             {
                 return Err(error);
             }
-            if route == Route::Urgent {
+            if is_stop {
                 self.send_votes(&[signed.vote], plan.member, &signed.commands)?;
             }
             Ok(id_of(&signed.vote))
@@ -265,10 +246,11 @@ impl Node {
 
     /// Approves the stops that are identical to one that the member has approved. It does so one at a time, because
     /// once one of them has passed, the others need no approval. It adds each to `done`, and skips those that are there.
+    /// If the caller's plan `is_stop`, they too are sent before the host is asked.
     pub(super) fn submit_twins(
         &self,
         key: &mut JournaledKey,
-        route: Route,
+        is_stop: bool,
         log: Log<'_>,
         done: &mut Vec<AlsoSigned>,
     ) {
@@ -282,7 +264,7 @@ impl Node {
                 done.iter().all(|tried| tried.proposal != id)
             });
             let Some(step) = untried else { break };
-            done.push(self.submit_extra(key, &plan, Purpose::IdenticalStop, step, route, log));
+            done.push(self.submit_extra(key, &plan, Purpose::IdenticalStop, step, is_stop, log));
         }
     }
 

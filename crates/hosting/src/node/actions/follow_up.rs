@@ -84,18 +84,27 @@ impl Plans<'_> {
     /// Syncs again if the host has not answered a brief sync, and what is known here leaves the member nothing to approve.
     /// This replica may then lack the subject, or the lift of an earlier stop. Returns whether it has caught up.
     pub fn catch_up_for(self, key: &JournaledKey, intent: &Intent) -> bool {
+        let has_steps = || {
+            let plan = self.node.prepare_for(key, intent);
+            plan.is_ok_and(|plan| !plan.steps.is_empty())
+        };
+        self.may_have_missed_entries() && !has_steps() && self.catch_up_patiently()
+    }
+
+    /// Returns whether this is a replica that neither its host nor a peer has answered.
+    #[must_use]
+    pub fn may_have_missed_entries(self) -> bool {
         let node = self.node;
-        if node.role() != Role::Replica || !node.local().has(Fault::Unreachable) {
-            return false;
-        }
         // A peer follows a slow host with longer timeouts, and has supplied its entries.
-        if node.has_answer_from(|peer| !peer.is_followed) {
-            return false;
-        }
-        let has_steps = node
-            .prepare_for(key, intent)
-            .is_ok_and(|plan| !plan.steps.is_empty());
-        !has_steps && node.sync_patiently().is_ok()
+        node.role() == Role::Replica
+            && node.local().has(Fault::Unreachable)
+            && !node.has_answer_from(|peer| !peer.is_followed)
+    }
+
+    /// Syncs with a host that may only be slow. Returns whether that has worked.
+    #[must_use]
+    pub fn catch_up_patiently(self) -> bool {
+        self.node.sync_patiently().is_ok()
     }
 
     /// How far the stops in `wanted` have come by now. They have one target, and the member has approved them in `plan`

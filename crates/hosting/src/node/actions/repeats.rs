@@ -9,7 +9,7 @@ use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{keys_rotated_to, proposal_of};
 use crate::store::queue;
-use althing::plan::PlanStep;
+use althing::plan::{Intent, PlanStep, Wish};
 use althing::rules::statements::id_of;
 use althing::{Command, ProposalId, PublicKey};
 
@@ -51,6 +51,35 @@ impl Plans<'_> {
             "try again once `althing status` says that this machine is up to date"
         };
         Err(CopyError::coded(codes::HOST_TROUBLE, detail, hint).into())
+    }
+
+    /// Reads a shared store, which may have recorded an earlier attempt whose reply was lost. A stop does not wait for that,
+    /// because it joins an identical one later.
+    pub(super) fn read_before_repeat(self, intent: &Intent) -> Result<(), NodeError> {
+        let node = self.node;
+        if !node.is_cache || !intent.avoids_repeats() || self.is_about_stop(intent) {
+            return Ok(());
+        }
+        node.read_database().map_err(|error| {
+            let detail = format!(
+                "this may repeat an earlier attempt, but the store can't be read, so nothing was signed: {error}"
+            );
+            CopyError::coded(codes::HOST_TROUBLE, detail, "try again once the store answers").into()
+        })
+    }
+
+    fn is_about_stop(self, intent: &Intent) -> bool {
+        match &intent.wish {
+            Wish::Propose { draft, .. } => draft.action.is_stop(),
+            Wish::Vote { proposal, .. } => {
+                let state = self.node.signing_state(self.node.ledger.now());
+                state.is_ok_and(|state| {
+                    let vote = state.proposals.get(*proposal);
+                    vote.is_some_and(|vote| vote.content.action.is_stop())
+                })
+            }
+            _ => intent.is_stop(),
+        }
     }
 
     /// The statements that the ledger lacks and can still record, as far as the reader may see them.

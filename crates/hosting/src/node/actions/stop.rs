@@ -63,7 +63,7 @@ impl Node {
     /// node's health has a warning: a sync waits for as long as a database takes to fail.
     ///
     /// Repeat the call until the outcome [is stopped](StopOutcome::is_stopped) and
-    /// [delivered](StopOutcome::is_delivered). Members who can't see each other's votes each open their own, and a
+    /// [outlasts the program](StopOutcome::outlasts_program). Members who can't see each other's votes each open their own, and a
     /// ballot that no server has taken stops nothing elsewhere. While none has, the call waits up to ten seconds for one.
     ///
     /// # Errors

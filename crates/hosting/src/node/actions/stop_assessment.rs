@@ -226,9 +226,11 @@ impl Node {
             .flatten();
         let is_unknown = doubt == Some(Doubt::Unknown);
         let awaits_ledger = unrecorded.iter().any(|stop| stop.awaits_ledger);
+        // Such a stop is not delivered, which makes the caller repeat it anyway.
+        let may_be_stranded = delivery == Delivery::Stranded && awaits_ledger;
         let headline = if !is_unknown {
             local.headline.with(delivery)
-        } else if delivery == Delivery::Stranded && awaits_ledger {
+        } else if may_be_stranded {
             Headline::PerhapsStranded
         } else {
             Headline::Unknown
@@ -244,7 +246,7 @@ impl Node {
         warnings.extend(local.warnings);
 
         Ok(StopSummary {
-            stopped: local.is_denied && !is_unknown,
+            stopped: local.is_denied && (!is_unknown || may_be_stranded),
             delivered: delivery != Delivery::Stranded,
             delivery,
             awaits_ledger,

@@ -1,13 +1,13 @@
 //! Gets a stop's statements off this machine, and then into the ledger.
 
-use super::commit::{Log, Route};
+use super::commit::Log;
 use super::stop_wording::Headline;
 use super::{Committed, Plans};
 use crate::error::CopyError;
 use crate::history;
 use crate::node::{Node, NodeError, Replication};
 use crate::protocol::codes;
-use crate::protocol::delivery::{Selection, UnrecordedStop};
+use crate::protocol::delivery::{Delivery, Selection, UnrecordedStop};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, proposal_of};
 use crate::protocol::stops::StopState;
@@ -17,21 +17,51 @@ use althing::ledger::signing::JournaledKey;
 use althing::plan::Plan;
 use althing::rules::action::FreezeTarget;
 use althing::rules::statements::id_of;
-use althing::{Command, Digest, NodeId};
+use althing::{Command, Digest, NodeId, State};
+
+/// A stop of which the ledger lacks statements that were submitted here.
+#[derive(Debug)]
+pub struct KeptStop {
+    /// How far it has come.
+    pub progress: String,
+    /// True if no server has the statements, and nothing here will send them.
+    pub is_stranded: bool,
+}
 
 impl Plans<'_> {
-    /// Says how far the stop has come that one of `commands` is about, for a report that they are only kept.
+    /// Describes the stop that one of `commands` is about, for a report that they are only kept.
     #[must_use]
-    pub fn describe_kept_stop(self, commands: &[Command]) -> Option<String> {
+    pub fn describe_kept_stop(self, commands: &[Command]) -> Option<KeptStop> {
         let node = self.node;
         let stop = node.stop_progress_of(commands)?;
         // A recorded stop may have been lifted since.
         if stop.state == StopState::Recorded {
             return None;
         }
-        let unrecorded = node.unrecorded_stops(Selection::Votes(&[stop.proposal]), None);
-        let delivery = node.delivery_of(&unrecorded.ok()?);
-        Some(Headline::Progress(&stop).with(delivery).to_string())
+        let delivery = node.delivery_of(&node.submitted_stops(commands));
+        Some(KeptStop {
+            progress: Headline::Progress(&stop).with(delivery).to_string(),
+            is_stranded: delivery == Delivery::Stranded,
+        })
+    }
+
+    /// Brings the result of a vote up to date after its stop was [pursued](Self::pursue_stops). The ledger had `known`
+    /// entries before the vote.
+    ///
+    /// # Errors
+    /// If the host has refused the statements meanwhile.
+    pub fn update_kept(self, known: u64, committed: &mut Committed) -> Result<(), NodeError> {
+        let node = self.node;
+        let state = &node.latest_view()?.state;
+        if committed.statements.iter().all(|it| is_recorded(it, state)) {
+            committed.kept = None;
+            node.note_recorded(known, committed);
+        } else if !node.has_in_outbox(&committed.statements, state) {
+            // A refusal empties the outbox too, and only another attempt tells its cause.
+            committed.entries = node.submit(&committed.statements)?;
+            committed.kept = None;
+        }
+        Ok(())
     }
 
     /// Has the ledger record the stops that were sent before an [attendant](Self::attend) was asked about the offers.
@@ -59,12 +89,7 @@ impl Plans<'_> {
         node.record_directly(&votes, &mut committed)?;
         // Even if a server has them already, because its reply brings the other members' votes.
         node.send_stops(&node.unrecorded_stops(all, Some(member))?);
-        node.submit_twins(
-            key,
-            Route::Urgent,
-            &mut |_| Ok(()),
-            &mut committed.also_signed,
-        );
+        node.submit_twins(key, true, &mut |_| Ok(()), &mut committed.also_signed);
         node.record_stops(key, &mut |_| Ok(()), true, &mut committed);
         node.check_delivery(&votes, member, &committed)
     }
@@ -90,11 +115,7 @@ impl Node {
         member: NodeId,
         new: &[Command],
     ) -> Result<(), NodeError> {
-        let stops = self.unrecorded_votes(votes, member)?;
-        // A server sends in the background, so that no request waits for a peer.
-        if self.server.is_some() && !self.is_only_in_memory(&stops) {
-            return Ok(());
-        }
+        let mut stops = self.unrecorded_votes(votes, member)?;
         if self.sends_stops_first() {
             let mut own = new.to_vec();
             own.retain(|it| stops.iter().any(|stop| stop.statements.contains(it)));
@@ -103,7 +124,11 @@ impl Node {
             self.settings
                 .executor
                 .join(|| self.send_stops(&stops), keep);
-        } else if !self.is_at_a_server(&stops) {
+            return Ok(());
+        }
+
+        stops.retain(|stop| !new.iter().any(|it| stop.statements.contains(it)));
+        if !self.is_at_a_server(&stops) {
             self.send_stops(&stops);
         }
         Ok(())
@@ -181,7 +206,7 @@ impl Node {
         loop {
             committed.kept = self.record_at_host(may_take_long).err();
             let tried = committed.also_signed.len();
-            self.submit_twins(key, Route::Urgent, log, &mut committed.also_signed);
+            self.submit_twins(key, true, log, &mut committed.also_signed);
             if committed.also_signed.len() == tried {
                 return;
             }
@@ -197,11 +222,15 @@ impl Node {
         let entries = statements.flat_map(|it| history::entries_of(&self.files(), it, known));
         committed.entries = entries.collect();
 
-        let mut outbox = queue::load(self.dir()).waiting_commands();
-        outbox.retain(|it| committed.statements.contains(it) && !is_recorded(it, &view.state));
-        if outbox.is_empty() {
+        if !self.has_in_outbox(&committed.statements, &view.state) {
             committed.kept = None;
         }
+    }
+
+    fn has_in_outbox(&self, statements: &[Command], state: &State) -> bool {
+        let outbox = queue::load(self.dir()).waiting_commands();
+        let mut waiting = outbox.iter().filter(|it| !is_recorded(it, state));
+        waiting.any(|it| statements.contains(it))
     }
 
     /// Fails if no server has the statements on `votes`, and the database or this machine's disk has not taken them.

@@ -14,6 +14,8 @@ pub(super) enum Headline<'a> {
     Unknown,
     /// It is complete, and no server has its ballots.
     Stranded,
+    /// It is complete but leaves other grants, and no server has its ballots.
+    PartlyStranded(&'a StopProgress),
     /// It was complete before, and no server can say whether an earlier command has delivered the ballots.
     PerhapsStranded,
     /// It is complete, and this installation goes on sending its ballots.
@@ -36,12 +38,13 @@ impl Headline<'_> {
         let Self::Progress(stop) = self else {
             return self;
         };
-        if !stop.remaining_grants.is_empty() {
+        if stop.state != StopState::Pending {
             return self;
         }
-        match (stop.state, delivery) {
-            (StopState::Pending, Delivery::Stranded) => Self::Stranded,
-            (StopState::Pending, Delivery::Sending) => Self::Sending,
+        match (delivery, stop.remaining_grants.is_empty()) {
+            (Delivery::Stranded, true) => Self::Stranded,
+            (Delivery::Stranded, false) => Self::PartlyStranded(stop),
+            (Delivery::Following | Delivery::Sending, true) => Self::Sending,
             _ => self,
         }
     }
@@ -65,6 +68,10 @@ impl fmt::Display for Headline<'_> {
             ),
             Self::Stranded => f.write_str(
                 "Stopped on this machine only. No server has acknowledged your vote.",
+            ),
+            Self::PartlyStranded(stop) => write!(
+                f,
+                "{stop} That holds on this machine only. No server has acknowledged your vote."
             ),
             Self::PerhapsStranded => f.write_str(
                 "Stopped on this machine, but perhaps nowhere else: no server answers, and your vote may never have \
