@@ -123,7 +123,9 @@ class Deployment:
         limit = ["--fresh-within", f"{FRESHNESS_LIMIT}s"] if self.plan.limit == "grant" else []
         duration = ["--duration", "365d"] if self.plan.age else []
         subject = [f"authorize-{self.plan.subject_kind}", SUBJECT, *limit]
-        bystander = [*subject, "--scope", OTHER_VERSION] if self.plan.has_other_version else ["authorize-model", BYSTANDER]
+        bystander = ["authorize-model", BYSTANDER]
+        if self.plan.has_other_version:
+            bystander = [*subject, "--scope", OTHER_VERSION]
         for name, grant in ((SUBJECT, subject), (BYSTANDER, bystander)):
             proposal = host.must("propose", *grant, *duration, "--title", "Grant", "--approve", "--as", HOST)
             self.grants[name] = proposal["proposal_id"]

@@ -11,7 +11,7 @@ use althing::plan::stale::lift_since;
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
-use althing::{Action, GrantKind, ProposalStatus, Refusal, Subject, SubjectName};
+use althing::{Action, GrantKind, ProposalId, ProposalStatus, Refusal, Subject, SubjectName};
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::inventory::system_kind;
 use althing_views::model::subjects::slug;
@@ -167,10 +167,23 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
 }
 
 /// As [`proposal`], but a name never means a stop from before a lift. A late member who means the lift would undo it.
+///
+/// A name first means a stop among the votes with a `kept` ballot, so that a repeated command signs no other vote.
 pub fn proposal_to_vote_on<'a>(
     state: &'a State,
     text: &str,
+    kept: &[ProposalId],
 ) -> Result<&'a ProposalState, CliError> {
+    let subjects = subjects(state, text);
+    let mut earlier = kept.iter().filter_map(|id| state.proposals.get(*id));
+    let repeated = earlier.rfind(|vote| {
+        let action = &vote.content.action;
+        action.is_stop() && action.subject().is_some_and(|it| subjects.contains(&it))
+    });
+    if let Some(vote) = repeated {
+        return Ok(vote);
+    }
+
     let vote = proposal(state, text)?;
     let mut by_id = state.proposals.with_id_prefix(text);
     if lift_since(state, vote).is_none() || by_id.any(|other| other.id == vote.id) {

@@ -13,6 +13,7 @@ use crate::session::CliSession;
 use althing::plan::Intent;
 use althing::rules::kind::Decision;
 use althing::values::label::Prose;
+use althing_hosting::internal::Plans;
 use althing_views::layout::{self, escaped};
 
 /// Arguments of `vote`.
@@ -56,24 +57,33 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    // The sync may deliver a kept ballot and bring a newer vote, so look before it.
+    let node = session.unsynced_node();
+    let kept = node.map_or_else(
+        |_| Vec::new(),
+        |node| Plans::of(node).kept_votes(vote.decision),
+    );
+
     // The closure runs again if the ledger changes during the confirmation prompt, so print the note only once.
-    let said_none_is_open = Once::new();
+    let has_explained = Once::new();
     vote.signing.run(session, output, &|state| {
-        let proposal = resolve::proposal_to_vote_on(state, &vote.proposal)?;
-        if proposal.ended.is_some()
-            && state
-                .proposals
-                .with_id_prefix(&vote.proposal)
-                .next()
-                .is_none()
-        {
+        let proposal = resolve::proposal_to_vote_on(state, &vote.proposal, &kept)?;
+        let is_by_name = state
+            .proposals
+            .with_id_prefix(&vote.proposal)
+            .next()
+            .is_none();
+        if is_by_name && proposal.ended.is_some() {
             let name = escaped(&vote.proposal);
             let id = layout::id(state, proposal.id);
-            said_none_is_open.call_once(|| {
-                output.note(&format!(
-                    "No vote on {name} is open. The last one was {id}."
-                ));
-            });
+            let note = if kept.contains(&proposal.id) {
+                format!(
+                    "Your kept vote on {id} came first. For a newer vote on {name}, run this again."
+                )
+            } else {
+                format!("No vote on {name} is open. The last one was {id}.")
+            };
+            has_explained.call_once(|| output.note(&note));
         }
 
         Ok(Intent::vote(

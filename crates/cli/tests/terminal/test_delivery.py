@@ -162,3 +162,14 @@ class Delivery(GroupTest):
         self.link.is_down = False
         self.laptop.run("vote triage approve --as cy")
         self.assertFalse(self.is_allowed_at_host())
+
+    def test_a_repeated_vote_signs_no_newer_vote_on_the_same_model(self):
+        stop = self.host.run("propose revoke-model triage --title Unsafe --approve --as ada")["proposal_id"]
+        self.laptop.run("status")
+        self.link.is_down = True
+        self.laptop.run("vote triage approve --as cy", code=1)
+
+        self.link.is_down = False
+        newer = self.host.run("propose authorize-model triage --scope version=4 --title Four --as ada")["proposal_id"]
+        self.assertEqual(self.laptop.run("vote triage approve --as cy")["proposal_id"], stop)
+        self.assertEqual(self.laptop.run("vote triage approve --as cy")["proposal_id"], newer)

@@ -11,7 +11,7 @@ use crate::protocol::statements::{keys_rotated_to, proposal_of};
 use crate::store::queue;
 use althing::plan::{Intent, PlanStep, Wish};
 use althing::rules::statements::id_of;
-use althing::{Command, ProposalId, PublicKey};
+use althing::{Command, Decision, ProposalId, PublicKey};
 
 /// Where the statement is that a command would sign a second time.
 #[derive(Debug)]
@@ -89,6 +89,18 @@ impl Plans<'_> {
         let mut kept = queue::load(self.node.dir()).outgoing(facts);
         kept.retain(|command| self.reader.may_see(command));
         Ok(kept)
+    }
+
+    /// The votes on which a ballot with this `decision` waits for the host, oldest first.
+    #[must_use]
+    pub fn kept_votes(self, decision: Decision) -> Vec<ProposalId> {
+        let kept = queue::load(self.node.dir()).waiting_commands();
+        Vec::from_iter(kept.iter().filter_map(|it| match it {
+            Command::Vote(ballot) if ballot.content().decision == decision => {
+                Some(id_of(&ballot.content().proposal))
+            }
+            _ => None,
+        }))
     }
 
     /// An earlier rotation to `new` by the member of `signer`. Once that is recorded, `signer` may be either key.

@@ -71,7 +71,7 @@ impl fmt::Display for Headline<'_> {
             ),
             Self::PartlyStranded(stop) => write!(
                 f,
-                "{stop} That holds on this machine only. No server has acknowledged your vote."
+                "No server has acknowledged your vote, so this holds on this machine only: {stop}"
             ),
             Self::PerhapsStranded => f.write_str(
                 "Stopped on this machine, but perhaps nowhere else: no server answers, and your vote may never have \
