@@ -74,7 +74,7 @@ pub mod internal {
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{
         AbandonedDatabase, AnchorOccasion, AnchorProgress, Attendant, EarlierAttempt, HostAbsence,
-        KeptStop, NextAnchor, StopSummary,
+        KeptStop, NextAnchor, PythonHoldup, StopSummary,
     };
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{

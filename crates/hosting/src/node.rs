@@ -161,7 +161,7 @@ pub use anchors::{AnchorOccasion, AnchorProgress, NextAnchor};
 pub use attendant::Attendant;
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub(crate) use confirm::NextRound;
-pub use confirm::{Original, OtherMachine, note_move_to_database, set_original};
+pub use confirm::{Original, OtherMachine, PythonHoldup, note_move_to_database, set_original};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
 pub(crate) use exchange::ExchangeMode;

@@ -104,16 +104,14 @@ impl CommandReport for VerifyReport {
         if let more @ 1.. = self.problems.len().saturating_sub(SHOWN_PROBLEMS) {
             text.line(format!("and {more} more, which --json lists"));
         }
-        for hint in self
-            .problems
-            .iter()
-            .filter_map(|problem| problem.hint.as_ref())
-        {
+        let mut hints = Vec::from_iter(self.problems.iter().filter_map(|it| it.hint.as_ref()));
+        hints.dedup();
+        for hint in hints {
             text.hint(escaped(hint));
         }
         match &self.copy {
             Some(copy) if self.ok => text.gap().append(copy.conclusion()),
-            None if self.has_records => {
+            None if self.ok && self.has_records => {
                 text.line("Not checked: the records. For those, run `althing records verify`.")
             }
             _ => &mut text,

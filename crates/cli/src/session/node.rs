@@ -11,15 +11,23 @@ use althing::plan::Plan;
 use althing::replay::UncheckedSignatures;
 use althing::side_files::HOST_TOKEN;
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, Plans, Replication, SyncOptions, ledger_dir};
+use althing_hosting::internal::{
+    EnforcementPoints, Plans, PythonHoldup, Replication, SyncOptions, ledger_dir,
+};
 use althing_hosting::{Committed, CopyError, Node, NodeBuilder, NodeError, SyncReport};
 use althing_views::layout::{self, escaped};
 
 const MISSING_SETTINGS: &str = "this process may lack ALTHING_KEYS, for the member's keys, or ALTHING_CA_FILE, for a \
     private CA; MCP clients and service managers pass on only the variables that their configuration names";
 
-const STRANDED: &str = "repeat this command until it succeeds, because nothing else sends it. Meanwhile, ask the other \
-    members to run `althing block NAME`";
+const STRANDED: &str = "repeat this command until it succeeds. Meanwhile, the other members can run `althing block NAME`, \
+    which stops every version of a model on their machine";
+
+const SERVER_DOWN: &str = "a stop is not confirmed here until the server is back, because a Python service may be \
+    running unchecked";
+
+const UNSENT_LEASE: &str = "a stop is not confirmed here, because the Python package has yet to report a call. Let the \
+    service take a request, or run `althing_ledger.deliver()` with the service's ALTHING_URL";
 
 impl CliSession {
     /// A node with the global options.
@@ -106,6 +114,11 @@ impl CliSession {
         }
         if let Err(error) = EnforcementPoints::of(node).confirm() {
             self.warn(&escaped(&format!("stops were not confirmed: {error}")));
+        }
+        match EnforcementPoints::of(node).holdup() {
+            Some(PythonHoldup::ServerDown) => self.warn(SERVER_DOWN),
+            Some(PythonHoldup::UnsentLease) => self.warn(UNSENT_LEASE),
+            None => {}
         }
         Ok(node)
     }

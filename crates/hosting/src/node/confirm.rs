@@ -44,6 +44,7 @@ pub use database::note_move_to_database;
 use identity::Identity;
 pub use identity::{Original, set_original};
 pub use machines::OtherMachine;
+pub use python::PythonHoldup;
 use recorded::add_recorded_calls;
 
 /// How long a command waits for another process's round.

@@ -98,7 +98,8 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
                 withdrawn += &format!(" and {} after a stop", many(*after_stop, "call"));
             }
             if pruned == count {
-                "what is now unknown, because they were pruned".clone_into(&mut withdrawn);
+                "an unknown number of violations, because those records were pruned"
+                    .clone_into(&mut withdrawn);
             } else if *pruned > 0 {
                 withdrawn += &format!(", and perhaps more among the {pruned} that were pruned");
             }

@@ -235,7 +235,7 @@ fn explain(
         {
             let message = "this member has anchored records, but none of them are here";
             CliError::new(ExitReason::Mismatch, "records.other", message).hint(
-                "records are not replicated, so verify them on the machine that made them. If that is this one, restore them from a backup, or accept the loss with `althing restore --in-place`",
+                "records are not replicated, so an auditor has to ask the member for them. On the machine that made them, restore them from a backup, or accept the loss with `althing restore --in-place`",
             )
         }
         VerifyLogError::Anchor(ref anchor) => {

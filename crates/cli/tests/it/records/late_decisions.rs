@@ -135,6 +135,8 @@ fn a_stop_is_not_confirmed_while_a_lease_of_its_model_waits_in_the_spool() {
             status["confirmations"][0]["members"][0]["outcome"] == "unconfirmed"
         };
         assert_eq!(is_unconfirmed(), is_held, "{subject}");
+        let warnings = place.ok("status --state state").stderr;
+        assert_eq!(warnings.says("althing_ledger.deliver()"), is_held);
         fs::remove_file(place.path(file)).unwrap();
         assert!(!is_unconfirmed());
     }

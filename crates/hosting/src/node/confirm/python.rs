@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use uuid::Uuid;
 
-use crate::node::{Node, Replication};
+use crate::node::{EnforcementPoints, Node, Replication};
 use crate::protocol::leases::PythonClients;
 use crate::store::leases;
 use althing::authorization::PinnedHeads;
@@ -20,6 +20,32 @@ struct Request {
 struct SpooledLease {
     id: Uuid,
     subject: Subject,
+}
+
+/// Why an installation holds back its report on a stop, until someone acts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PythonHoldup {
+    /// The lease of a call waits in the package's spool.
+    UnsentLease,
+    /// A service may be running unchecked.
+    ServerDown,
+}
+
+impl EnforcementPoints<'_> {
+    /// What the last round was waiting for, unless that passes by itself.
+    #[must_use]
+    pub fn holdup(&self) -> Option<PythonHoldup> {
+        if !self.node.progress().ok()?.first_seen.holds_back_any() {
+            return None;
+        }
+        let clients = self
+            .node
+            .python_clients(&self.node.ledger.last_view()?.state);
+        if clients.is_server_down {
+            return Some(PythonHoldup::ServerDown);
+        }
+        (!clients.unsent.is_empty()).then_some(PythonHoldup::UnsentLease)
+    }
 }
 
 impl Node {

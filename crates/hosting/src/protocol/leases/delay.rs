@@ -82,6 +82,10 @@ pub(crate) struct Reportable {
 }
 
 impl FirstSeen {
+    pub(crate) fn holds_back_any(&self) -> bool {
+        self.0.values().any(Option::is_some)
+    }
+
     /// Notes the stops that are new, forgets those that are gone, and holds back those that a lease may still follow.
     /// It asks for `clients` only if a stop has no report yet.
     pub(crate) fn sift(
