@@ -200,8 +200,12 @@ fn not_signed(error: SignError, view: &LedgerView, session: &CliSession) -> CliE
 
 /// Reads a checkpoint; standard input for `-`.
 pub fn read(path: &Path) -> Result<Checkpoint, CliError> {
-    // Mail and Git convert line ends, and a checkpoint has no carriage return of its own.
-    let text = read_text(path)?.replace("\r\n", "\n");
+    // Mail, editors and Git change the ends of lines, where a checkpoint has no white space of its own.
+    let mut text = String::new();
+    for line in read_text(path)?.trim_end().lines() {
+        text += line.trim_end();
+        text.push('\n');
+    }
     Ok(Checkpoint::parse(text.as_bytes())?)
 }
 

@@ -200,8 +200,12 @@ const EDITS: &[Edit] = &[
         &["checkpoint.malformed"],
     ),
     (
-        "the checkpoint's line ends are converted",
-        |copy| copy.change("checkpoint.txt", |text| text.replace('\n', "\r\n")),
+        "the checkpoint has been through mail",
+        |copy| {
+            copy.change("checkpoint.txt", |text| {
+                text.replace('\n', " \r\n") + "\r\n"
+            })
+        },
         0,
         ONE,
         &["not_allowed"],
