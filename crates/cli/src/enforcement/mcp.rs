@@ -1,6 +1,7 @@
 //! `althing mcp`: check and record each tool call on its way to a stdio MCP server, and follow it to its end.
 
 mod arguments;
+mod authority;
 mod calls;
 mod catalog;
 mod guard;
@@ -17,14 +18,14 @@ mod responses;
 mod unions;
 
 use std::ffi::OsString;
+use std::io;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::sync::mpsc::channel;
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use uuid::Uuid;
 
 use super::authority::{Authority, TokenArgs};
 use super::lease::TICK;
@@ -38,10 +39,10 @@ use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
 use althing::{GrantKind, SubjectName};
 use arguments::Mappings;
+use authority::AgentAuthority;
 use guard::{Guard, lock};
 use jobs::CANCEL_TIMEOUT;
 use leases::Interruption;
-use outage::Contact;
 use reply::Refusal;
 use requests::Requests;
 use responses::Responses;
@@ -90,28 +91,22 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
         let signals = Signals::listen().map_err(not_started)?;
         drop(starting);
 
-        let guard = Arc::new(Guard {
+        let for_agent = AgentAuthority {
             authority: Arc::clone(authority),
             agent: args.agent.subject(GrantKind::Agent),
-            context,
-            mappings,
-            own_id: format!("althing-{}-", Uuid::new_v4()),
             term: args.tolerance.saturating_add(CANCEL_TIMEOUT + GRACE),
-            contact: Mutex::new(Contact::new(args.tolerance)),
-            calls: Mutex::default(),
-            jobs: Mutex::default(),
-            server: Mutex::default(),
-            admitting: Mutex::default(),
-            leases: Mutex::default(),
-            questions: Mutex::default(),
-            tools: Mutex::default(),
-            examined: Mutex::default(),
-        });
-        relay(args, &guard, &signals)
+        };
+        let guard = Guard::new(for_agent, context, mappings, args.tolerance, io::stdout());
+        relay(args, authority, &Arc::new(guard), &signals)
     })
 }
 
-fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitReason, CliError> {
+fn relay(
+    args: &McpArgs,
+    authority: &Authority,
+    guard: &Arc<Guard>,
+    signals: &Signals,
+) -> Result<ExitReason, CliError> {
     let launch = Launch {
         command: &args.command,
         streams: Stdio::piped,
@@ -125,7 +120,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
     let mut process = Supervised::start(&launch, signals).map_err(not_started)?;
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
     let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
-    *lock(&guard.server) = Some(to_server);
+    *lock(&guard.server) = Some(Box::new(to_server));
 
     let (page_sender, pages) = channel();
     let responses = Responses::new(Arc::clone(guard), page_sender);
@@ -156,13 +151,13 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
             break Ok(0);
         }
 
-        guard.authority.tick();
+        authority.tick();
         signals.wait(TICK);
         // Cap the elapsed time, so that time spent suspended does not count as an outage.
         lock(&guard.contact).add_silence(started.elapsed().min(TICK * 2));
     };
 
-    guard.authority.flush();
+    authority.flush();
     process
         .stop(GRACE)
         .inspect_err(|_| guard.withdraw_terms())?;
@@ -195,7 +190,7 @@ fn answer_open_requests(guard: &Guard, interruption: &Interruption) {
     let unanswered = lock(&guard.calls).take_unanswered();
     for (id, takes_tool_result) in unanswered {
         // The client may have left already.
-        let _ = Refusal::denied(text.clone(), takes_tool_result).send(&id);
+        let _ = Refusal::denied(text.clone(), takes_tool_result).send(guard, &id);
     }
 }
 

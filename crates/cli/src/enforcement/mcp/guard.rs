@@ -1,38 +1,37 @@
 //! Checks calls, and holds the state that the request and response relays share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write as _};
-use std::process::ChildStdin;
+use std::io::{self, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use uuid::Uuid;
+
 use super::arguments::{Input, Mappings, limited, states};
+use super::authority::CallAuthority;
 use super::calls::Calls;
 use super::catalog::Declared;
 use super::jobs::Jobs;
 use super::leases::Leases;
 use super::outage::Contact;
 use super::questions::Questions;
-use crate::enforcement::authority::{Authority, Decision};
+use crate::enforcement::authority::Decision;
 use crate::enforcement::warnings::warn;
 use crate::error::CliError;
-use althing::{Context, GrantKind, Subject};
+use althing::Context;
 
 pub struct Guard {
-    pub authority: Arc<Authority>,
-    pub agent: Subject,
+    pub authority: Box<dyn CallAuthority>,
     pub context: Context,
     pub mappings: Mappings,
     /// The id prefix of the guard's own requests, whose responses the client must not see.
     pub own_id: String,
-    /// The longest that a job can run without a decision: the time until it is cancelled, plus the time until the
-    /// server is killed.
-    pub term: Duration,
     pub contact: Mutex<Contact>,
     pub calls: Mutex<Calls>,
     pub jobs: Mutex<Jobs>,
     /// The server's input; `None` once the client has closed its own, or the server has been asked to exit.
-    pub server: Mutex<Option<ChildStdin>>,
+    pub server: Mutex<Option<Box<dyn Write + Send>>>,
+    client: Mutex<Box<dyn Write + Send>>,
     /// Held from the check of a request until it is among the `calls` and `jobs`.
     pub admitting: Mutex<()>,
     pub leases: Mutex<Leases>,
@@ -64,6 +63,36 @@ fn with_hint(error: &CliError) -> String {
 }
 
 impl Guard {
+    pub fn new(
+        authority: impl CallAuthority + 'static,
+        context: Context,
+        mappings: Mappings,
+        tolerance: Duration,
+        client: impl Write + Send + 'static,
+    ) -> Self {
+        Self {
+            authority: Box::new(authority),
+            context,
+            mappings,
+            own_id: format!("althing-{}-", Uuid::new_v4()),
+            contact: Mutex::new(Contact::new(tolerance)),
+            calls: Mutex::default(),
+            jobs: Mutex::default(),
+            server: Mutex::default(),
+            client: Mutex::new(Box::new(client)),
+            admitting: Mutex::default(),
+            leases: Mutex::default(),
+            questions: Mutex::default(),
+            tools: Mutex::default(),
+            examined: Mutex::default(),
+        }
+    }
+
+    /// Writes a whole line to the client.
+    pub fn deliver(&self, line: &[u8]) -> io::Result<()> {
+        lock(&self.client).write_all(line)
+    }
+
     /// Writes whole lines to the server.
     pub fn send(&self, lines: &str) -> io::Result<()> {
         let mut server = lock(&self.server);
@@ -72,9 +101,7 @@ impl Guard {
     }
 
     pub fn decide(&self, context: &Context) -> Result<Decision, CliError> {
-        let decision = self
-            .authority
-            .decide(GrantKind::Agent, &self.agent, context);
+        let decision = self.authority.decide(context);
         lock(&self.contact).note(&decision);
         decision
     }

@@ -10,10 +10,9 @@ use std::thread;
 
 use super::guard::{Guard, lock};
 use crate::enforcement::authority::Decision;
-use crate::enforcement::lease::{self, Holder, POLL};
 use crate::error::CliError;
-use althing::{Context, GrantId, GrantKind};
-use althing_hosting::internal::{Lease, Point, RENEWAL};
+use althing::{Context, GrantId};
+use althing_hosting::internal::Lease;
 
 #[derive(Default)]
 pub struct Leases {
@@ -32,6 +31,14 @@ pub enum Interruption {
     Paused,
 }
 
+/// What has become of a lease after a decision.
+pub enum Review {
+    Kept,
+    /// A call is being cancelled, or could not be checked or given a lease.
+    Unsettled,
+    Ended,
+}
+
 impl Guard {
     /// Takes a lease on the decision's grant if there is none yet, and returns whether it did. Call this before
     /// forwarding an allowed call.
@@ -44,44 +51,24 @@ impl Guard {
         if leases.is_closed || leases.open.contains_key(&grant) {
             return Ok(false);
         }
-        let mut holder = Holder::take(
-            &self.authority,
-            Point::Mcp,
-            GrantKind::Agent,
-            self.term,
-            context,
-            decision,
-        )?;
-        leases.open.insert(grant, holder.lease().clone());
-
-        let guard = Arc::clone(self);
-        thread::spawn(move || {
-            let mut pause = RENEWAL;
-            loop {
-                holder.wait(pause);
-                pause = RENEWAL;
-                let decision = holder.decide();
-                lock(&guard.contact).note(&decision);
-                let Ok(decision) = decision else {
-                    if holder.is_past_freshness_limit() {
-                        guard.cancel_undecided_jobs();
-                    }
-                    // Ask again soon, or the next decision could come too late for the open jobs.
-                    pause = POLL;
-                    continue;
-                };
-                if decision.allowed && decision.grant == grant {
-                    continue;
-                }
-                // Another grant may allow the call that took this lease but not the other open jobs, so check each job.
-                if guard.cancel_denied_jobs() {
-                    pause = POLL;
-                } else if !decision.allowed && guard.end_if_idle(grant, decision.cause()) {
-                    return;
-                }
-            }
-        });
+        let lease = self.authority.take_lease(self, context, decision)?;
+        leases.open.insert(grant, lease);
         Ok(true)
+    }
+
+    /// Acts on a new decision for the context with which the lease on `grant` was taken.
+    pub fn review(self: &Arc<Self>, grant: Option<GrantId>, decision: &Decision) -> Review {
+        if decision.allowed && decision.grant == grant {
+            return Review::Kept;
+        }
+        // Another grant may allow the call that took this lease but not the other live calls, so check each of them.
+        if self.cancel_denied_jobs() {
+            return Review::Unsettled;
+        }
+        if !decision.allowed && self.end_if_idle(grant, decision.cause()) {
+            return Review::Ended;
+        }
+        Review::Kept
     }
 
     /// Cancels all open jobs if no decision has been available for longer than the tolerance.
@@ -97,7 +84,7 @@ impl Guard {
 
     /// Cancels the open jobs whose check fails. A job under a grant with a longer freshness limit may still get a
     /// decision.
-    fn cancel_undecided_jobs(self: &Arc<Self>) {
+    pub fn cancel_undecided_jobs(self: &Arc<Self>) {
         let contexts = lock(&self.jobs).contexts();
         for context in contexts {
             if let Err(error) = self.decide(&context) {
@@ -155,7 +142,7 @@ impl Guard {
         }
         let mut leases = lock(&self.leases);
         if let Some(lease) = leases.open.remove(&grant) {
-            lease::end(&self.authority, lease, cause, true);
+            self.authority.end_lease(lease, cause, true);
         }
         true
     }
@@ -181,14 +168,14 @@ impl Guard {
     /// Keeps the leases from expiring. Call this if the server has survived SIGKILL.
     pub fn withdraw_terms(&self) {
         for lease in self.close_leases() {
-            lease::withdraw_term(&self.authority, lease);
+            self.authority.withdraw_term(lease);
         }
     }
 
     /// Ends all leases. Call this once the server is gone.
     pub fn end_leases(&self, cause: &str, is_denied: bool) {
         for lease in self.close_leases() {
-            lease::end(&self.authority, lease, cause, is_denied);
+            self.authority.end_lease(lease, cause, is_denied);
         }
     }
 

@@ -1,13 +1,14 @@
 //! The answers that the guard gives in the server's place.
 
 use std::fmt;
-use std::io::{self, Read, Write as _};
+use std::io::{self, Read};
 
 use serde::de::{IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use super::guard::Guard;
 use super::message::single_line;
 use crate::enforcement::warnings::warn;
 
@@ -33,7 +34,7 @@ impl Refusal {
     }
 
     /// Answers each request in a message, which may be a batch, malformed, or too large to hold.
-    pub fn answer(&self, message: impl Read) -> io::Result<()> {
+    pub fn answer(&self, guard: &Guard, message: impl Read) -> io::Result<()> {
         let mut ids = Vec::new();
         let _ = serde_json::Deserializer::from_reader(message).deserialize_any(Ids(&mut ids));
         // The TypeScript client rejects an error whose id is null, and the Python client one without an id.
@@ -41,11 +42,11 @@ impl Refusal {
             let (Self::Invalid(text) | Self::DeniedTool(text) | Self::Denied(text)) = self;
             warn("dropped a message that has no request id", text);
         }
-        ids.iter().try_for_each(|id| self.send(id))
+        ids.iter().try_for_each(|id| self.send(guard, id))
     }
 
-    pub fn send(&self, id: &RawValue) -> io::Result<()> {
-        io::stdout().write_all(self.response(id).as_bytes())
+    pub fn send(&self, guard: &Guard, id: &RawValue) -> io::Result<()> {
+        guard.deliver(self.response(id).as_bytes())
     }
 
     pub fn response(&self, id: &RawValue) -> String {

@@ -80,14 +80,19 @@ impl Requests {
                 // Read on to find the id, which the TypeScript client writes last.
                 let mut rest = RestOfLine(Some(&mut client));
                 let message = BufReader::new(line.as_slice().chain(&mut rest));
-                Refusal::Invalid("it is larger than 32 MiB".to_owned()).answer(message)?;
+                Refusal::Invalid("it is larger than 32 MiB".to_owned())
+                    .answer(&self.guard, message)?;
                 io::copy(&mut rest, &mut io::sink())?;
             } else if !line.trim_ascii().is_empty() {
-                match self.admit(&line) {
-                    Ok(line) => self.guard.send(&line)?,
-                    Err(refusal) => refusal.answer(String::from_utf8_lossy(&line).as_bytes())?,
-                }
+                self.relay_line(&line)?;
             }
+        }
+    }
+
+    pub fn relay_line(&mut self, line: &[u8]) -> io::Result<()> {
+        match self.admit(line) {
+            Ok(line) => self.guard.send(&line),
+            Err(refusal) => refusal.answer(&self.guard, String::from_utf8_lossy(line).as_bytes()),
         }
     }
 
@@ -326,10 +331,7 @@ impl Requests {
 
         let digest = input.map(|input| Digest::of(input.get().as_bytes()));
         let began = Instant::now();
-        let recorded = self
-            .guard
-            .authority
-            .record_action(decision, at, context.clone(), digest);
+        let recorded = self.guard.authority.record(decision, at, context, digest);
         recorded.map_err(|error| failed("record", &error.message))?;
 
         // The agent may have been stopped since the check, and a process on a stalled disk hears of that late.

@@ -1,6 +1,6 @@
 //! From the server to the client: a result is delivered only if its call is still allowed.
 
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader};
 use std::process::ChildStdout;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
@@ -43,15 +43,20 @@ impl Responses {
     pub fn relay(mut self, server: ChildStdout) -> io::Result<()> {
         let (mut server, mut line) = (BufReader::new(server), Vec::new());
         while server.read_until(b'\n', &mut line)? > 0 {
-            let text = String::from_utf8_lossy(&line);
-            let passes = match Object::parse(&text) {
-                Ok(message) => self.passes(&message)?,
-                Err(_) => self.unreadable_line_passes(),
-            };
-            if passes {
-                io::stdout().write_all(&line)?;
-            }
+            self.relay_line(&line)?;
             line.clear();
+        }
+        Ok(())
+    }
+
+    pub fn relay_line(&mut self, line: &[u8]) -> io::Result<()> {
+        let text = String::from_utf8_lossy(line);
+        let passes = match Object::parse(&text) {
+            Ok(message) => self.passes(&message)?,
+            Err(_) => self.unreadable_line_passes(),
+        };
+        if passes {
+            self.guard.deliver(line)?;
         }
         Ok(())
     }
@@ -107,7 +112,7 @@ impl Responses {
         for call in &pending.calls {
             if let Some(text) = self.objection(&call.context) {
                 let refusal = Refusal::denied(text, call.takes_tool_result);
-                return refusal.send(id).map(|()| false);
+                return refusal.send(&self.guard, id).map(|()| false);
             }
         }
 
@@ -151,7 +156,7 @@ impl Responses {
         if let Some(id) = meta.exact("io.modelcontextprotocol/subscriptionId")
             && lock(&self.guard.calls).answered(id).is_some()
         {
-            Refusal::Denied(text).send(id)?;
+            Refusal::Denied(text).send(&self.guard, id)?;
         }
         Ok(false)
     }
