@@ -4,8 +4,8 @@ mod arguments;
 mod authority;
 mod calls;
 mod catalog;
+mod claims;
 mod guard;
-mod jobs;
 mod leases;
 mod message;
 mod outage;
@@ -16,6 +16,7 @@ mod reply;
 mod requests;
 mod responses;
 mod unions;
+mod widening;
 
 use std::ffi::OsString;
 use std::io;
@@ -40,8 +41,8 @@ use crate::session::CliSession;
 use althing::{GrantKind, SubjectName};
 use arguments::Mappings;
 use authority::AgentAuthority;
+use calls::CANCEL_TIMEOUT;
 use guard::{Guard, lock};
-use jobs::CANCEL_TIMEOUT;
 use leases::Interruption;
 use reply::Refusal;
 use requests::Requests;
@@ -140,7 +141,7 @@ fn relay(
             break dismissal.map_or(Ok(code), Err);
         }
 
-        guard.cancel_jobs_in_outage();
+        guard.cancel_calls_in_outage();
         if dismissal.is_none() {
             dismissal = guard.dismiss_silent_server();
         }

@@ -8,16 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::value::RawValue;
 
 use super::catalog::{ANY_KEY, ArgumentPath, Declared};
-use super::message::{Object, folded, scalar};
+use super::message::{Object, folded, items, scalar};
 use super::places::Place;
 use super::questions::Answers;
-use super::reading::{Reading, has_fields_beside, is_json, items, read};
+use super::reading::{Reading, has_fields_beside, is_json, read};
 use crate::error::CliError;
 use althing::{Context, Scope};
 use althing_hosting::internal::Lease;
 
 /// The placeholder for an amount that the call leaves to the server. Like any non-number, it exceeds every limit.
-const OMITTED: &str = "(omitted)";
+pub const OMITTED: &str = "(omitted)";
 
 pub struct Mappings {
     /// The `--map` options: pairs of a context key and a path. Several tools may supply one key at different paths.
@@ -29,10 +29,9 @@ pub struct Mappings {
 /// The parts of a request that can supply values for a check.
 #[derive(Default)]
 pub struct Input<'a> {
+    /// Only a tool has arguments. It may give them defaults even if the call states none.
+    pub is_tool_call: bool,
     pub arguments: Option<&'a RawValue>,
-    pub answers: Answers<'a>,
-    /// For answers: the limits for which their call and its earlier answers were read.
-    pub earlier_limits: Option<BTreeSet<String>>,
     /// `None` if the server has not listed the tool.
     pub declared: Option<Declared>,
 }
@@ -40,18 +39,20 @@ pub struct Input<'a> {
 /// What a caller can do about the values that are missing from a context.
 #[derive(Default)]
 pub struct Advice {
-    keys: BTreeMap<String, String>,
-    limit: Option<String>,
+    pub keys: BTreeMap<String, String>,
+    pub limit: Option<String>,
 }
 
 impl Advice {
     /// The sentences for a denial in which the keys in `outside` did not match the grant.
-    pub fn sentences(mut self, outside: &BTreeSet<String>) -> impl Iterator<Item = String> {
+    pub fn sentences(mut self, outside: &BTreeSet<String>) -> Vec<String> {
         // If that grant is for another tool, it does not show which keys matter for this one.
         if !outside.contains("tool") {
             self.keys.retain(|key, _| outside.contains(key));
         }
-        self.keys.into_values().chain(self.limit)
+        let mut sentences = Vec::from_iter(self.keys.into_values().chain(self.limit));
+        sentences.dedup();
+        sentences
     }
 }
 
@@ -67,12 +68,6 @@ impl Input<'_> {
             return Ok(None);
         }
         Ok(self.declared.as_ref())
-    }
-
-    /// Whether the earlier parts of the call may have a value for a limit that nobody has looked for.
-    fn is_unread(&self, limit: &str) -> bool {
-        let earlier = self.earlier_limits.as_ref();
-        earlier.is_some_and(|limits| !limits.contains(limit))
     }
 
     fn has_arguments(&self) -> Result<bool, String> {
@@ -114,6 +109,18 @@ impl Mappings {
         self.paths.is_empty()
     }
 
+    pub fn keys(&self) -> BTreeSet<&str> {
+        self.paths.iter().map(|(key, _)| key.as_str()).collect()
+    }
+
+    /// The key under which a context has a call's value for a limit. A limit applies to both `amount` and `max_amount`.
+    /// If the fixed context has the first, the call's value goes under the second, so that both are checked.
+    pub fn key_for<'a>(&self, limit: &'a str) -> &'a str {
+        let name = limited(limit);
+        let is_taken = self.fixed.keys().any(|key| key.as_str() == name);
+        if is_taken { limit } else { name }
+    }
+
     /// Adds a call's values to `base`. Also returns what to add to a denial, if a value is missing or can't be used.
     pub fn context(
         &self,
@@ -124,45 +131,27 @@ impl Mappings {
         let mut context = base.clone();
         let mut advice = Advice::default();
 
-        for key in self
-            .paths
-            .iter()
-            .map(|(key, _)| key)
-            .collect::<BTreeSet<_>>()
-        {
+        for key in self.keys() {
             if limits.iter().any(|limit| is_for(limit, key)) {
                 continue;
             }
             // The key then stays unset, so only a grant that restricts it denies the call.
             if let Err(problem) = self.set_mapped(&mut context, input, key) {
                 let sentence = format!("It was checked without {key}: {problem}.");
-                advice.keys.insert(key.clone(), sentence);
+                advice.keys.insert(key.to_owned(), sentence);
             }
         }
 
         for limit in limits {
-            let name = limited(limit);
-            // A limit applies to both `amount` and `max_amount`. If the fixed context has the first, put the call's
-            // value under the second, so that both are checked.
-            let is_taken = self.fixed.keys().any(|key| key.as_str() == name);
-            let key = if is_taken { limit } else { name };
+            let key = self.key_for(limit);
             let Reading {
                 mut values,
                 omitted,
                 ..
             } = self.read_limited(input, limit)?;
             let is_stated = !values.is_empty() || states(base, limit);
-            let unanswered = self.unanswered(input, |key| is_for(limit, key));
-            let unanswered =
-                unanswered.or_else(|| input.answers.omitted.iter().find(|it| is_for(limit, it)));
-            let omission = match unanswered {
-                Some(field) => Some(format!("State {field} in the answer.")),
-                None if input.is_unread(limit) && !states(base, limit) => Some(format!(
-                    "The call was not checked for {limit}, so an answer can't move it to that grant. Make a new call."
-                )),
-                None => omission(input, limit, omitted, is_stated)?,
-            };
-            // The limit also has to hold for the amount of the call that these answers belong to.
+            let omission = omission(input, limit, omitted, is_stated)?;
+            // The fixed context may have a value under this key too.
             values.extend(Lease::pairs(base).remove(key));
             let value = if omission.is_some() {
                 advice.limit = omission;
@@ -189,14 +178,6 @@ impl Mappings {
         input: &Input<'_>,
         key: &str,
     ) -> Result<(), String> {
-        if let Some(known) = Lease::pairs(context).get(key) {
-            let kept = self.check_answered(input, key, known);
-            if kept.is_err() {
-                *context = without(context, key);
-            }
-            return kept;
-        }
-
         let reading = self.read_mapped(input, input.declared.as_ref(), |mapped| mapped == key)?;
         if reading.values.len() > 1 {
             return Err("the call has several values for it".to_owned());
@@ -220,25 +201,8 @@ impl Mappings {
         context.set(key, value).map_err(|error| error.to_string())
     }
 
-    /// Checks that answers leave a key as their call has set it. They can neither set nor change one, because the server
-    /// may use either value, or ignore a field that it did not ask for.
-    fn check_answered(&self, input: &Input<'_>, key: &str, known: &str) -> Result<(), String> {
-        let is_wanted = |mapped: &str| mapped == key;
-        if let Some(field) = self.unanswered(input, is_wanted) {
-            return Err(format!("state {field} in the answer"));
-        }
-        if self
-            .answered(input, is_wanted)?
-            .iter()
-            .any(|value| value != known)
-        {
-            return Err("the answer changes it, so make a new call with that value".to_owned());
-        }
-        Ok(())
-    }
-
     /// Whether a form's field stands for a wanted key. Forms are flat, so it has the last name of the key's path.
-    fn is_form_field(&self, field: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
+    pub fn is_form_field(&self, field: &str, is_wanted: impl Fn(&str) -> bool) -> bool {
         let field = folded(field);
         let mut wanted = self.paths.iter().filter(|(key, _)| is_wanted(key));
         wanted.any(|(_, path)| {
@@ -248,13 +212,13 @@ impl Mappings {
     }
 
     /// The values that the answers give to the wanted keys.
-    fn answered(
+    pub fn answered(
         &self,
-        input: &Input<'_>,
+        answers: &Answers<'_>,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<BTreeSet<String>, String> {
         let mut values = BTreeSet::new();
-        for (field, value) in input.answers.forms.iter().flat_map(Object::fields) {
+        for (field, value) in answers.forms.iter().flat_map(Object::fields) {
             if self.is_form_field(field, &is_wanted) {
                 values.insert(scalar(field, value)?);
             }
@@ -262,14 +226,17 @@ impl Mappings {
         Ok(values)
     }
 
-    /// A field for a wanted key that the answers leave to the server.
-    fn unanswered<'a>(
+    /// The values that the answers give for a limit, under its own name or a mapped one.
+    pub fn answered_amounts(
         &self,
-        input: &'a Input<'_>,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Option<&'a String> {
-        let mut omitted = input.answers.omitted.iter();
-        omitted.find(|field| self.is_form_field(field, &is_wanted))
+        answers: &Answers<'_>,
+        limit: &str,
+    ) -> Result<BTreeSet<String>, String> {
+        let mut values = self.answered(answers, |key| is_for(limit, key))?;
+        for answer in &answers.each {
+            collect_named(answer, limit, &mut values)?;
+        }
+        Ok(values)
     }
 
     /// Returns whether the call has an argument that is not mapped, which the server could use in place of one that is.
@@ -373,15 +340,11 @@ impl Mappings {
                 all.omitted = all.omitted.or(input.read(&place)?.omitted);
             }
         }
-        if let Some(answers) = input.answers.whole {
-            collect_named(answers, limit, &mut all.values)?;
-        }
-        all.values.extend(self.answered(input, is_wanted)?);
         Ok(all)
     }
 }
 
-fn without(context: &Context, key: &str) -> Context {
+pub fn without(context: &Context, key: &str) -> Context {
     let mut pairs = Lease::pairs(context);
     pairs.remove(key);
     Lease::context_from(&pairs)
@@ -448,7 +411,7 @@ pub fn states(context: &Context, limit: &str) -> bool {
     context.keys().any(|key| is_for(limit, key.as_str()))
 }
 
-fn is_for(limit: &str, name: &str) -> bool {
+pub fn is_for(limit: &str, name: &str) -> bool {
     [limit, limited(limit)].contains(&folded(name).as_str())
 }
 
@@ -514,7 +477,7 @@ fn collect_named(
 
 /// Returns the largest value, since a limit must hold for all of them. A value that is not a number counts as the
 /// largest.
-fn largest(values: BTreeSet<String>) -> Option<String> {
+pub fn largest(values: BTreeSet<String>) -> Option<String> {
     let size = |value: &str| {
         let size = value.parse().ok().filter(|size: &f64| *size >= 0.0);
         let size = size.unwrap_or(f64::INFINITY);

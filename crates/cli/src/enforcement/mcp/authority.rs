@@ -107,7 +107,7 @@ fn watch(mut holder: Holder, guard: &Arc<Guard>) {
         lock(&guard.contact).note(&decision);
         let Ok(decision) = decision else {
             if holder.is_past_freshness_limit() {
-                guard.cancel_undecided_jobs();
+                guard.cancel_undecided_calls();
             }
             // Ask again soon, or the next decision could come too late for the live calls.
             pause = POLL;

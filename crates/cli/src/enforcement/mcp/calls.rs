@@ -1,171 +1,375 @@
-//! Links responses, retries and tasks to the call that started them.
+//! Follows each call through its life. Requests, tasks and retries only refer to their [`Call`], so they can't disagree
+//! about what it may do.
+//!
+//! A call is live until the server ends it, with a response or with its task's final status. Neither a cancellation nor
+//! time ends it, because the server may ignore a cancellation and go on asking questions.
+
+mod cancelling;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Instant;
 
 use serde_json::value::RawValue;
 
-use althing::{Context, Digest};
+use super::claims::Call;
+use super::message::Object;
+use super::questions::{Fields, Forms, forms_in};
+use althing::Digest;
+pub use cancelling::{CANCEL_TIMEOUT, REQUEST_PREFIX};
 
-/// How many tasks, and how many expected retries, are remembered. A request for a forgotten one counts as a new call.
+/// A live call can't be forgotten, because a stop has to reach it. So new calls are refused beyond this number.
+const MAX_LIVE_CALLS: usize = 1_000;
+
+/// The limit on all requests without a response. It is larger, so that the client can still poll and cancel its tasks.
+const MAX_UNANSWERED: usize = 10_000;
+
+/// How many ended tasks, and how many requests for a retry, are remembered.
 const MAX_REMEMBERED: usize = 10_000;
 
-/// A request that was allowed.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Call {
-    pub method: String,
-    pub context: Context,
-    /// The context with all that the client has answered since. The server may use all of those answers together.
-    pub with_answers: Context,
-    /// A hash of the tool or resource and the arguments, which a retry repeats.
-    pub identity: Digest,
-    /// Whether the client accepts a tool's result in response.
+const FINAL_STATUSES: [&str; 3] = ["completed", "failed", "cancelled"];
+
+/// What a forwarded request does.
+pub enum Purpose {
+    Unchecked,
+    ListsTools,
+    Starts(Arc<Call>),
+    /// It asks about the task of these calls.
+    Follows(Vec<Arc<Call>>),
+    /// It is a `tasks/result`, which returns only once the task has ended.
+    AwaitsResult(String, Vec<Arc<Call>>),
+}
+
+/// The requests with one id that await a response. If a client reuses an id, a response could belong to any of them.
+#[derive(Default)]
+struct Request {
+    /// The id as the client spelled it.
+    id: Box<RawValue>,
+    unanswered: usize,
+    is_listing: bool,
+    takes_tool_result: bool,
+    started: Vec<Started>,
+    followed: Vec<Arc<Call>>,
+    /// The task that a successful response shows to have ended.
+    awaited_task: Option<String>,
+}
+
+struct Started {
+    call: Arc<Call>,
+    cancelled_at: Option<Instant>,
+    /// The id of the ping that followed the guard's cancellation, until the server answers it.
+    awaited_ping: Option<String>,
+}
+
+impl Request {
+    fn started_calls(&self) -> impl Iterator<Item = &Arc<Call>> {
+        self.started.iter().map(|started| &started.call)
+    }
+
+    fn calls(&self) -> impl Iterator<Item = &Arc<Call>> {
+        self.started_calls().chain(&self.followed)
+    }
+}
+
+/// What is known about the request that a response belongs to.
+#[derive(Default)]
+pub struct Answered {
+    /// The calls whose result the response may carry.
+    pub calls: Vec<Arc<Call>>,
+    pub is_listing: bool,
     pub takes_tool_result: bool,
 }
 
-/// The requests with one id that await a response. If a client reuses an id, each response is checked against all of
-/// these calls.
-#[derive(Clone, Default)]
-pub struct Pending {
-    pub calls: Vec<Call>,
-    pub is_listing: bool,
-    unanswered: usize,
-    /// The id as the client spelled it.
-    id: Box<RawValue>,
+#[derive(Default)]
+struct Task {
+    /// The call that started the task, or all that could have. For a task from an earlier connection, the first request
+    /// about it with each method.
+    calls: Vec<Arc<Call>>,
+    forms: Forms,
+    cancelled_at: Option<Instant>,
 }
 
-impl Pending {
-    /// Returns whether no other request with this id awaits a response.
-    pub const fn is_last(&self) -> bool {
-        self.unanswered == 0
+/// A call that has ended with a request for more input.
+struct Retry {
+    call: Arc<Call>,
+    /// The `requestState`, in which the server may keep the earlier answers.
+    state: Option<String>,
+    forms: Forms,
+    /// Each request for input allows only one retry, so a replay is recorded as a new call.
+    was_used: bool,
+}
+
+impl Retry {
+    fn is_for(&self, identity: Digest, state: Option<&str>) -> bool {
+        self.call.identity == identity && self.state.as_deref() == state
     }
 }
 
 #[derive(Default)]
 pub struct Calls {
-    pending: BTreeMap<String, Pending>,
-    tasks: VecDeque<(String, Call)>,
+    requests: BTreeMap<String, Request>,
+    live_tasks: BTreeMap<String, Task>,
+    /// The tasks that have ended, or are from an earlier connection.
+    other_tasks: VecDeque<(String, Task)>,
     retries: VecDeque<Retry>,
-}
-
-/// A call for which the server has asked for more input.
-struct Retry {
-    /// The `requestState`, in which the server may keep the earlier answers.
-    state: Option<String>,
-    call: Call,
-    /// Each request for input allows only one retry, so a replay is recorded as a new call.
-    was_used: bool,
+    last_ended: Vec<Arc<Call>>,
+    own_requests: u64,
 }
 
 impl Calls {
-    pub fn sent(&mut self, id: &RawValue, method: &str, call: Option<Call>) {
-        let pending = self.pending.entry(key(id)).or_default();
-        pending.id = id.to_owned();
-        pending.unanswered += 1;
-        pending.is_listing |= method == "tools/list";
-        let call = call.filter(|call| pending.calls.last() != Some(call));
-        pending.calls.extend(call);
+    /// Fails with the text of a denial if another request could not be followed.
+    pub fn ensure_room(&self, starts_call: bool) -> Result<(), String> {
+        if starts_call && self.live_calls().count() >= MAX_LIVE_CALLS {
+            return Err(format!(
+                "Nothing was done, because the MCP server has not shown the end of {MAX_LIVE_CALLS} calls and tasks, including cancelled ones. Wait for the calls and poll the tasks until they have ended, or reconnect to the MCP server."
+            ));
+        }
+        let unanswered = self.requests.values().map(|request| request.unanswered);
+        if unanswered.sum::<usize>() >= MAX_UNANSWERED {
+            return Err(format!(
+                "Nothing was done, because the MCP server has not responded to {MAX_UNANSWERED} requests, including cancelled ones. Wait for the responses, or reconnect to the MCP server."
+            ));
+        }
+        Ok(())
     }
 
-    pub fn answered(&mut self, id: &RawValue) -> Option<Pending> {
-        let key = key(id);
-        let pending = self.pending.get_mut(&key)?;
-        pending.unanswered -= 1;
-        if pending.unanswered > 0 {
-            return Some(pending.clone());
+    pub fn sent(&mut self, id: &RawValue, purpose: Purpose, takes_tool_result: bool) {
+        let request = self.requests.entry(key(id)).or_default();
+        request.id = id.to_owned();
+        request.unanswered += 1;
+        request.awaited_task = None;
+        request.takes_tool_result = takes_tool_result;
+        match purpose {
+            Purpose::Unchecked => {}
+            Purpose::ListsTools => request.is_listing = true,
+            Purpose::Starts(call) => request.started.push(Started {
+                call,
+                cancelled_at: None,
+                awaited_ping: None,
+            }),
+            Purpose::Follows(calls) => add_new(&mut request.followed, &calls),
+            Purpose::AwaitsResult(task, calls) => {
+                add_new(&mut request.followed, &calls);
+                if request.unanswered == 1 {
+                    request.awaited_task = Some(task);
+                }
+            }
         }
-        self.pending.remove(&key)
+    }
+
+    /// Takes note of a response, whose `result` is `None` if it is an error. Call this even if the result is withheld:
+    /// a task that the client never hears of still runs.
+    pub fn answered(&mut self, id: &RawValue, result: Option<&Object<'_>>) -> Option<Answered> {
+        let key = key(id);
+        let request = self.requests.get_mut(&key)?;
+        request.unanswered -= 1;
+        let answered = Answered {
+            calls: request.calls().cloned().collect(),
+            is_listing: request.is_listing,
+            takes_tool_result: request.takes_tool_result,
+        };
+        let started = Vec::from_iter(request.started_calls().cloned());
+        let awaited_task = request.awaited_task.take();
+        let is_last = request.unanswered == 0;
+        if is_last {
+            self.requests.remove(&key);
+        }
+
+        let mut has_ended = is_last;
+        if let Some(result) = result {
+            if let Some(task) = created_task(result)
+                && !started.is_empty()
+            {
+                add_new(
+                    &mut self.live_tasks.entry(task).or_default().calls,
+                    &started,
+                );
+                has_ended = false;
+            }
+            // If calls share an id, the request for input can't be attributed, and its retry counts as unknown.
+            if let [call] = started.as_slice() {
+                self.expect_retry(call, result);
+            }
+            // A server that reports a status instead of the result has not waited for the task.
+            if let Some(task) = awaited_task
+                && !result.has("status")
+            {
+                self.end_task(task);
+            }
+            self.take_status(result);
+            self.take_status(&result.object("task").unwrap_or_default());
+        }
+        if has_ended && !started.is_empty() {
+            self.last_ended = started;
+        }
+        Some(answered)
     }
 
     /// Takes the ids of the requests that still await a response, each with whether it accepts a tool's result.
     pub fn take_unanswered(&mut self) -> Vec<(Box<RawValue>, bool)> {
-        let pending = std::mem::take(&mut self.pending).into_values();
-        let with_form = |pending: Pending| {
-            let call = pending.calls.last();
-            (pending.id, call.is_some_and(|call| call.takes_tool_result))
+        let requests = std::mem::take(&mut self.requests).into_values();
+        let unanswered = requests.map(|request| (request.id, request.takes_tool_result));
+        unanswered.collect()
+    }
+
+    fn live_calls(&self) -> impl Iterator<Item = &Arc<Call>> {
+        let of_requests = self.requests.values().flat_map(Request::started_calls);
+        of_requests.chain(self.live_tasks.values().flat_map(|task| &task.calls))
+    }
+
+    /// The calls that the server may be working on.
+    pub fn live(&self) -> Vec<Arc<Call>> {
+        self.live_calls().cloned().collect()
+    }
+
+    /// The calls whose result the server may send at any moment.
+    pub fn awaited(&self) -> Vec<Arc<Call>> {
+        let followed = self.requests.values().flat_map(|request| &request.followed);
+        self.live_calls().chain(followed).cloned().collect()
+    }
+
+    /// The calls that could have asked a question which names none.
+    pub fn possible_askers(&self) -> Vec<Arc<Call>> {
+        let mut askers = self.live();
+        // A task from an earlier connection may be at work while the client waits for it.
+        let followed = self.requests.values().flat_map(|request| &request.followed);
+        askers.extend(followed.filter(|call| call.is_about_tasks()).cloned());
+        if askers.is_empty() {
+            askers.clone_from(&self.last_ended);
+        }
+        askers
+    }
+
+    fn task(&self, id: &str) -> Option<&Task> {
+        self.live_tasks.get(id).or_else(|| {
+            let (_, task) = self.other_tasks.iter().rfind(|(known, _)| known == id)?;
+            Some(task)
+        })
+    }
+
+    fn task_mut(&mut self, id: &str) -> Option<&mut Task> {
+        self.live_tasks.get_mut(id).or_else(|| {
+            let mut others = self.other_tasks.iter_mut();
+            let (_, task) = others.rfind(|(known, _)| known == id)?;
+            Some(task)
+        })
+    }
+
+    /// The calls of a task, even if it has ended. There are none if the task is unknown.
+    pub fn of_task(&self, id: &str) -> Vec<Arc<Call>> {
+        self.task(id)
+            .map(|task| task.calls.clone())
+            .unwrap_or_default()
+    }
+
+    /// Lets a request stand for the call that started a task in an earlier connection.
+    pub fn add_earlier_task(&mut self, id: &str, call: Arc<Call>) {
+        if let Some(task) = self.task_mut(id) {
+            task.calls.push(call);
+            return;
+        }
+        let task = Task {
+            calls: vec![call],
+            ..Task::default()
         };
-        pending.map(with_form).collect()
+        remember(&mut self.other_tasks, (id.to_owned(), task));
     }
 
-    /// The allowed calls that have no response yet.
-    pub fn in_progress(&self) -> Vec<Call> {
-        let pending = self.pending.values();
-        pending.flat_map(|pending| pending.calls.clone()).collect()
-    }
-
-    /// Remembers what the client has answered about a call that is in progress or has started a task.
-    pub fn note_answers(&mut self, call: &Call, with_answers: &Context) {
-        let pending = self.pending.values_mut().flat_map(|it| &mut it.calls);
-        let of_tasks = self.tasks.iter_mut().map(|(_, call)| call);
-        for known in pending.chain(of_tasks).filter(|known| *known == call) {
-            known.with_answers = with_answers.clone();
+    /// Takes note of a task's state in a result or a notification.
+    pub fn take_status(&mut self, state: &Object<'_>) {
+        let Some(id) = state.text("taskId") else {
+            return;
+        };
+        if let Some(task) = self.task_mut(&id) {
+            task.forms.extend(forms_in(state));
+        }
+        if FINAL_STATUSES.contains(&state.text("status").unwrap_or_default().as_str()) {
+            self.end_task(id);
         }
     }
 
-    pub fn add_task(&mut self, task: String, call: Call) {
-        remember(&mut self.tasks, (task, call));
+    fn end_task(&mut self, id: String) {
+        if let Some(task) = self.live_tasks.remove(&id) {
+            self.last_ended.clone_from(&task.calls);
+            remember(&mut self.other_tasks, (id, task));
+        }
     }
 
-    /// The call that created a task. For a task from an earlier connection, the first request with this method.
-    pub fn origin(&self, task: &str, method: &str) -> Option<Call> {
-        let mut calls = self.tasks.iter().rev().filter(|(id, _)| id == task);
-        let found =
-            calls.find(|(_, call)| call.method == method || !call.method.starts_with("tasks/"));
-        found.map(|(_, call)| call.clone())
+    pub fn task_form(&self, task: &str, key: &str) -> Option<&Fields> {
+        self.task(task)?.forms.get(key)
     }
 
-    pub fn expect_retry(&mut self, state: Option<String>, call: Call) {
-        remember(
-            &mut self.retries,
-            Retry {
-                state,
-                call,
+    fn expect_retry(&mut self, call: &Arc<Call>, result: &Object<'_>) {
+        if result.text("resultType").as_deref() == Some("input_required") {
+            let retry = Retry {
+                call: Arc::clone(call),
+                state: result.text("requestState"),
+                forms: forms_in(result),
                 was_used: false,
-            },
-        );
-    }
-
-    /// The call that a retry continues. Fails if the call brings the earlier answers of another one along.
-    pub fn retry_of(&self, state: Option<&str>, identity: Digest) -> Result<Option<Call>, String> {
-        let mut given = self
-            .retries
-            .iter()
-            .rev()
-            .filter(|it| it.state.as_deref() == state);
-        let own = given.clone().find(|it| it.call.identity == identity);
-        if own.is_none()
-            && state.is_some()
-            && given.any(|it| it.call.with_answers != it.call.context)
-        {
-            return Err(
-                "a retry must repeat the arguments of the call that its requestState is for"
-                    .to_owned(),
-            );
+            };
+            remember(&mut self.retries, retry);
         }
-        Ok(own.map(|retry| retry.call.clone()))
     }
 
-    /// Returns whether a request for input was still waiting for this retry.
-    pub fn use_retry(&mut self, state: Option<&str>, call: &Call) -> bool {
-        let mut retries = self.retries.iter_mut().rev();
-        let waiting = retries.find(|it| {
-            !it.was_used
-                && it.state.as_deref() == state
-                && it.call.identity == call.identity
-                && it.call.context == call.context
-        });
-        let Some(retry) = waiting else {
-            return false;
-        };
-        retry.was_used = true;
-        true
+    /// The call that a retry continues.
+    pub fn retried(&self, identity: Digest, state: Option<&str>) -> Option<Arc<Call>> {
+        let retry = self.retries.iter().rfind(|it| it.is_for(identity, state))?;
+        Some(Arc::clone(&retry.call))
+    }
+
+    /// The form that a retry answers under `key`. A client may also repeat its answers from earlier rounds.
+    pub fn retry_form(&self, identity: Digest, state: Option<&str>, key: &str) -> Option<&Fields> {
+        let newest_first = self.retries.iter().rev();
+        let own = newest_first.clone().filter(|it| it.is_for(identity, state));
+        let others = newest_first.filter(|it| it.call.identity == identity);
+        own.chain(others).find_map(|retry| retry.forms.get(key))
+    }
+
+    /// Returns whether the server still waits for a retry of `call`, or of an equal call.
+    pub fn expects_retry(&mut self, call: &Call, state: Option<&str>) -> bool {
+        self.unused_retry(call, state).is_some()
+    }
+
+    pub fn use_retry(&mut self, call: &Call, state: Option<&str>) {
+        if let Some(retry) = self.unused_retry(call, state) {
+            retry.was_used = true;
+        }
+    }
+
+    fn unused_retry(&mut self, call: &Call, state: Option<&str>) -> Option<&mut Retry> {
+        let claim = call.claim();
+        let mut retries = self.retries.iter_mut();
+        retries
+            .rfind(|it| !it.was_used && it.is_for(call.identity, state) && it.call.claim() == claim)
     }
 }
 
-pub fn remember<T>(recent: &mut VecDeque<T>, item: T) {
+fn add_new(known: &mut Vec<Arc<Call>>, calls: &[Arc<Call>]) {
+    for call in calls {
+        if !is_among(call, known) {
+            known.push(Arc::clone(call));
+        }
+    }
+}
+
+fn is_among(call: &Arc<Call>, calls: &[Arc<Call>]) -> bool {
+    calls.iter().any(|other| Arc::ptr_eq(call, other))
+}
+
+fn remember<T>(recent: &mut VecDeque<T>, item: T) {
     if recent.len() == MAX_REMEMBERED {
         recent.pop_front();
     }
     recent.push_back(item);
+}
+
+/// The id of the task that a result announces.
+pub fn created_task(result: &Object<'_>) -> Option<String> {
+    match result.text("resultType").as_deref() {
+        Some("task") => result.text("taskId"),
+        // The format of MCP 2025-11-25.
+        _ => result.object("task").unwrap_or_default().text("taskId"),
+    }
 }
 
 /// Normalizes a request id. Servers parse an id and print it again, which can change its escapes, precision or type.

@@ -3,22 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::arguments::{Input, Mappings, limited, states};
+use super::arguments::{Advice, Input, Mappings, limited, states};
 use super::authority::CallAuthority;
 use super::calls::Calls;
 use super::catalog::Declared;
-use super::jobs::Jobs;
+use super::claims::Claim;
 use super::leases::Leases;
 use super::outage::Contact;
 use super::questions::Questions;
 use crate::enforcement::authority::Decision;
 use crate::enforcement::warnings::warn;
 use crate::error::CliError;
-use althing::Context;
+use althing::storage::stalls;
+use althing::{Context, Digest, Timestamp};
 
 pub struct Guard {
     pub authority: Box<dyn CallAuthority>,
@@ -28,21 +30,22 @@ pub struct Guard {
     pub own_id: String,
     pub contact: Mutex<Contact>,
     pub calls: Mutex<Calls>,
-    pub jobs: Mutex<Jobs>,
     /// The server's input; `None` once the client has closed its own, or the server has been asked to exit.
     pub server: Mutex<Option<Box<dyn Write + Send>>>,
     client: Mutex<Box<dyn Write + Send>>,
-    /// Held from the check of a request until it is among the `calls` and `jobs`.
+    /// Held from the check of a request until `calls` has it.
     pub admitting: Mutex<()>,
     pub leases: Mutex<Leases>,
     pub questions: Mutex<Questions>,
     pub tools: Mutex<BTreeMap<String, Declared>>,
     /// The limits that have been compared with the tools, so that each gets at most one warning.
     pub examined: Mutex<BTreeSet<String>>,
+    /// The time of the last recorded call's decision, and the time that its record got.
+    last_recorded: Mutex<Option<(Timestamp, Timestamp)>>,
 }
 
-/// A context, and the decision that allows it.
-pub struct Allowed {
+/// A context, and the decision for it.
+pub struct Checked {
     pub context: Context,
     pub decision: Decision,
 }
@@ -55,7 +58,7 @@ pub fn failed(verb: &str, problem: &str) -> String {
     format!("Nothing was done, because Althing could not {verb} this call: {problem}")
 }
 
-fn with_hint(error: &CliError) -> String {
+pub fn with_hint(error: &CliError) -> String {
     match &error.hint {
         Some(hint) => format!("{}; {hint}", error.message),
         None => error.message.clone(),
@@ -77,7 +80,6 @@ impl Guard {
             own_id: format!("althing-{}-", Uuid::new_v4()),
             contact: Mutex::new(Contact::new(tolerance)),
             calls: Mutex::default(),
-            jobs: Mutex::default(),
             server: Mutex::default(),
             client: Mutex::new(Box::new(client)),
             admitting: Mutex::default(),
@@ -85,6 +87,7 @@ impl Guard {
             questions: Mutex::default(),
             tools: Mutex::default(),
             examined: Mutex::default(),
+            last_recorded: Mutex::default(),
         }
     }
 
@@ -113,7 +116,8 @@ impl Guard {
         Ok(context)
     }
 
-    /// Returns the context in which a request is allowed, with that decision, or the text of its denial.
+    /// Reads a new call's claim from its arguments, and returns it with the decision that allows it. The error is the
+    /// text of the denial. The arguments are read for `limits` and for those of the grant.
     ///
     /// Only a decision tells which limits apply, and an amount can select another grant with other limits, so this
     /// checks repeatedly until no new limit appears. `declared` is called once, and only if the arguments matter.
@@ -121,11 +125,13 @@ impl Guard {
         self: &Arc<Self>,
         base: &Context,
         mut input: Input<'_>,
+        mut limits: BTreeSet<String>,
         declared: impl FnOnce() -> Option<Declared>,
-    ) -> Result<Allowed, String> {
-        let (mut limits, mut allowed) = (BTreeSet::new(), None::<(Context, Decision)>);
+    ) -> Result<(Claim, Checked), String> {
+        let mut allowed = None::<(Context, Decision)>;
         let mut declared = Some(declared);
-        if let Some(declared) = declared.take_if(|_| !self.mappings.is_empty()) {
+        let needs_schema = !self.mappings.is_empty() || !limits.is_empty();
+        if let Some(declared) = declared.take_if(|_| needs_schema) {
             input.declared = declared();
         }
 
@@ -137,17 +143,15 @@ impl Guard {
                 let is_new = self.hold(&context, &decision);
                 // A stop that was confirmed before a new lease existed did not wait for that lease, so check again.
                 if !is_new.map_err(|error| failed("check", &with_hint(&error)))? {
-                    return Ok(Allowed { context, decision });
+                    let claim = Claim::new(context.clone(), limits, input.is_tool_call);
+                    return Ok((claim, Checked { context, decision }));
                 }
             }
 
             let decision = self.decide(&context);
             let decision = decision.map_err(|error| failed("check", &error.message))?;
             if !decision.allowed {
-                self.authority.count_denial(&decision, &context);
-                let advice = advice.sentences(&decision.outside);
-                let sentences: Vec<_> = [decision.sentence].into_iter().chain(advice).collect();
-                return Err(sentences.join(" "));
+                return Err(self.deny(Checked { context, decision }, advice));
             }
 
             if let Some(declared) = declared.take_if(|_| !decision.obligations.is_empty()) {
@@ -165,6 +169,41 @@ impl Guard {
             limits.extend(decision.obligations.keys().cloned());
             allowed = Some((context, decision));
         }
+    }
+
+    /// Counts a denial, and returns its text.
+    pub fn deny(&self, denied: Checked, advice: Advice) -> String {
+        let Checked { context, decision } = denied;
+        self.authority.count_denial(&decision, &context);
+        let mut sentences = advice.sentences(&decision.outside);
+        sentences.insert(0, decision.sentence);
+        sentences.join(" ")
+    }
+
+    /// Records a call. This happens before forwarding, so that a crash can't leave an action without a record.
+    pub fn record(&self, allowed: &Checked, input: Option<&RawValue>) -> Result<(), String> {
+        let Checked { context, decision } = allowed;
+        let mut last_recorded = lock(&self.last_recorded);
+        // Decisions can share a time, and equal calls of one time would count as duplicates.
+        let at = match *last_recorded {
+            Some((decided_at, dated)) if decided_at == decision.at => dated.next(),
+            _ => decision.at,
+        };
+        *last_recorded = Some((decision.at, at));
+
+        let digest = input.map(|input| Digest::of(input.get().as_bytes()));
+        let began = Instant::now();
+        let recorded = self.authority.record(decision, at, context, digest);
+        recorded.map_err(|error| failed("record", &error.message))?;
+
+        // The agent may have been stopped since the check, and a process on a stalled disk hears of that late.
+        if began.elapsed() >= stalls::LIMIT {
+            return Err(failed(
+                "forward",
+                "the disk stalled while recording it, so repeat the call",
+            ));
+        }
+        Ok(())
     }
 
     /// Warns about each limit that matches no argument of the tools it applies to, each `--map` path that no tool

@@ -1,14 +1,15 @@
 //! One lease for each grant that has allowed a call. The lease ends once the grant no longer allows the agent and its
-//! jobs have ended.
+//! calls have ended.
 //!
-//! After a stop, the guard cancels the jobs that are denied, and after a long outage it cancels all of them. If a job
+//! After a stop, the guard cancels the calls that are denied, and after a long outage it cancels all of them. If a call
 //! stays open, the wrapper stops the server. An idle server does no work, so it survives any outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 
-use super::guard::{Guard, lock};
+use super::claims::{Call, Verdict, by_claim};
+use super::guard::{Checked, Guard, lock};
 use crate::enforcement::authority::Decision;
 use crate::error::CliError;
 use althing::{Context, GrantId};
@@ -18,7 +19,7 @@ use althing_hosting::internal::Lease;
 pub struct Leases {
     open: BTreeMap<Option<GrantId>, Lease>,
     is_closed: bool,
-    /// Why jobs were last cancelled.
+    /// Why calls were last cancelled.
     interruption: Option<Interruption>,
 }
 
@@ -62,7 +63,7 @@ impl Guard {
             return Review::Kept;
         }
         // Another grant may allow the call that took this lease but not the other live calls, so check each of them.
-        if self.cancel_denied_jobs() {
+        if self.cancel_denied_calls() {
             return Review::Unsettled;
         }
         if !decision.allowed && self.end_if_idle(grant, decision.cause()) {
@@ -71,54 +72,56 @@ impl Guard {
         Review::Kept
     }
 
-    /// Cancels all open jobs if no decision has been available for longer than the tolerance.
-    pub fn cancel_jobs_in_outage(self: &Arc<Self>) {
+    /// Cancels all live calls if no decision has been available for longer than the tolerance.
+    pub fn cancel_calls_in_outage(self: &Arc<Self>) {
         let Some(problem) = lock(&self.contact).outage() else {
             return;
         };
-        let contexts = lock(&self.jobs).contexts();
-        for context in contexts {
-            self.cancel_for_outage(&context, problem.clone());
+        let live = lock(&self.calls).live();
+        if !live.is_empty() {
+            self.cancel_for_outage(&live, problem);
         }
     }
 
-    /// Cancels the open jobs whose check fails. A job under a grant with a longer freshness limit may still get a
+    /// Cancels the live calls whose check fails. A call under a grant with a longer freshness limit may still get a
     /// decision.
-    pub fn cancel_undecided_jobs(self: &Arc<Self>) {
-        let contexts = lock(&self.jobs).contexts();
-        for context in contexts {
-            if let Err(error) = self.decide(&context) {
-                self.cancel_for_outage(&context, error.message.clone());
+    pub fn cancel_undecided_calls(self: &Arc<Self>) {
+        let live = lock(&self.calls).live();
+        for (claim, calls) in by_claim(&live) {
+            if let Err(error) = self.verdict(&claim) {
+                self.cancel_for_outage(&calls, error.message.clone());
             }
         }
     }
 
-    fn cancel_for_outage(self: &Arc<Self>, context: &Context, problem: String) {
+    fn cancel_for_outage(self: &Arc<Self>, calls: &[Arc<Call>], problem: String) {
         lock(&self.leases).interruption = Some(Interruption::Unavailable(problem));
-        let lines = lock(&self.jobs).cancel(context, &self.own_id);
+        let lines = lock(&self.calls).cancel(calls, &self.own_id);
         // Write on another thread: a server that has stopped reading would block the caller, which must stay free to
         // stop that server.
         let guard = Arc::clone(self);
         thread::spawn(move || guard.send(&lines));
     }
 
-    /// Cancels the open jobs that are denied. Returns true if any job is denied, or could not be checked or given a
+    /// Cancels the live calls that are denied. Returns true if any call is denied, or could not be checked or given a
     /// lease.
-    fn cancel_denied_jobs(self: &Arc<Self>) -> bool {
-        let contexts = lock(&self.jobs).contexts();
+    fn cancel_denied_calls(self: &Arc<Self>) -> bool {
+        let live = lock(&self.calls).live();
         let mut has_any = false;
-        for context in contexts {
-            match self.decide(&context) {
-                // If the job's new grant gets no lease, the old lease has to stay.
-                Ok(decision) if decision.allowed => {
-                    has_any |= self.hold(&context, &decision).is_err()
+        for (claim, calls) in by_claim(&live) {
+            match self.verdict(&claim) {
+                Ok(Verdict::Allowed(allowed)) => {
+                    // If the call's new grant gets no lease, the old lease has to stay.
+                    for Checked { context, decision } in &allowed {
+                        has_any |= self.hold(context, decision).is_err();
+                    }
                 }
-                Ok(decision) => {
+                Ok(Verdict::Denied(denied)) => {
                     has_any = true;
                     lock(&self.leases).interruption =
-                        Some(Interruption::Denied(Box::new(decision)));
-                    let lines = lock(&self.jobs).cancel(&context, &self.own_id);
-                    // Ignore a failed write: the job then becomes overdue, and the wrapper stops the server.
+                        Some(Interruption::Denied(Box::new(denied.decision)));
+                    let lines = lock(&self.calls).cancel(&calls, &self.own_id);
+                    // Ignore a failed write: the call then becomes overdue, and the wrapper stops the server.
                     let _ = self.send(&lines);
                 }
                 Err(_) => has_any = true,
@@ -128,17 +131,21 @@ impl Guard {
     }
 
     fn end_if_idle(&self, grant: Option<GrantId>, cause: &str) -> bool {
-        // A call that was allowed a moment ago may not be among the jobs yet.
+        // A call that was allowed a moment ago may not be among the live calls yet.
         let Ok(_admitting) = self.admitting.try_lock() else {
             return false;
         };
-        let contexts = lock(&self.jobs).contexts();
-        let is_another_grants = |context: &Context| {
-            let decision = self.decide(context);
-            decision.is_ok_and(|decision| decision.allowed && decision.grant != grant)
-        };
-        if !contexts.iter().all(is_another_grants) {
-            return false;
+        let live = lock(&self.calls).live();
+        for (claim, _) in by_claim(&live) {
+            let Ok(Verdict::Allowed(allowed)) = self.verdict(&claim) else {
+                return false;
+            };
+            if allowed
+                .iter()
+                .any(|checked| checked.decision.grant == grant)
+            {
+                return false;
+            }
         }
         let mut leases = lock(&self.leases);
         if let Some(lease) = leases.open.remove(&grant) {
@@ -149,7 +156,7 @@ impl Guard {
 
     /// Asks the server to exit, by closing its input, if it will not respond to a cancelled call. Returns the reason.
     pub fn dismiss_silent_server(&self) -> Option<Interruption> {
-        if !lock(&self.jobs).has_silent_call() {
+        if !lock(&self.calls).has_silent_call() {
             return None;
         }
         // Don't wait for the lock: a write to a server that has stopped reading holds it forever.
@@ -157,9 +164,9 @@ impl Guard {
         lock(&self.leases).interruption.clone()
     }
 
-    /// The reason to end the server, if it has not ended a cancelled job in time.
+    /// The reason to end the server, if it has not ended a cancelled call in time.
     pub fn overdue(&self) -> Option<Interruption> {
-        if !lock(&self.jobs).is_overdue() {
+        if !lock(&self.calls).is_overdue() {
             return None;
         }
         lock(&self.leases).interruption.clone()

@@ -87,6 +87,32 @@ pub fn scalar(name: &str, value: &RawValue) -> Result<String, String> {
     }
 }
 
+/// Appends a value with its objects' keys sorted, and without their null fields. Numbers keep their exact text.
+pub fn write_sorted(value: &RawValue, text: &mut String) -> Result<(), String> {
+    if value.get().starts_with('{') {
+        text.push('{');
+        for (key, field) in Object::parse(value.get())?.fields() {
+            *text += &format!("{key:?}:");
+            write_sorted(field, text)?;
+        }
+        text.push('}');
+    } else if value.get().starts_with('[') {
+        text.push('[');
+        for item in items(value)? {
+            write_sorted(item, text)?;
+        }
+        text.push(']');
+    } else {
+        text.push_str(value.get());
+    }
+    text.push(',');
+    Ok(())
+}
+
+pub fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
+    serde_json::from_str(array.get()).map_err(|error| error.to_string())
+}
+
 /// Normalizes a key for comparison. Uppercases it first, so that `ſ` matches `s` as in Go, and cuts it at NUL, as C
 /// parsers do.
 pub fn folded(key: &str) -> String {

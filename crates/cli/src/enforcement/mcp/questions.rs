@@ -1,99 +1,188 @@
-//! The forms that the server has asked the client to fill in. It may give any of their fields a default.
+//! The forms that the server asks the client to fill in, and the client's answers. The server may give any field of a
+//! form a default.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
-use super::calls::{key, remember};
+use super::calls::{Calls, key};
+use super::claims::Call;
 use super::message::Object;
-use althing::Digest;
 
-/// Identifies a form: a call's identity and a key of its `inputRequests`. Before MCP 2026-07-28, only the id of the
-/// server's request.
-type Name = (Option<Digest>, String);
+/// How many of the server's own requests are remembered. An answer to an older one counts as unknown.
+const MAX_QUESTIONS: usize = 1_000;
+
+/// The names of a form's fields.
+pub type Fields = Vec<String>;
+
+/// Forms by their keys in `inputRequests`.
+pub type Forms = BTreeMap<String, Fields>;
+
+/// The forms in a result or in a task's state. Any other request for input counts as a form without fields.
+pub fn forms_in(result: &Object<'_>) -> Forms {
+    let mut forms = Forms::new();
+    for (key, request) in result.object("inputRequests").unwrap_or_default().fields() {
+        let request = Object::parse(request.get()).unwrap_or_default();
+        forms.insert(key.to_owned(), fields_of(&request));
+    }
+    forms
+}
+
+fn fields_of(request: &Object<'_>) -> Fields {
+    let properties = request
+        .object("params")
+        .and_then(|params| params.object("requestedSchema"))
+        .and_then(|schema| schema.object("properties"))
+        .unwrap_or_default();
+    let fields = properties.fields().map(|(field, _)| field.to_owned());
+    fields.collect()
+}
 
 /// The client's answers to the server's questions, which can state a limited or mapped value too.
 #[derive(Default)]
 pub struct Answers<'a> {
+    /// The text whose hash is recorded.
     pub whole: Option<&'a RawValue>,
+    /// Each answer, including those that are not forms.
+    pub each: Vec<&'a RawValue>,
     /// The contents of the forms that were filled in.
     pub forms: Vec<Object<'a>>,
     /// The form fields that the answers omit, and so leave to the server.
     pub omitted: Vec<String>,
+    /// True if the guard has not seen a question, so that any field may have been omitted.
+    pub is_unknown: bool,
 }
 
-#[derive(Default)]
-pub struct Questions(VecDeque<(Name, Vec<String>)>);
-
-impl Questions {
-    /// Remembers the questions in a result or a task's status.
-    pub fn asked_in(&mut self, call: Digest, result: &Object<'_>) {
-        for (key, request) in result.object("inputRequests").unwrap_or_default().fields() {
-            let request = Object::parse(request.get()).unwrap_or_default();
-            self.add((Some(call), key.to_owned()), &request);
-        }
-    }
-
-    pub fn asked_by(&mut self, id: &RawValue, request: &Object<'_>) {
-        self.add((None, key(id)), request);
-    }
-
-    /// Reads a request's `inputResponses`.
-    pub fn answers_in<'a>(
-        &self,
-        call: Digest,
+impl<'a> Answers<'a> {
+    /// Reads a request's `inputResponses`. `form` looks up the question with a key.
+    pub fn in_request<'b>(
         whole: Option<&'a RawValue>,
-    ) -> Result<Answers<'a>, String> {
-        let mut answers = Answers {
+        form: impl Fn(&str) -> Option<&'b Fields>,
+    ) -> Result<Self, String> {
+        let mut answers = Self {
             whole,
-            ..Answers::default()
+            ..Self::default()
         };
-        let by_key = whole.and_then(|whole| Object::parse(whole.get()).ok());
-        for (key, answer) in by_key.iter().flat_map(Object::fields) {
-            let answer = Object::parse(answer.get()).unwrap_or_default();
-            answers
-                .omitted
-                .extend(self.omitted(&(Some(call), key.to_owned()), &answer));
-            // A sampled message has `content` too, but that is no form.
-            let is_sampled = answer.exact("role").is_some() && answer.exact("action").is_none();
-            if !is_sampled {
-                answers.forms.push(answer.object("content")?);
+        if let Some(whole) = whole {
+            let by_key = Object::parse(whole.get());
+            let by_key = by_key.map_err(|_| "inputResponses must be an object".to_owned())?;
+            for (key, answer) in by_key.fields() {
+                answers.add(answer, form(key))?;
             }
         }
         Ok(answers)
     }
 
-    /// Reads the client's response to the server's request `id`.
-    pub fn answers_by<'a>(
-        &self,
-        id: &RawValue,
-        answer: &Object<'a>,
-    ) -> Result<Answers<'a>, String> {
-        Ok(Answers {
-            whole: answer.get("content")?,
-            forms: vec![answer.object("content")?],
-            omitted: self.omitted(&(None, key(id)), answer),
-        })
+    /// Reads the `result` with which the client responds to a request from the server.
+    pub fn in_response(result: &'a RawValue, form: Option<&Fields>) -> Result<Self, String> {
+        let mut answers = Self {
+            whole: Object::parse(result.get())?.get("content")?,
+            ..Self::default()
+        };
+        answers.add(result, form)?;
+        Ok(answers)
     }
 
-    fn add(&mut self, name: Name, request: &Object<'_>) {
-        let properties = request
-            .object("params")
-            .and_then(|params| params.object("requestedSchema"))
-            .and_then(|schema| schema.object("properties"))
-            .unwrap_or_default();
-        let fields = properties.fields().map(|(field, _)| field.to_owned());
-        remember(&mut self.0, (name, fields.collect()));
-    }
+    fn add(&mut self, text: &'a RawValue, form: Option<&Fields>) -> Result<(), String> {
+        let answer = Object::parse(text.get()).unwrap_or_default();
+        // A sampled message has `content` too, but that is no form.
+        let is_sampled = answer.exact("role").is_some() && answer.exact("action").is_none();
+        let content = if is_sampled {
+            Object::default()
+        } else {
+            answer.object("content")?
+        };
 
-    fn omitted(&self, name: &Name, answer: &Object<'_>) -> Vec<String> {
-        if matches!(answer.text("action").as_deref(), Some("decline" | "cancel")) {
-            return Vec::new();
+        if !is_declined(&answer) {
+            self.is_unknown |= form.is_none();
+            let fields = form.into_iter().flatten();
+            let omitted = fields.filter(|field| content.exact(field).is_none());
+            self.omitted.extend(omitted.cloned());
         }
-        let content = answer.object("content").unwrap_or_default();
-        let asked = self.0.iter().rfind(|(asked, _)| asked == name);
-        let fields = asked.into_iter().flat_map(|(_, fields)| fields);
-        let omitted = fields.filter(|field| content.exact(field).is_none());
-        omitted.cloned().collect()
+        self.each.push(text);
+        self.forms.push(content);
+        Ok(())
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.each.is_empty() && !self.is_unknown
+    }
+}
+
+pub fn is_declined(answer: &Object<'_>) -> bool {
+    matches!(answer.text("action").as_deref(), Some("decline" | "cancel"))
+}
+
+/// A form that the server has sent in a request of its own, as it did before MCP 2026-07-28.
+#[derive(Clone)]
+pub struct Question {
+    pub fields: Fields,
+    /// The task that the request names. The server may announce that task only after its first question.
+    pub task: Option<String>,
+    /// The calls that could have asked, when the question arrived.
+    pub askers: Vec<Arc<Call>>,
+}
+
+#[derive(PartialEq, Eq)]
+enum Name {
+    /// The normalized id of the server's request.
+    Request(String),
+    /// A task that the client runs to find the answer. The server fetches the answer with `tasks/result`.
+    ClientTask(String),
+}
+
+#[derive(Default)]
+pub struct Questions(VecDeque<(Name, Question)>);
+
+impl Questions {
+    pub fn ask(&mut self, id: &RawValue, request: &Object<'_>, calls: &Calls) {
+        let related = request
+            .object("params")
+            .and_then(|params| params.object("_meta"))
+            .and_then(|meta| meta.object("io.modelcontextprotocol/related-task"));
+        let task = related.unwrap_or_default().text("taskId");
+
+        let mut askers = task
+            .as_ref()
+            .map(|task| calls.of_task(task))
+            .unwrap_or_default();
+        if askers.is_empty() {
+            askers = calls.possible_askers();
+        }
+        let question = Question {
+            fields: fields_of(request),
+            task,
+            askers,
+        };
+        self.add(Name::Request(key(id)), question);
+    }
+
+    pub fn get(&self, id: &RawValue) -> Option<Question> {
+        self.find(&Name::Request(key(id)))
+    }
+
+    /// Notes that the client will give its answer as the result of a task.
+    pub fn defer(&mut self, question: Question, task: String) {
+        self.add(Name::ClientTask(task), question);
+    }
+
+    /// Notes that the server's request `id` asks for the result of the client's task.
+    pub fn ask_for_result(&mut self, id: &RawValue, task: String) {
+        if let Some(question) = self.find(&Name::ClientTask(task)) {
+            self.add(Name::Request(key(id)), question);
+        }
+    }
+
+    fn find(&self, name: &Name) -> Option<Question> {
+        let (_, question) = self.0.iter().rfind(|(known, _)| known == name)?;
+        Some(question.clone())
+    }
+
+    fn add(&mut self, name: Name, question: Question) {
+        if self.0.len() == MAX_QUESTIONS {
+            self.0.pop_front();
+        }
+        self.0.push_back((name, question));
     }
 }

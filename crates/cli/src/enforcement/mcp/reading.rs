@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::value::RawValue;
 
 use super::catalog::{ANY_KEY, Declared};
-use super::message::{Object, scalar};
+use super::message::{Object, items, scalar};
 use super::places::Place;
 use super::unions::IsRead;
 
@@ -186,8 +186,4 @@ fn structures_at<'a>(value: &'a RawValue, path: &[String]) -> Result<Vec<&'a Raw
 
 pub fn is_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
-}
-
-pub fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
-    serde_json::from_str(array.get()).map_err(|error| error.to_string())
 }

@@ -1,5 +1,6 @@
 //! From the server to the client: a result is delivered only if its call is still allowed.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufRead as _, BufReader};
 use std::process::ChildStdout;
 use std::sync::Arc;
@@ -10,14 +11,13 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::calls::Call;
+use super::calls::REQUEST_PREFIX;
 use super::catalog;
+use super::claims::{Call, Claim, Verdict, by_claim};
 use super::guard::{Guard, lock};
-use super::jobs::{REQUEST_PREFIX, created_task};
 use super::message::Object;
 use super::reply::Refusal;
 use crate::enforcement::lease::POLL;
-use althing::Context;
 
 /// How long results wait for a decision, so that a restart of the Althing server does not lose them.
 const TOLERANCE: Duration = Duration::from_secs(10);
@@ -69,7 +69,7 @@ impl Responses {
                 let _ = self.pages.send(cursor);
             } else if message.exact("method").is_none() {
                 let result = message.object("result").unwrap_or_default();
-                lock(&self.guard.jobs).take_own_response(&id, &result);
+                lock(&self.guard.calls).take_own_response(&id, &result);
             }
             return Ok(false);
         }
@@ -80,7 +80,14 @@ impl Responses {
                 self.task_status_passes(&message.object("params").unwrap_or_default())
             }
             (Some("elicitation/create"), Some(id)) => {
-                lock(&self.guard.questions).asked_by(id, message);
+                let calls = lock(&self.guard.calls);
+                lock(&self.guard.questions).ask(id, message, &calls);
+                Ok(true)
+            }
+            (Some("tasks/result"), Some(id)) => {
+                if let Some(task) = message.object("params").unwrap_or_default().text("taskId") {
+                    lock(&self.guard.questions).ask_for_result(id, task);
+                }
                 Ok(true)
             }
             (Some("notifications/tools/list_changed"), _) => {
@@ -92,82 +99,70 @@ impl Responses {
     }
 
     /// A line that we can't parse may still be any call's result (the Python client accepts `NaN`, for example), so it
-    /// passes only if all calls in progress are allowed.
+    /// passes only if all of those calls are allowed.
     fn unreadable_line_passes(&mut self) -> bool {
-        let calls = lock(&self.guard.calls).in_progress();
-        calls
-            .iter()
-            .all(|call| self.objection(&call.context).is_none())
+        let calls = lock(&self.guard.calls).awaited();
+        self.objection_to_any(&calls).is_none()
     }
 
     fn response_passes(&mut self, id: &RawValue, message: &Object<'_>) -> io::Result<bool> {
-        let pending = lock(&self.guard.calls).answered(id).unwrap_or_default();
-        // Track the job even if the result is withheld: a task that the client never hears of still runs.
-        let result = message.object("result").unwrap_or_default();
-        lock(&self.guard.jobs).answered(id, &result, pending.is_last());
-        if pending.is_listing {
+        let result = message.exact("result");
+        let result = result.and_then(|result| Object::parse(result.get()).ok());
+        let answered = lock(&self.guard.calls).answered(id, result.as_ref());
+        let answered = answered.unwrap_or_default();
+        if answered.is_listing {
             self.read_listing(message);
         }
 
-        for call in &pending.calls {
-            if let Some(text) = self.objection(&call.context) {
-                let refusal = Refusal::denied(text, call.takes_tool_result);
-                return refusal.send(&self.guard, id).map(|()| false);
-            }
-        }
-
-        if let Some(call) = pending.calls.into_iter().next_back() {
-            self.expect_follow_ups(call, &result);
-        }
-        Ok(true)
-    }
-
-    fn expect_follow_ups(&self, call: Call, result: &Object<'_>) {
-        lock(&self.guard.questions).asked_in(call.identity, result);
-        if call.method.starts_with("tasks/") {
-            return;
-        }
-        let mut calls = lock(&self.guard.calls);
-        if result.text("resultType").as_deref() == Some("input_required") {
-            calls.expect_retry(result.text("requestState"), call);
-        } else if let Some(task) = created_task(result) {
-            calls.add_task(task, call);
-        }
+        let Some(text) = self.objection_to_any(&answered.calls) else {
+            return Ok(true);
+        };
+        Refusal::denied(text, answered.takes_tool_result).send(&self.guard, id)?;
+        Ok(false)
     }
 
     fn task_status_passes(&mut self, params: &Object<'_>) -> io::Result<bool> {
-        lock(&self.guard.jobs).take_status(params);
+        lock(&self.guard.calls).take_status(params);
         let task = params.text("taskId").unwrap_or_default();
-        let origin = lock(&self.guard.calls).origin(&task, "tasks/get");
-        if let Some(call) = &origin {
-            lock(&self.guard.questions).asked_in(call.identity, params);
-        }
+        let calls = lock(&self.guard.calls).of_task(&task);
 
-        let context = origin.map_or_else(
-            || self.guard.context_for("tasks/get"),
-            |call| Ok(call.context),
-        );
-        let Some(text) = context.map_or_else(Some, |context| self.objection(&context)) else {
+        let mut objection = self.objection_to_any(&calls);
+        // The state of a task from an earlier connection needs the grant that a poll would need.
+        if objection.is_none() && calls.iter().all(|call| call.is_about_tasks()) {
+            objection = match self.guard.context_for("tasks/get") {
+                Ok(context) => self.objection(&Claim::new(context, BTreeSet::new(), false)),
+                Err(text) => Some(text),
+            };
+        }
+        let Some(text) = objection else {
             return Ok(true);
         };
 
         // Ends the subscription, whose client would otherwise wait forever.
         let meta = params.object("_meta").unwrap_or_default();
         if let Some(id) = meta.exact("io.modelcontextprotocol/subscriptionId")
-            && lock(&self.guard.calls).answered(id).is_some()
+            && lock(&self.guard.calls).answered(id, None).is_some()
         {
             Refusal::Denied(text).send(&self.guard, id)?;
         }
         Ok(false)
     }
 
+    fn objection_to_any(&mut self, calls: &[Arc<Call>]) -> Option<String> {
+        let groups = by_claim(calls);
+        groups.iter().find_map(|(claim, _)| self.objection(claim))
+    }
+
     /// Why a result must be withheld, if it must.
-    fn objection(&mut self, context: &Context) -> Option<String> {
+    fn objection(&mut self, claim: &Claim) -> Option<String> {
         let reason = loop {
-            match self.guard.decide(context) {
-                Ok(decision) => {
+            match self.guard.verdict(claim) {
+                Ok(verdict) => {
                     self.outage_since = None;
-                    break (!decision.allowed).then_some(decision.sentence)?;
+                    match verdict {
+                        Verdict::Allowed(_) => return None,
+                        Verdict::Denied(denied) => break denied.decision.sentence,
+                    }
                 }
                 Err(error)
                     // Waiting longer would hide the responses that show that cancelled calls have ended.

@@ -170,6 +170,27 @@ fn ask(mcp: &mut Running, id: u32, method: &str, mut params: Value, say: &[&Valu
         .json()
 }
 
+/// The server's request for a form with these fields. Its id is `q`.
+fn form(fields: &[&str]) -> Value {
+    let properties = Value::from_iter(fields.iter().map(|field| (*field, json!({}))));
+    let params = json!({"requestedSchema": {"properties": properties}});
+    json!({"id": "q", "method": "elicitation/create", "params": params})
+}
+
+/// Answers the request `q`, and returns what the server gets instead, if the answer is refused.
+fn refusal_of(mcp: &mut Running, content: &Value) -> Option<String> {
+    let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
+    let received = mcp.send(&answer.to_string()).json();
+    (received["params"] != answer).then(|| received["params"]["error"]["message"].to_string())
+}
+
+/// Has the server send a message by itself.
+fn say(mcp: &mut Running, message: &Value) {
+    let pong = json!({"id": 99, "result": {}});
+    assert_eq!(ask(mcp, 99, "ping", json!({}), &[message, &pong]), *message);
+    assert_eq!(mcp.json(), pong);
+}
+
 fn actions(group: &Group) -> usize {
     group
         .run("records find")
@@ -476,6 +497,11 @@ fn a_task_is_judged_by_its_call_and_recorded_once() {
             assert_eq!(ask(mcp, 2, method, task.clone(), &[&receipt]), receipt);
         }
         assert_eq!(actions(&group), 1);
+        let state = json!({"taskId": "t", "inputRequests": {"a": form(&["amount"])}});
+        say(
+            mcp,
+            &json!({"method": "notifications/tasks", "params": state}),
+        );
         let within = json!({"taskId": "t", "inputResponses": {"a": {"content": {"amount": 50}}}});
         assert_eq!(ask(mcp, 2, "tasks/update", within, &[&receipt]), receipt);
         let raise = json!({"taskId": "t", "inputResponses": {"a": {"content": {"amount": 5000}}}});
@@ -535,8 +561,7 @@ fn a_call_that_asks_for_a_task_is_refused_with_a_protocol_error() {
 fn a_retry_that_the_server_asked_for_is_checked_but_not_recorded_again() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let mcp = &mut connect(&group, "");
-    let question =
-        json!({"id": 1, "result": {"resultType": "input_required", "requestState": "s"}});
+    let question = json!({"id": 1, "result": {"resultType": "input_required", "requestState": "s", "inputRequests": {"a": form(&[])}}});
     let done = json!({"id": 1, "result": {}});
     ask(
         mcp,
@@ -547,9 +572,9 @@ fn a_retry_that_the_server_asked_for_is_checked_but_not_recorded_again() {
     );
     for (amount, answer, is_forwarded, recorded) in [
         (5, json!({"amount": 5000}), false, 1),
-        (6, json!({}), true, 2),
+        (6, json!({}), false, 1),
+        (5, json!({}), true, 1),
         (5, json!({}), true, 2),
-        (5, json!({}), true, 3),
     ] {
         let answers = json!({"a": {"content": answer}});
         let retry = json!({"name": "pay", "arguments": {"amount": amount}, "requestState": "s", "inputResponses": answers});
@@ -588,9 +613,12 @@ fn a_result_that_arrives_after_a_stop_is_withheld() {
 #[test]
 fn an_answer_to_the_servers_own_question_is_judged_by_the_call_in_progress() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
-    let mut mcp = group.start("mcp booker -- grep --line-buffered -v notifications/cancelled");
+    // The server echoes everything but cancellations, and turns a ping into a question.
+    let server = "sed -u -e /notifications.cancelled/d -e s,ping,elicitation/create,";
+    let mut mcp = group.start(&format!("mcp booker -- {server}"));
     mcp.send(&pay(r#"{"amount":5}"#)).line();
     let mut is_forwarded = |content| {
+        mcp.send(r#"{"id":"q","method":"ping"}"#).line();
         let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
         let received = mcp.send(&answer.to_string()).json();
         assert!(received == answer || received["error"]["code"] == 403);
@@ -688,7 +716,8 @@ fn separate_answers_to_one_call_are_judged_together() {
     let tools = json!([{"name": "pay", "inputSchema": {"properties": {"env": {}}}}]);
     let call = json!({"name": "pay", "arguments": {"env": "test"}});
     let started = json!({"method": "notifications/progress"});
-    let task = json!({"id": 1, "result": {"task": {"taskId": "t"}}});
+    let task =
+        json!({"id": 1, "result": {"task": {"taskId": "t", "inputRequests": {"q": form(&[])}}}});
     let done = json!({"id": 2, "result": {}});
 
     let prod = json!({"env": "prod"});
@@ -701,8 +730,8 @@ fn separate_answers_to_one_call_are_judged_together() {
         let mcp = &mut connect_to(&group, maps, &tools);
         ask(mcp, 1, "tools/call", call.clone(), &[&started]);
         let by_request = answers.map(|content| {
-            let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
-            mcp.send(&answer.to_string()).json()["params"] == answer
+            say(mcp, &form(&[]));
+            refusal_of(mcp, content).is_none()
         });
         assert_eq!(by_request, [true, is_allowed], "{answers:?}");
 
@@ -716,7 +745,7 @@ fn separate_answers_to_one_call_are_judged_together() {
 
         // Since 2026-07-28, each retry has only the latest answer, and the server keeps the others in its state.
         let mcp = &mut connect_to(&group, maps, &tools);
-        let question = |state: usize| json!({"id": 1, "result": {"resultType": "input_required", "requestState": state.to_string()}});
+        let question = |state: usize| json!({"id": 1, "result": {"resultType": "input_required", "requestState": state.to_string(), "inputRequests": {"q": form(&[])}}});
         ask(mcp, 1, "tools/call", call.clone(), &[&question(0)]);
         let mut is_forwarded = |round: usize, arguments: Value| {
             let retry = json!({
@@ -740,6 +769,8 @@ fn separate_answers_to_one_call_are_judged_together() {
 fn an_answer_cannot_choose_a_grant_for_its_call() {
     let tools = json!([{"name": "pay", "inputSchema": {"properties": {"env": {}, "amount": {}}}}]);
     let done = json!({"id": 1, "result": {}});
+    let result = json!({"resultType": "input_required", "inputRequests": {"q": form(&[])}});
+    let question = json!({"id": 1, "result": result});
     for (scopes, arguments, answer) in [
         // The server may not have asked for `env`, and then ignores it.
         (
@@ -761,10 +792,113 @@ fn an_answer_cannot_choose_a_grant_for_its_call() {
         group.decide(&format!("authorize-agent booker --scope {}", scopes[1]));
         let mcp = &mut connect_to(&group, "--map env", &tools);
         let mut call = json!({"name": "pay", "arguments": arguments});
-        assert_eq!(ask(mcp, 1, "tools/call", call.clone(), &[&done]), done);
+        assert_eq!(
+            ask(mcp, 1, "tools/call", call.clone(), &[&question]),
+            question
+        );
         call["inputResponses"] = json!({"q": {"action": "accept", "content": answer}});
         assert_ne!(ask(mcp, 1, "tools/call", call, &[&done]), done, "{answer}");
     }
+}
+
+#[test]
+fn a_cancelled_call_blocks_only_answers_that_its_own_tool_may_not_use() {
+    let tools = ["search", "deploy"]
+        .map(|name| json!({"name": name, "inputSchema": {"properties": {"env": {}}}}));
+    let started = json!({"method": "notifications/progress"});
+    let staging = json!({"env": "staging"});
+    for (scope, is_allowed) in [("", true), ("--scope tool=deploy", false)] {
+        let group = Group::granting("authorize-agent booker --scope env=test");
+        group.decide(&format!(
+            "authorize-agent booker --scope env=staging {scope}"
+        ));
+        let deploy = json!({"name": "deploy", "arguments": staging});
+        let mcp = &mut connect_to(&group, "--map env", &json!(tools));
+        let search = json!({"name": "search", "arguments": {"env": "test"}});
+        ask(mcp, 1, "tools/call", search, &[&started]);
+        mcp.send(r#"{"method":"notifications/cancelled","params":{"requestId":1}}"#);
+        ask(mcp, 2, "tools/call", deploy.clone(), &[&form(&["env"])]);
+
+        let refusal = refusal_of(mcp, &staging);
+        assert_eq!(refusal.is_none(), is_allowed, "{refusal:?}");
+        // The search may have asked, so it has a record for staging too.
+        assert_eq!(actions(&group), if is_allowed { 3 } else { 2 });
+
+        if let Some(refusal) = refusal {
+            assert!(
+                refusal.contains("search with the request id 1"),
+                "{refusal}"
+            );
+            assert!(refusal.contains("reconnect"), "{refusal}");
+            let mcp = &mut connect_to(&group, "--map env", &json!(tools));
+            ask(mcp, 1, "tools/call", deploy, &[&form(&["env"])]);
+            assert_eq!(refusal_of(mcp, &staging), None);
+        }
+    }
+}
+
+#[test]
+fn a_key_with_more_than_sixteen_values_needs_a_grant_that_does_not_restrict_it() {
+    let scopes = (0..=16).map(|number| format!(" --scope text={number}"));
+    let group = Group::granting(&format!(
+        "authorize-agent booker{}",
+        String::from_iter(scopes)
+    ));
+    let mcp = &mut connect(&group, "--map text");
+    let search = json!({"name": "search", "arguments": {"text": "0"}});
+    ask(mcp, 1, "tools/call", search, &[&form(&["text"])]);
+    for number in 1..16 {
+        assert_eq!(refusal_of(mcp, &json!({"text": number})), None);
+    }
+    let refusal = refusal_of(mcp, &json!({"text": 16})).unwrap();
+    assert!(refusal.contains("more than 16 combinations"), "{refusal}");
+
+    group.decide("authorize-agent booker --scope tool=search");
+    assert_eq!(refusal_of(mcp, &json!({"text": 16})), None);
+    assert_eq!(actions(&group), 17);
+}
+
+#[test]
+fn an_answer_that_the_client_gives_as_a_tasks_result_belongs_to_its_question() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect(&group, "");
+    let mut question = form(&["amount"]);
+    question["id"] = json!("first");
+    ask(
+        mcp,
+        1,
+        "tools/call",
+        json!({"name": "search"}),
+        &[&question],
+    );
+    let created = json!({"id": "first", "result": {"task": {"taskId": "c"}}});
+    assert_eq!(mcp.send(&created.to_string()).json()["params"], created);
+
+    say(
+        mcp,
+        &json!({"id": "q", "method": "tasks/result", "params": {"taskId": "c"}}),
+    );
+    assert!(
+        refusal_of(mcp, &json!({}))
+            .unwrap()
+            .contains("State amount")
+    );
+    assert_eq!(refusal_of(mcp, &json!({"amount": 50})), None);
+}
+
+#[test]
+fn an_answer_to_a_task_from_an_earlier_connection_is_held_to_the_limit() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect(&group, "");
+    let mut question = form(&["amount"]);
+    question["params"]["_meta"] = json!({"io.modelcontextprotocol/related-task": {"taskId": "t"}});
+    say(mcp, &question);
+    assert!(
+        refusal_of(mcp, &json!({"amount": 900}))
+            .unwrap()
+            .contains("900")
+    );
+    assert_eq!(refusal_of(mcp, &json!({"amount": 50})), None);
 }
 
 #[test]
