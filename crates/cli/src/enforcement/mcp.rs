@@ -15,6 +15,8 @@ mod reading;
 mod reply;
 mod requests;
 mod responses;
+#[cfg(test)]
+mod tests;
 mod unions;
 mod widening;
 
