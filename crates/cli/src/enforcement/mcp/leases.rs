@@ -52,7 +52,8 @@ impl Guard {
         if leases.is_closed || leases.open.contains_key(&grant) {
             return Ok(false);
         }
-        let lease = self.authority.take_lease(self, context, decision)?;
+        let context = up_to_limits(context, decision);
+        let lease = self.authority.take_lease(self, &context, decision)?;
         leases.open.insert(grant, lease);
         Ok(true)
     }
@@ -191,4 +192,14 @@ impl Guard {
         leases.is_closed = true;
         std::mem::take(&mut leases.open).into_values()
     }
+}
+
+/// A stop waits only for leases whose context it denies. A lease stands for all calls under its grant, so it states the
+/// grant's limits. Otherwise a grant that allows the first call's small amount would hide a larger one that is running.
+fn up_to_limits(context: &Context, decision: &Decision) -> Context {
+    let mut pairs = Lease::pairs(context);
+    for (limit, most) in &decision.obligations {
+        pairs.insert(limit.clone(), most.to_string());
+    }
+    Lease::context_from(&pairs)
 }

@@ -4,6 +4,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{Group, Running, TIMEOUT};
+use crate::support::waiting::eventually;
 
 fn call(params: &str) -> String {
     format!(r#"{{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{params}}}"#)
@@ -762,7 +763,13 @@ fn separate_answers_to_one_call_are_judged_together() {
             json!({"env": "test", "note": "another call"})
         ));
     }
-    assert!(!group.run("records find").stdout.contains("max_amount"));
+    let records = group.run("records find").stdout;
+    let mut actions = records
+        .lines()
+        .filter(|line| line.contains(r#""kind":"action""#))
+        .peekable();
+    assert!(actions.peek().is_some());
+    assert!(actions.all(|action| !action.contains("max_amount")));
 }
 
 #[test]
@@ -899,6 +906,24 @@ fn an_answer_to_a_task_from_an_earlier_connection_is_held_to_the_limit() {
             .contains("900")
     );
     assert_eq!(refusal_of(mcp, &json!({"amount": 50})), None);
+}
+
+#[test]
+fn a_stop_waits_for_an_answered_amount_even_if_another_grant_allows_the_call_itself() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let large = group.decide("authorize-agent booker --scope max_amount=1000");
+    let mut mcp = connect(&group, "");
+    let payment = json!({"name": "pay", "arguments": {"amount": 80}});
+    ask(&mut mcp, 1, "tools/call", payment, &[&form(&["amount"])]);
+    assert_eq!(refusal_of(&mut mcp, &json!({"amount": 900})), None);
+
+    group.decide(&format!("revoke-agent booker --grant {large}"));
+    let response = mcp.line();
+    assert!(response.contains("was revoked"), "{response}");
+    assert_eq!(mcp.exit_code(), Some(3));
+    eventually(|| {
+        group.run("status --json").json()["confirmations"][0]["members"][0]["outcome"] == "stopped"
+    });
 }
 
 #[test]
