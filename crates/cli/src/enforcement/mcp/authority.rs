@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::guard::{Guard, lock};
-use super::leases::Review;
+use super::leases::{LeaseKey, Review};
 use crate::enforcement::authority::{Authority, Decision};
 use crate::enforcement::lease::{self, Holder, POLL};
 use crate::error::CliError;
@@ -83,8 +83,9 @@ impl CallAuthority for AgentAuthority {
             decision,
         )?;
         let lease = holder.lease().clone();
+        let key = LeaseKey::new(decision.grant, context);
         let guard = Arc::clone(guard);
-        thread::spawn(move || watch(holder, &guard));
+        thread::spawn(move || watch(holder, key, &guard));
         Ok(lease)
     }
 
@@ -98,8 +99,7 @@ impl CallAuthority for AgentAuthority {
 }
 
 /// Renews a lease and passes each decision to the guard, until the guard ends the lease.
-fn watch(mut holder: Holder, guard: &Arc<Guard>) {
-    let grant = holder.lease().grant;
+fn watch(mut holder: Holder, key: LeaseKey, guard: &Arc<Guard>) {
     let mut pause = RENEWAL;
     loop {
         holder.wait(pause);
@@ -113,7 +113,7 @@ fn watch(mut holder: Holder, guard: &Arc<Guard>) {
             pause = POLL;
             continue;
         };
-        pause = match guard.review(grant, &decision) {
+        pause = match guard.review(key, &decision) {
             Review::Kept => RENEWAL,
             Review::Unsettled => POLL,
             Review::Ended => return,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 
+use super::arguments::OMITTED;
 use super::claims::{Call, Verdict, by_claim};
 use super::guard::{Checked, Guard, lock};
 use crate::enforcement::authority::Decision;
@@ -15,9 +16,27 @@ use crate::error::CliError;
 use althing::{Context, GrantId};
 use althing_hosting::internal::Lease;
 
+/// The calls that one lease stands for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LeaseKey {
+    grant: Option<GrantId>,
+    /// A grant with a limit denies a call whose amount is unknown, but may allow the context of the first lease. So such
+    /// calls need a lease of their own, or a stop would not wait for them.
+    has_unknown_amount: bool,
+}
+
+impl LeaseKey {
+    pub fn new(grant: Option<GrantId>, context: &Context) -> Self {
+        Self {
+            grant,
+            has_unknown_amount: context.keys().any(|key| context.get(key) == Some(OMITTED)),
+        }
+    }
+}
+
 #[derive(Default)]
 pub struct Leases {
-    open: BTreeMap<Option<GrantId>, Lease>,
+    open: BTreeMap<LeaseKey, Lease>,
     is_closed: bool,
     /// Why calls were last cancelled.
     interruption: Option<Interruption>,
@@ -48,26 +67,27 @@ impl Guard {
         context: &Context,
         decision: &Decision,
     ) -> Result<bool, CliError> {
-        let (mut leases, grant) = (lock(&self.leases), decision.grant);
-        if leases.is_closed || leases.open.contains_key(&grant) {
+        let key = LeaseKey::new(decision.grant, context);
+        let mut leases = lock(&self.leases);
+        if leases.is_closed || leases.open.contains_key(&key) {
             return Ok(false);
         }
         let context = up_to_limits(context, decision);
         let lease = self.authority.take_lease(self, &context, decision)?;
-        leases.open.insert(grant, lease);
+        leases.open.insert(key, lease);
         Ok(true)
     }
 
-    /// Acts on a new decision for the context with which the lease on `grant` was taken.
-    pub fn review(self: &Arc<Self>, grant: Option<GrantId>, decision: &Decision) -> Review {
-        if decision.allowed && decision.grant == grant {
+    /// Acts on a new decision for the context with which a lease was taken.
+    pub fn review(self: &Arc<Self>, key: LeaseKey, decision: &Decision) -> Review {
+        if decision.allowed && decision.grant == key.grant {
             return Review::Kept;
         }
         // Another grant may allow the call that took this lease but not the other live calls, so check each of them.
         if self.cancel_denied_calls() {
             return Review::Unsettled;
         }
-        if !decision.allowed && self.end_if_idle(grant, decision.cause()) {
+        if !decision.allowed && self.end_if_idle(key, decision.cause()) {
             return Review::Ended;
         }
         Review::Kept
@@ -131,7 +151,7 @@ impl Guard {
         has_any
     }
 
-    fn end_if_idle(&self, grant: Option<GrantId>, cause: &str) -> bool {
+    fn end_if_idle(&self, key: LeaseKey, cause: &str) -> bool {
         // A call that was allowed a moment ago may not be among the live calls yet.
         let Ok(_admitting) = self.admitting.try_lock() else {
             return false;
@@ -143,13 +163,13 @@ impl Guard {
             };
             if allowed
                 .iter()
-                .any(|checked| checked.decision.grant == grant)
+                .any(|checked| checked.decision.grant == key.grant)
             {
                 return false;
             }
         }
         let mut leases = lock(&self.leases);
-        if let Some(lease) = leases.open.remove(&grant) {
+        if let Some(lease) = leases.open.remove(&key) {
             self.authority.end_lease(lease, cause, true);
         }
         true

@@ -927,6 +927,28 @@ fn a_stop_waits_for_an_answered_amount_even_if_another_grant_allows_the_call_its
 }
 
 #[test]
+fn a_stop_waits_for_a_call_that_began_before_a_limit_applied() {
+    let group = Group::granting("authorize-model other");
+    let unlimited = group.decide("authorize-agent booker");
+    let mut mcp = connect(&group, "");
+    let status = || group.run("status --json").json();
+    let payment = json!({"name": "pay", "arguments": {"amount": 900}});
+    let started = json!({"method": "notifications/progress"});
+    ask(&mut mcp, 1, "tools/call", payment, &[&started]);
+
+    group.decide("authorize-agent booker --scope max_amount=100");
+    eventually(|| status()["leases"].as_array().unwrap().len() == 2);
+    group.decide(&format!("revoke-agent booker --grant {unlimited}"));
+    let response = mcp.line();
+    assert!(
+        response.contains("not checked for max_amount"),
+        "{response}"
+    );
+    assert_eq!(mcp.exit_code(), Some(3));
+    eventually(|| status()["confirmations"][0]["members"][0]["outcome"] == "stopped");
+}
+
+#[test]
 fn a_denial_names_the_stray_argument_of_a_tool_without_arguments() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let schema = json!({"type": "object", "properties": {}, "additionalProperties": false});
