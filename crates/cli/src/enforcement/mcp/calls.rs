@@ -186,10 +186,7 @@ impl Calls {
                 );
                 has_ended = false;
             }
-            // If calls share an id, the request for input can't be attributed, and its retry counts as unknown.
-            if let [call] = started.as_slice() {
-                self.expect_retry(call, result);
-            }
+            self.expect_retry(&started, result);
             // A server that reports a status instead of the result has not waited for the task.
             if let Some(task) = awaited_task
                 && !result.has("status")
@@ -299,15 +296,26 @@ impl Calls {
         self.task(task)?.forms.get(key)
     }
 
-    fn expect_retry(&mut self, call: &Arc<Call>, result: &Object<'_>) {
-        if result.text("resultType").as_deref() == Some("input_required") {
+    fn expect_retry(&mut self, started: &[Arc<Call>], result: &Object<'_>) {
+        if result.text("resultType").as_deref() != Some("input_required") {
+            return;
+        }
+        let state = result.text("requestState");
+        if let [call] = started {
             let retry = Retry {
                 call: Arc::clone(call),
-                state: result.text("requestState"),
+                state,
                 forms: forms_in(result),
                 was_used: false,
             };
             remember(&mut self.retries, retry);
+            return;
+        }
+        // If calls share an id, any of them may have asked. A retry then counts as unknown, and must not be taken for
+        // that of an older, equal call.
+        for call in started {
+            self.retries
+                .retain(|it| !it.is_for(call.identity, state.as_deref()));
         }
     }
 
@@ -317,12 +325,18 @@ impl Calls {
         Some(Arc::clone(&retry.call))
     }
 
-    /// The form that a retry answers under `key`. A client may also repeat its answers from earlier rounds.
+    /// The form that a retry answers under `key`. A client may also repeat its answers from earlier rounds, but another
+    /// round's form must not stand in for one that the guard has missed.
     pub fn retry_form(&self, identity: Digest, state: Option<&str>, key: &str) -> Option<&Fields> {
-        let newest_first = self.retries.iter().rev();
-        let own = newest_first.clone().filter(|it| it.is_for(identity, state));
-        let others = newest_first.filter(|it| it.call.identity == identity);
-        own.chain(others).find_map(|retry| retry.forms.get(key))
+        let own = self.retries.iter().rfind(|it| it.is_for(identity, state))?;
+        let others = self
+            .retries
+            .iter()
+            .rev()
+            .filter(|it| it.call.identity == identity);
+        std::iter::once(own)
+            .chain(others)
+            .find_map(|retry| retry.forms.get(key))
     }
 
     /// Returns whether the server still waits for a retry of `call`, or of an equal call.

@@ -949,6 +949,28 @@ fn a_stop_waits_for_a_call_that_began_before_a_limit_applied() {
 }
 
 #[test]
+fn the_form_of_another_round_does_not_stand_in_for_an_unseen_one() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect(&group, "");
+    let mut search = json!({"name": "search"});
+    let result = json!({"resultType": "input_required", "requestState": "s", "inputRequests": {"q": form(&[])}});
+    ask(
+        mcp,
+        1,
+        "tools/call",
+        search.clone(),
+        &[&json!({"id": 1, "result": result})],
+    );
+
+    let done = json!({"id": 2, "result": {}});
+    search["inputResponses"] = json!({"q": {"action": "accept", "content": {}}});
+    let denial = ask(mcp, 2, "tools/call", search.clone(), &[&done]).to_string();
+    assert!(denial.contains("has not seen the question"), "{denial}");
+    search["requestState"] = json!("s");
+    assert_eq!(ask(mcp, 2, "tools/call", search, &[&done]), done);
+}
+
+#[test]
 fn a_denial_names_the_stray_argument_of_a_tool_without_arguments() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let schema = json!({"type": "object", "properties": {}, "additionalProperties": false});
