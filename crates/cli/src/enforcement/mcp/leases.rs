@@ -1,25 +1,44 @@
 //! One lease for each grant that has allowed a call. The lease ends once the grant no longer allows the agent and its
-//! jobs have ended.
+//! calls have ended.
 //!
-//! After a stop, the guard cancels the jobs that are denied, and after a long outage it cancels all of them. If a job
+//! After a stop, the guard cancels the calls that are denied, and after a long outage it cancels all of them. If a call
 //! stays open, the wrapper stops the server. An idle server does no work, so it survives any outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 
-use super::guard::{Guard, lock};
+use super::arguments::OMITTED;
+use super::claims::{Call, Verdict, by_claim};
+use super::guard::{Checked, Guard, lock};
 use crate::enforcement::authority::Decision;
-use crate::enforcement::lease::{self, Holder, POLL};
 use crate::error::CliError;
-use althing::{Context, GrantId, GrantKind};
-use althing_hosting::internal::{Lease, Point, RENEWAL};
+use althing::{Context, GrantId};
+use althing_hosting::internal::Lease;
+
+/// The calls that one lease stands for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LeaseKey {
+    grant: Option<GrantId>,
+    /// A grant with a limit denies a call whose amount is unknown, but may allow the context of the first lease. So such
+    /// calls need a lease of their own, or a stop would not wait for them.
+    has_unknown_amount: bool,
+}
+
+impl LeaseKey {
+    pub fn new(grant: Option<GrantId>, context: &Context) -> Self {
+        Self {
+            grant,
+            has_unknown_amount: context.keys().any(|key| context.get(key) == Some(OMITTED)),
+        }
+    }
+}
 
 #[derive(Default)]
 pub struct Leases {
-    open: BTreeMap<Option<GrantId>, Lease>,
+    open: BTreeMap<LeaseKey, Lease>,
     is_closed: bool,
-    /// Why jobs were last cancelled.
+    /// Why calls were last cancelled.
     interruption: Option<Interruption>,
 }
 
@@ -32,6 +51,14 @@ pub enum Interruption {
     Paused,
 }
 
+/// What has become of a lease after a decision.
+pub enum Review {
+    Kept,
+    /// A call is being cancelled, or could not be checked or given a lease.
+    Unsettled,
+    Ended,
+}
+
 impl Guard {
     /// Takes a lease on the decision's grant if there is none yet, and returns whether it did. Call this before
     /// forwarding an allowed call.
@@ -40,98 +67,82 @@ impl Guard {
         context: &Context,
         decision: &Decision,
     ) -> Result<bool, CliError> {
-        let (mut leases, grant) = (lock(&self.leases), decision.grant);
-        if leases.is_closed || leases.open.contains_key(&grant) {
+        let key = LeaseKey::new(decision.grant, context);
+        let mut leases = lock(&self.leases);
+        if leases.is_closed || leases.open.contains_key(&key) {
             return Ok(false);
         }
-        let mut holder = Holder::take(
-            &self.authority,
-            Point::Mcp,
-            GrantKind::Agent,
-            self.term,
-            context,
-            decision,
-        )?;
-        leases.open.insert(grant, holder.lease().clone());
-
-        let guard = Arc::clone(self);
-        thread::spawn(move || {
-            let mut pause = RENEWAL;
-            loop {
-                holder.wait(pause);
-                pause = RENEWAL;
-                let decision = holder.decide();
-                lock(&guard.contact).note(&decision);
-                let Ok(decision) = decision else {
-                    if holder.is_past_freshness_limit() {
-                        guard.cancel_undecided_jobs();
-                    }
-                    // Ask again soon, or the next decision could come too late for the open jobs.
-                    pause = POLL;
-                    continue;
-                };
-                if decision.allowed && decision.grant == grant {
-                    continue;
-                }
-                // Another grant may allow the call that took this lease but not the other open jobs, so check each job.
-                if guard.cancel_denied_jobs() {
-                    pause = POLL;
-                } else if !decision.allowed && guard.end_if_idle(grant, decision.cause()) {
-                    return;
-                }
-            }
-        });
+        let context = up_to_limits(context, decision);
+        let lease = self.authority.take_lease(self, &context, decision)?;
+        leases.open.insert(key, lease);
         Ok(true)
     }
 
-    /// Cancels all open jobs if no decision has been available for longer than the tolerance.
-    pub fn cancel_jobs_in_outage(self: &Arc<Self>) {
+    /// Acts on a new decision for the context with which a lease was taken.
+    pub fn review(self: &Arc<Self>, key: LeaseKey, decision: &Decision) -> Review {
+        if decision.allowed && decision.grant == key.grant {
+            return Review::Kept;
+        }
+        // Another grant may allow the call that took this lease but not the other live calls, so check each of them.
+        if self.cancel_denied_calls() {
+            return Review::Unsettled;
+        }
+        if !decision.allowed && self.end_if_idle(key, decision.cause()) {
+            return Review::Ended;
+        }
+        Review::Kept
+    }
+
+    /// Cancels all live calls if no decision has been available for longer than the tolerance.
+    pub fn cancel_calls_in_outage(self: &Arc<Self>) {
         let Some(problem) = lock(&self.contact).outage() else {
             return;
         };
-        let contexts = lock(&self.jobs).contexts();
-        for context in contexts {
-            self.cancel_for_outage(&context, problem.clone());
+        let live = lock(&self.calls).live();
+        if !live.is_empty() {
+            self.cancel_for_outage(&live, problem);
         }
     }
 
-    /// Cancels the open jobs whose check fails. A job under a grant with a longer freshness limit may still get a
+    /// Cancels the live calls whose check fails. A call under a grant with a longer freshness limit may still get a
     /// decision.
-    fn cancel_undecided_jobs(self: &Arc<Self>) {
-        let contexts = lock(&self.jobs).contexts();
-        for context in contexts {
-            if let Err(error) = self.decide(&context) {
-                self.cancel_for_outage(&context, error.message.clone());
+    pub fn cancel_undecided_calls(self: &Arc<Self>) {
+        let live = lock(&self.calls).live();
+        for (claim, calls) in by_claim(&live) {
+            if let Err(error) = self.verdict(&claim) {
+                self.cancel_for_outage(&calls, error.message.clone());
             }
         }
     }
 
-    fn cancel_for_outage(self: &Arc<Self>, context: &Context, problem: String) {
+    fn cancel_for_outage(self: &Arc<Self>, calls: &[Arc<Call>], problem: String) {
         lock(&self.leases).interruption = Some(Interruption::Unavailable(problem));
-        let lines = lock(&self.jobs).cancel(context, &self.own_id);
+        let lines = lock(&self.calls).cancel(calls, &self.own_id);
         // Write on another thread: a server that has stopped reading would block the caller, which must stay free to
         // stop that server.
         let guard = Arc::clone(self);
         thread::spawn(move || guard.send(&lines));
     }
 
-    /// Cancels the open jobs that are denied. Returns true if any job is denied, or could not be checked or given a
+    /// Cancels the live calls that are denied. Returns true if any call is denied, or could not be checked or given a
     /// lease.
-    fn cancel_denied_jobs(self: &Arc<Self>) -> bool {
-        let contexts = lock(&self.jobs).contexts();
+    fn cancel_denied_calls(self: &Arc<Self>) -> bool {
+        let live = lock(&self.calls).live();
         let mut has_any = false;
-        for context in contexts {
-            match self.decide(&context) {
-                // If the job's new grant gets no lease, the old lease has to stay.
-                Ok(decision) if decision.allowed => {
-                    has_any |= self.hold(&context, &decision).is_err()
+        for (claim, calls) in by_claim(&live) {
+            match self.verdict(&claim) {
+                Ok(Verdict::Allowed(allowed)) => {
+                    // If the call's new grant gets no lease, the old lease has to stay.
+                    for Checked { context, decision } in &allowed {
+                        has_any |= self.hold(context, decision).is_err();
+                    }
                 }
-                Ok(decision) => {
+                Ok(Verdict::Denied(denied)) => {
                     has_any = true;
                     lock(&self.leases).interruption =
-                        Some(Interruption::Denied(Box::new(decision)));
-                    let lines = lock(&self.jobs).cancel(&context, &self.own_id);
-                    // Ignore a failed write: the job then becomes overdue, and the wrapper stops the server.
+                        Some(Interruption::Denied(Box::new(denied.decision)));
+                    let lines = lock(&self.calls).cancel(&calls, &self.own_id);
+                    // Ignore a failed write: the call then becomes overdue, and the wrapper stops the server.
                     let _ = self.send(&lines);
                 }
                 Err(_) => has_any = true,
@@ -140,29 +151,33 @@ impl Guard {
         has_any
     }
 
-    fn end_if_idle(&self, grant: Option<GrantId>, cause: &str) -> bool {
-        // A call that was allowed a moment ago may not be among the jobs yet.
+    fn end_if_idle(&self, key: LeaseKey, cause: &str) -> bool {
+        // A call that was allowed a moment ago may not be among the live calls yet.
         let Ok(_admitting) = self.admitting.try_lock() else {
             return false;
         };
-        let contexts = lock(&self.jobs).contexts();
-        let is_another_grants = |context: &Context| {
-            let decision = self.decide(context);
-            decision.is_ok_and(|decision| decision.allowed && decision.grant != grant)
-        };
-        if !contexts.iter().all(is_another_grants) {
-            return false;
+        let live = lock(&self.calls).live();
+        for (claim, _) in by_claim(&live) {
+            let Ok(Verdict::Allowed(allowed)) = self.verdict(&claim) else {
+                return false;
+            };
+            if allowed
+                .iter()
+                .any(|checked| checked.decision.grant == key.grant)
+            {
+                return false;
+            }
         }
         let mut leases = lock(&self.leases);
-        if let Some(lease) = leases.open.remove(&grant) {
-            lease::end(&self.authority, lease, cause, true);
+        if let Some(lease) = leases.open.remove(&key) {
+            self.authority.end_lease(lease, cause, true);
         }
         true
     }
 
     /// Asks the server to exit, by closing its input, if it will not respond to a cancelled call. Returns the reason.
     pub fn dismiss_silent_server(&self) -> Option<Interruption> {
-        if !lock(&self.jobs).has_silent_call() {
+        if !lock(&self.calls).has_silent_call() {
             return None;
         }
         // Don't wait for the lock: a write to a server that has stopped reading holds it forever.
@@ -170,9 +185,9 @@ impl Guard {
         lock(&self.leases).interruption.clone()
     }
 
-    /// The reason to end the server, if it has not ended a cancelled job in time.
+    /// The reason to end the server, if it has not ended a cancelled call in time.
     pub fn overdue(&self) -> Option<Interruption> {
-        if !lock(&self.jobs).is_overdue() {
+        if !lock(&self.calls).is_overdue() {
             return None;
         }
         lock(&self.leases).interruption.clone()
@@ -181,14 +196,14 @@ impl Guard {
     /// Keeps the leases from expiring. Call this if the server has survived SIGKILL.
     pub fn withdraw_terms(&self) {
         for lease in self.close_leases() {
-            lease::withdraw_term(&self.authority, lease);
+            self.authority.withdraw_term(lease);
         }
     }
 
     /// Ends all leases. Call this once the server is gone.
     pub fn end_leases(&self, cause: &str, is_denied: bool) {
         for lease in self.close_leases() {
-            lease::end(&self.authority, lease, cause, is_denied);
+            self.authority.end_lease(lease, cause, is_denied);
         }
     }
 
@@ -197,4 +212,14 @@ impl Guard {
         leases.is_closed = true;
         std::mem::take(&mut leases.open).into_values()
     }
+}
+
+/// A stop waits only for leases whose context it denies. A lease stands for all calls under its grant, so it states the
+/// grant's limits. Otherwise a grant that allows the first call's small amount would hide a larger one that is running.
+fn up_to_limits(context: &Context, decision: &Decision) -> Context {
+    let mut pairs = Lease::pairs(context);
+    for (limit, most) in &decision.obligations {
+        pairs.insert(limit.clone(), most.to_string());
+    }
+    Lease::context_from(&pairs)
 }
