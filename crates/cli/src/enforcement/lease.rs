@@ -155,9 +155,11 @@ impl Holder {
         }
         self.allowed = decision.as_ref().ok().filter(|it| it.allowed).cloned();
 
+        // The other grant may not allow every MCP call under this lease, so their guard takes a lease on it instead.
         if let Ok(decision) = &decision
             && decision.allowed
             && decision.grant != self.lease.grant
+            && self.lease.point != Point::Mcp
         {
             (self.lease.grant, self.due) = (decision.grant, Instant::now());
         }

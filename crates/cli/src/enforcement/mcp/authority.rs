@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::guard::{Guard, lock};
-use super::leases::{LeaseKey, Review};
+use super::leases::Review;
 use crate::enforcement::authority::{Authority, Decision};
 use crate::enforcement::lease::{self, Holder, POLL};
 use crate::error::CliError;
@@ -83,9 +83,8 @@ impl CallAuthority for AgentAuthority {
             decision,
         )?;
         let lease = holder.lease().clone();
-        let key = LeaseKey::new(decision.grant, context);
         let guard = Arc::clone(guard);
-        thread::spawn(move || watch(holder, key, &guard));
+        thread::spawn(move || watch(holder, &guard));
         Ok(lease)
     }
 
@@ -99,7 +98,8 @@ impl CallAuthority for AgentAuthority {
 }
 
 /// Renews a lease and passes each decision to the guard, until the guard ends the lease.
-fn watch(mut holder: Holder, key: LeaseKey, guard: &Arc<Guard>) {
+fn watch(mut holder: Holder, guard: &Arc<Guard>) {
+    let grant = holder.lease().grant;
     let mut pause = RENEWAL;
     loop {
         holder.wait(pause);
@@ -113,7 +113,7 @@ fn watch(mut holder: Holder, key: LeaseKey, guard: &Arc<Guard>) {
             pause = POLL;
             continue;
         };
-        pause = match guard.review(key, &decision) {
+        pause = match guard.review(grant, &decision) {
             Review::Kept => RENEWAL,
             Review::Unsettled => POLL,
             Review::Ended => return,

@@ -1,5 +1,5 @@
-//! One lease for each grant that has allowed a call. The lease ends once the grant no longer allows the agent and its
-//! calls have ended.
+//! One lease for each grant that has allowed a call. The lease ends once that grant has ended or given way to another,
+//! and no live call needs it.
 //!
 //! After a stop, the guard cancels the calls that are denied, and after a long outage it cancels all of them. If a call
 //! stays open, the wrapper stops the server. An idle server does no work, so it survives any outage.
@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 
-use super::arguments::OMITTED;
 use super::claims::{Call, Verdict, by_claim};
 use super::guard::{Checked, Guard, lock};
 use crate::enforcement::authority::Decision;
@@ -16,27 +15,9 @@ use crate::error::CliError;
 use althing::{Context, GrantId};
 use althing_hosting::internal::Lease;
 
-/// The calls that one lease stands for.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LeaseKey {
-    grant: Option<GrantId>,
-    /// A grant with a limit denies a call whose amount is unknown, but may allow the context of the first lease. So such
-    /// calls need a lease of their own, or a stop would not wait for them.
-    has_unknown_amount: bool,
-}
-
-impl LeaseKey {
-    pub fn new(grant: Option<GrantId>, context: &Context) -> Self {
-        Self {
-            grant,
-            has_unknown_amount: context.keys().any(|key| context.get(key) == Some(OMITTED)),
-        }
-    }
-}
-
 #[derive(Default)]
 pub struct Leases {
-    open: BTreeMap<LeaseKey, Lease>,
+    open: BTreeMap<Option<GrantId>, Lease>,
     is_closed: bool,
     /// Why calls were last cancelled.
     interruption: Option<Interruption>,
@@ -67,27 +48,25 @@ impl Guard {
         context: &Context,
         decision: &Decision,
     ) -> Result<bool, CliError> {
-        let key = LeaseKey::new(decision.grant, context);
-        let mut leases = lock(&self.leases);
-        if leases.is_closed || leases.open.contains_key(&key) {
+        let (mut leases, grant) = (lock(&self.leases), decision.grant);
+        if leases.is_closed || leases.open.contains_key(&grant) {
             return Ok(false);
         }
-        let context = up_to_limits(context, decision);
-        let lease = self.authority.take_lease(self, &context, decision)?;
-        leases.open.insert(key, lease);
+        let lease = self.authority.take_lease(self, context, decision)?;
+        leases.open.insert(grant, lease);
         Ok(true)
     }
 
-    /// Acts on a new decision for the context with which a lease was taken.
-    pub fn review(self: &Arc<Self>, key: LeaseKey, decision: &Decision) -> Review {
-        if decision.allowed && decision.grant == key.grant {
+    /// Acts on a new decision for the context with which the lease on `grant` was taken.
+    pub fn review(self: &Arc<Self>, grant: Option<GrantId>, decision: &Decision) -> Review {
+        if decision.allowed && decision.grant == grant {
             return Review::Kept;
         }
         // Another grant may allow the call that took this lease but not the other live calls, so check each of them.
         if self.cancel_denied_calls() {
             return Review::Unsettled;
         }
-        if !decision.allowed && self.end_if_idle(key, decision.cause()) {
+        if self.end_if_idle(grant, decision) {
             return Review::Ended;
         }
         Review::Kept
@@ -151,7 +130,7 @@ impl Guard {
         has_any
     }
 
-    fn end_if_idle(&self, key: LeaseKey, cause: &str) -> bool {
+    fn end_if_idle(&self, grant: Option<GrantId>, decision: &Decision) -> bool {
         // A call that was allowed a moment ago may not be among the live calls yet.
         let Ok(_admitting) = self.admitting.try_lock() else {
             return false;
@@ -163,14 +142,19 @@ impl Guard {
             };
             if allowed
                 .iter()
-                .any(|checked| checked.decision.grant == key.grant)
+                .any(|checked| checked.decision.grant == grant)
             {
                 return false;
             }
         }
         let mut leases = lock(&self.leases);
-        if let Some(lease) = leases.open.remove(&key) {
-            self.authority.end_lease(lease, cause, true);
+        if let Some(lease) = leases.open.remove(&grant) {
+            let cause = if decision.allowed {
+                "finished"
+            } else {
+                decision.cause()
+            };
+            self.authority.end_lease(lease, cause, !decision.allowed);
         }
         true
     }
@@ -212,14 +196,4 @@ impl Guard {
         leases.is_closed = true;
         std::mem::take(&mut leases.open).into_values()
     }
-}
-
-/// A stop waits only for leases whose context it denies. A lease stands for all calls under its grant, so it states the
-/// grant's limits. Otherwise a grant that allows the first call's small amount would hide a larger one that is running.
-fn up_to_limits(context: &Context, decision: &Decision) -> Context {
-    let mut pairs = Lease::pairs(context);
-    for (limit, most) in &decision.obligations {
-        pairs.insert(limit.clone(), most.to_string());
-    }
-    Lease::context_from(&pairs)
 }

@@ -763,13 +763,7 @@ fn separate_answers_to_one_call_are_judged_together() {
             json!({"env": "test", "note": "another call"})
         ));
     }
-    let records = group.run("records find").stdout;
-    let mut actions = records
-        .lines()
-        .filter(|line| line.contains(r#""kind":"action""#))
-        .peekable();
-    assert!(actions.peek().is_some());
-    assert!(actions.all(|action| !action.contains("max_amount")));
+    assert!(!group.run("records find").stdout.contains("max_amount"));
 }
 
 #[test]
@@ -927,25 +921,30 @@ fn a_stop_waits_for_an_answered_amount_even_if_another_grant_allows_the_call_its
 }
 
 #[test]
-fn a_stop_waits_for_a_call_that_began_before_a_limit_applied() {
-    let group = Group::granting("authorize-model other");
-    let unlimited = group.decide("authorize-agent booker");
-    let mut mcp = connect(&group, "");
-    let status = || group.run("status --json").json();
-    let payment = json!({"name": "pay", "arguments": {"amount": 900}});
-    let started = json!({"method": "notifications/progress"});
-    ask(&mut mcp, 1, "tools/call", payment, &[&started]);
+fn a_stop_waits_for_a_call_that_the_remaining_grant_does_not_allow() {
+    for remaining in ["max_amount=100", "tool=list"] {
+        let group = Group::granting(&format!("authorize-agent booker --scope {remaining}"));
+        let wide = group.decide("authorize-agent booker");
+        let mut mcp = connect(&group, "");
+        // The lease has the context of the first call, which the remaining grant allows.
+        let started = json!({"method": "notifications/progress"});
+        for (id, tool, amount) in [(1, "list", 1), (2, "pay", 900)] {
+            let call = json!({"name": tool, "arguments": {"amount": amount}});
+            ask(&mut mcp, id, "tools/call", call, &[&started]);
+        }
 
-    group.decide("authorize-agent booker --scope max_amount=100");
-    eventually(|| status()["leases"].as_array().unwrap().len() == 2);
-    group.decide(&format!("revoke-agent booker --grant {unlimited}"));
-    let response = mcp.line();
-    assert!(
-        response.contains("not checked for max_amount"),
-        "{response}"
-    );
-    assert_eq!(mcp.exit_code(), Some(3));
-    eventually(|| status()["confirmations"][0]["members"][0]["outcome"] == "stopped");
+        group.decide(&format!("revoke-agent booker --grant {wide}"));
+        let outcome = || {
+            let status = group.run("status --json").json();
+            status["confirmations"][0]["members"][0]["outcome"].clone()
+        };
+        assert_ne!(outcome(), "nothing-running", "{remaining}");
+        for _ in 0..2 {
+            assert!(mcp.line().contains("was revoked"));
+        }
+        assert_eq!(mcp.exit_code(), Some(3));
+        eventually(|| outcome() == "stopped");
+    }
 }
 
 #[test]

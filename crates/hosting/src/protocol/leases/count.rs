@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::lease::{CLEARED, Lease, LeaseEnd, Stored};
+use super::lease::{CLEARED, Lease, LeaseEnd, Point, Stored};
 use crate::protocol::clocks::{TOLERANCE, difference, shifted};
 use althing::authorization::{Authorizer, Role};
 use althing::receipts::confirmation::{PointCount, last_approval};
@@ -171,10 +171,23 @@ impl Stop {
 
     /// Returns whether the lease's question is denied at `at`, by the host's clock. Another grant may still allow it.
     fn is_denied(&self, lease: &Lease, authorizer: &Authorizer, at: Timestamp) -> bool {
+        if lease.point == Point::Mcp && self.has_lost_grant(lease, authorizer, at) {
+            return true;
+        }
         lease.ask(|question| match self.entry {
             Some(_) => !question.in_history(authorizer.state(), at).1.is_allowed(),
             None => !(authorizer.authorize(question)).is_ok_and(|answer| answer.is_allowed()),
         })
+    }
+
+    /// The lease of `althing mcp` stands for all calls under its grant, and another grant may allow only some of them.
+    fn has_lost_grant(&self, lease: &Lease, authorizer: &Authorizer, at: Timestamp) -> bool {
+        let standings = authorizer.standings();
+        let reason = lease.grant.and_then(|grant| match self.entry {
+            Some(_) => Some(standings.grant(grant, at)?.decision),
+            None => Some(standings.grant(grant, authorizer.now())?.reason()),
+        });
+        reason.is_some_and(|reason| matches!(reason, CheckReason::Revoked | CheckReason::Frozen))
     }
 
     /// Converts a local time to the host's clock if the offset was measured. The result is never before the decision.

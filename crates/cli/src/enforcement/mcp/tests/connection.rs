@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::group::Group;
 use crate::enforcement::mcp::arguments::Mappings;
 use crate::enforcement::mcp::guard::Guard;
-use crate::enforcement::mcp::leases::LeaseKey;
 use crate::enforcement::mcp::requests::Requests;
 use crate::enforcement::mcp::responses::Responses;
 use althing::Context;
@@ -108,8 +107,7 @@ impl Connection {
         let leases = self.group.lock().unwrap().leases.clone();
         for (grant, context) in leases {
             let decision = self.group.lock().unwrap().decide(&context);
-            self.guard
-                .review(LeaseKey::new(Some(grant), &context), &decision);
+            self.guard.review(Some(grant), &decision);
         }
 
         let mut messages = Vec::new();

@@ -1,6 +1,6 @@
 //! The grants, records and leases of the model test.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock, Mutex};
 
 use serde::Deserialize;
@@ -79,8 +79,8 @@ pub struct Record {
 pub struct Group {
     pub grants: Vec<Grant>,
     pub records: Vec<Record>,
-    /// The grant and the context of each open lease.
-    pub leases: Vec<(GrantId, Context)>,
+    /// The context of each open lease, by its grant.
+    pub leases: BTreeMap<GrantId, Context>,
     pub is_disk_full: bool,
 }
 
@@ -132,8 +132,7 @@ impl Group {
 
     pub fn has_lease_for(&self, action: Action<'_>) -> bool {
         let mut grants = self.grants.iter();
-        grants
-            .any(|grant| grant.covers(action) && self.leases.iter().any(|(id, _)| *id == grant.id))
+        grants.any(|grant| grant.covers(action) && self.leases.contains_key(&grant.id))
     }
 
     /// A record may leave out only a value that its grant does not restrict.
@@ -187,15 +186,16 @@ impl CallAuthority for Arc<Mutex<Group>> {
         decision: &Decision,
     ) -> Result<Lease, CliError> {
         let mut group = self.lock().unwrap();
-        let lease = (decision.grant.unwrap(), context.clone());
-        assert!(!group.leases.contains(&lease));
-        group.leases.push(lease);
+        let earlier = group
+            .leases
+            .insert(decision.grant.unwrap(), context.clone());
+        assert_eq!(earlier, None);
         Ok(Lease {
             id: Uuid::nil(),
             point: Point::Mcp,
             kind: decision.kind,
             subject: decision.subject.clone(),
-            context: Lease::pairs(context),
+            context: BTreeMap::new(),
             grant: decision.grant,
             entry: decision.as_of_seq,
             machine: String::new(),
@@ -209,8 +209,7 @@ impl CallAuthority for Arc<Mutex<Group>> {
     }
 
     fn end_lease(&self, lease: Lease, _: &str, _: bool) {
-        let ended = (lease.grant.unwrap(), Lease::context_from(&lease.context));
-        self.lock().unwrap().leases.retain(|open| *open != ended);
+        self.lock().unwrap().leases.remove(&lease.grant.unwrap());
     }
 
     fn withdraw_term(&self, _: Lease) {
