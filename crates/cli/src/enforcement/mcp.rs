@@ -181,15 +181,7 @@ fn relay(
 /// Tells the client why the server was stopped. Clients don't show standard error, and would report only a closed
 /// connection.
 fn answer_open_requests(guard: &Guard, interruption: &Interruption) {
-    let reason = match interruption {
-        Interruption::Denied(decision) => decision.sentence.clone(),
-        Interruption::Unavailable(problem) => format!("No decision was available: {problem}"),
-        Interruption::Paused => "`althing mcp` was paused or hung for too long.".to_owned(),
-    };
-    let text = format!(
-        "Althing stopped the MCP server during this call, which may have been carried out in part. {reason}"
-    );
-
+    let text = interruption.text_for_client();
     let unanswered = lock(&guard.calls).take_unanswered();
     for (id, takes_tool_result) in unanswered {
         // The client may have left already.

@@ -87,6 +87,10 @@ struct Task {
     calls: Vec<Arc<Call>>,
     forms: Forms,
     cancelled_at: Option<Instant>,
+    /// Under MCP 2025-11-25, a server has to mark a task as cancelled on request, even if its work goes on.
+    may_outlast_cancellation: bool,
+    /// True once such a task has been marked at the guard's request.
+    is_silent: bool,
 }
 
 /// A call that has ended with a request for more input.
@@ -180,16 +184,16 @@ impl Calls {
             if let Some(task) = created_task(result)
                 && !started.is_empty()
             {
-                add_new(
-                    &mut self.live_tasks.entry(task).or_default().calls,
-                    &started,
-                );
+                let task = self.live_tasks.entry(task).or_default();
+                add_new(&mut task.calls, &started);
+                task.may_outlast_cancellation = result.has("task");
                 has_ended = false;
             }
             self.expect_retry(&started, result);
             // A server that reports a status instead of the result has not waited for the task.
             if let Some(task) = awaited_task
                 && !result.has("status")
+                && !self.task(&task).is_some_and(|it| it.is_silent)
             {
                 self.end_task(task);
             }
@@ -277,10 +281,16 @@ impl Calls {
         let Some(id) = state.text("taskId") else {
             return;
         };
+        let status = state.text("status").unwrap_or_default();
         if let Some(task) = self.task_mut(&id) {
             task.forms.extend(forms_in(state));
+            if status == "cancelled" && task.cancelled_at.is_some() && task.may_outlast_cancellation
+            {
+                task.is_silent = true;
+                return;
+            }
         }
-        if FINAL_STATUSES.contains(&state.text("status").unwrap_or_default().as_str()) {
+        if FINAL_STATUSES.contains(&status.as_str()) {
             self.end_task(id);
         }
     }

@@ -21,6 +21,8 @@ pub struct Leases {
     is_closed: bool,
     /// Why calls were last cancelled.
     interruption: Option<Interruption>,
+    /// True once the server has been asked to exit for that reason.
+    is_dismissed: bool,
 }
 
 /// Why the server's work has to end.
@@ -30,6 +32,20 @@ pub enum Interruption {
     Unavailable(String),
     /// The watchdog has signaled the server.
     Paused,
+}
+
+impl Interruption {
+    /// The answer to a call that the server's end has cut off.
+    pub fn text_for_client(&self) -> String {
+        let reason = match self {
+            Self::Denied(decision) => decision.sentence.clone(),
+            Self::Unavailable(problem) => format!("No decision was available: {problem}"),
+            Self::Paused => "`althing mcp` was paused or hung for too long.".to_owned(),
+        };
+        format!(
+            "Althing stopped the MCP server during this call, which may have been carried out in part. {reason}"
+        )
+    }
 }
 
 /// What has become of a lease after a decision.
@@ -165,8 +181,17 @@ impl Guard {
             return None;
         }
         // Don't wait for the lock: a write to a server that has stopped reading holds it forever.
-        self.server.try_lock().ok()?.take();
-        lock(&self.leases).interruption.clone()
+        let mut server = self.server.try_lock().ok()?;
+        lock(&self.leases).is_dismissed = true;
+        server.take();
+        drop(server);
+        self.dismissal()
+    }
+
+    /// Why the server has been asked to exit, if it has.
+    pub fn dismissal(&self) -> Option<Interruption> {
+        let leases = lock(&self.leases);
+        leases.interruption.clone().filter(|_| leases.is_dismissed)
     }
 
     /// The reason to end the server, if it has not ended a cancelled call in time.

@@ -114,7 +114,11 @@ impl Responses {
             self.read_listing(message);
         }
 
-        let Some(text) = self.objection_to_any(&answered.calls) else {
+        // A server that is exiting fails its other calls with an error that names no cause.
+        let is_failed_call = result.is_none() && !answered.calls.is_empty();
+        let dismissal = is_failed_call.then(|| self.guard.dismissal()).flatten();
+        let cut_off = dismissal.map(|it| it.text_for_client());
+        let Some(text) = cut_off.or_else(|| self.objection_to_any(&answered.calls)) else {
             return Ok(true);
         };
         Refusal::denied(text, answered.takes_tool_result).send(&self.guard, id)?;

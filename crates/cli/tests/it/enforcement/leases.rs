@@ -784,3 +784,35 @@ fn as_root_a_server_logs_only_the_first_record_that_a_full_disk_refuses() {
     ]);
     assert_eq!(group.start_as(shell, "").exit_code(), Some(1));
 }
+
+/// Marks its task as cancelled, as MCP 2025-11-25 demands, but works on. On exit, it fails its open call.
+const MARKING_SERVER: &str = r#"
+import json, os, sys, time
+for line in sys.stdin:
+    request = json.loads(line)
+    if request["method"] == "tasks/cancel":
+        print(json.dumps({"id": request["id"], "result": {"taskId": "t", "status": "cancelled"}}), flush=True)
+    elif request["method"] == "tools/call" and request["params"]["name"] == "pay":
+        print(json.dumps({"id": request["id"], "result": {"task": {"taskId": "t", "status": "working"}}}), flush=True)
+print(json.dumps({"id": 1, "error": {"code": -32000, "message": "Connection closed"}}), flush=True)
+while not os.path.exists("may-exit"):
+    time.sleep(0.1)
+"#;
+
+#[test]
+fn a_task_that_is_only_marked_as_cancelled_has_stopped_once_its_server_has() {
+    let group = Group::granting("authorize-agent booker --scope tool=list");
+    let paying = group.decide("authorize-agent booker --scope tool=pay");
+    group.0.file("server.py", MARKING_SERVER);
+    let mut session = group.start("mcp booker -- python3 server.py");
+    session.send(r#"{"id":1,"method":"tools/call","params":{"name":"list"}}"#);
+    let task = session.send(r#"{"id":2,"method":"tools/call","params":{"name":"pay"}}"#);
+    assert_eq!(task.json()["result"]["task"]["status"], "working");
+
+    group.decide(&format!("revoke-agent booker --grant {paying}"));
+    assert!(session.line().contains("may have been carried out in part"));
+    assert_ne!(group.outcome()[0], "nothing-running");
+    group.0.file("may-exit", "");
+    assert_eq!(session.exit_code(), Some(3));
+    eventually(|| group.outcome() == json!(["stopped", 1, 1]));
+}

@@ -44,7 +44,7 @@ impl Calls {
             started.awaited_ping = Some(ping_id);
         }
 
-        for (id, task) in &mut self.live_tasks {
+        for (id, task) in self.live_tasks.iter_mut().filter(|(_, it)| !it.is_silent) {
             let Some(call) = task.calls.iter().find(|call| is_among(call, calls)) else {
                 continue;
             };
@@ -74,10 +74,10 @@ impl Calls {
         self.requests.values().flat_map(|request| &request.started)
     }
 
-    /// Returns whether the server has read the cancellation of a call and sent no response to that call.
+    /// Returns whether the server has read the cancellation of a call or task, and will not say when its work ends.
     pub fn has_silent_call(&self) -> bool {
-        self.started()
-            .any(|started| started.cancelled_at.is_some() && started.awaited_ping.is_none())
+        let is_silent = |it: &Started| it.cancelled_at.is_some() && it.awaited_ping.is_none();
+        self.started().any(is_silent) || self.live_tasks.values().any(|task| task.is_silent)
     }
 
     /// Returns whether a cancelled call is still live after `CANCEL_TIMEOUT`.

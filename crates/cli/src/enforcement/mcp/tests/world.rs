@@ -242,9 +242,11 @@ impl World {
         let Some(index) = self.pick_live() else {
             return Ok(());
         };
+        // The result of a task that is marked as cancelled does not wait for its work.
+        let has_result = self.has_server_requests && !self.works[index].was_cancelled_by_guard;
         let id = match self.works[index].handle {
             Handle::Request(id) => Some(id),
-            Handle::Task if self.has_server_requests && self.dice.one_in(3) => {
+            Handle::Task if has_result && self.dice.one_in(3) => {
                 self.poll(index, "tasks/result")?
             }
             Handle::Task => {
@@ -332,7 +334,10 @@ impl World {
                     r#"{{"id":{id},"result":{{"taskId":"t{index}","status":"cancelled"}}}}"#
                 );
                 assert!(!self.connection.server_says(&response));
-                self.end(index);
+                // The earlier revision only marks the task, and its work goes on.
+                if !self.has_server_requests {
+                    self.end(index);
+                }
             }
         }
         Ok(())
