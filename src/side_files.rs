@@ -116,6 +116,8 @@ pub const LEASES: SideFile = SideFile::bare("leases-v1");
 pub const PYTHON_YES: SideFile = SideFile::bare("python-yes-v1");
 /// The directory of the members' confirmations of stops.
 pub const CONFIRMATIONS: SideFile = SideFile::bare("confirmations-v1");
+/// The directory of the members' lists of the grants that they use.
+pub const USE_LISTS: SideFile = SideFile::bare("in-use-v1");
 /// Which leases are recorded and confirmed, and whether confirmations are switched off.
 pub const CONFIRMING: SideFile = SideFile::versioned("confirming.json").advise(
     "restore it from a backup. Without this file, the installation would lose its identity in confirmations, its \

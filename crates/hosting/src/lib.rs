@@ -79,7 +79,7 @@ pub mod internal {
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Plans, Replication,
-        Serving, SyncOptions, SyncPurpose, check_address, ledger_dir,
+        Serving, SyncOptions, SyncPurpose, UseLists, check_address, ledger_dir,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::node::{Original, OtherMachine, note_move_to_database, set_original};
@@ -93,6 +93,7 @@ pub mod internal {
     };
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
+    pub use crate::protocol::use_lists::{GroupUse, LocalUse, UseList};
     pub use crate::store::confirmations::Holdings;
     pub use crate::store::installation::restored::{
         Restoration, check_can_cancel_move, discard_history, mark_moved, mark_restored,

@@ -75,6 +75,7 @@
 //! | [`gossip`] | chooses the peers, and runs an exchange with each |
 //! | [`exchange`] | builds the messages of an exchange, and stores what arrives |
 //! | [`polling`] | answers the peers' long polls, and takes the stops in the replies to its own |
+//! | [`shared_use`], [`list_exchange`] | sign, read and trade the lists of the grants that the members use |
 //! | [`cluster`] | submits through the socket of the cluster node's process |
 //! | [`mesh`], [`heartbeats`] | exchange stops and heartbeats over the cluster's own connections |
 //!
@@ -116,6 +117,7 @@ mod heartbeats;
 mod host_clock;
 mod key_health;
 mod leasing;
+mod list_exchange;
 mod mesh;
 mod outcomes;
 mod parts;
@@ -129,6 +131,7 @@ mod restoring;
 mod second_server;
 mod sending;
 mod servers;
+mod shared_use;
 mod slow_host;
 mod snapshot;
 
@@ -174,6 +177,7 @@ pub use outcomes::ConfirmedStop;
 pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, ledger_dir};
 pub use receipts::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
 pub use report::{HostAbsence, NodeReport, Reach};
+pub use shared_use::UseLists;
 pub use snapshot::BackgroundReplay;
 pub use sync::{SyncOptions, SyncPurpose, SyncReport};
 

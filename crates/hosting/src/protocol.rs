@@ -17,6 +17,7 @@
 //! | [`election`] | who has won a failover, and what an installation does about it |
 //! | [`restore`] | when the wait after a restore ends |
 //! | [`leases`], [`clocks`] | which running work a stop applies to, and how soon that work ended |
+//! | [`use_lists`] | when a server signs the list of what it uses, and whose use the lists make known |
 
 pub(crate) mod clocks;
 #[doc(hidden)]
@@ -38,3 +39,4 @@ pub(crate) mod stops;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timers;
+pub(crate) mod use_lists;

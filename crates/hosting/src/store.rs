@@ -15,3 +15,4 @@ pub(crate) mod place;
 pub(crate) mod queue;
 pub(crate) mod record_tail;
 pub(crate) mod statements;
+pub(crate) mod use_lists;

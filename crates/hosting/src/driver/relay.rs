@@ -9,7 +9,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 
 use crate::error::CopyError;
-use crate::node::{ExchangeMode, Node, NodeError};
+use crate::node::{ExchangeMode, Node, NodeError, UseLists};
 use crate::peers::SyncMessage;
 use crate::protocol::exchange::Summary;
 use crate::protocol::links::{Effect, Input, Links, Peer, Reply, Urgency};
@@ -136,6 +136,11 @@ impl Relay {
             self.seen_confirmations = confirmations;
             self.links
                 .handle(Input::ConfirmationsChanged, self.started.elapsed());
+        }
+
+        if UseLists::of(node).take_news() {
+            self.links
+                .handle(Input::UseListSigned, self.started.elapsed());
         }
 
         // A failed exchange can show that the followed server is not the host's.
@@ -311,10 +316,10 @@ impl Relay {
             }
         };
         self.request(connection, move |node, connection, _| {
-            let mode = if urgency == Urgency::Now {
-                ExchangeMode::Urgent
-            } else {
-                ExchangeMode::Full
+            let mode = match urgency {
+                Urgency::Now => ExchangeMode::Urgent,
+                Urgency::Soon | Urgency::Background => ExchangeMode::Full,
+                Urgency::First | Urgency::UseLists => ExchangeMode::WithUseLists,
             };
             let reply = node.exchange_with(&peer, connection, last, &[], mode);
             Some(RelayEvent::Exchanged(

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::parts::Replication;
 use super::requests::no_member;
-use super::{Node, NodeError};
+use super::{Node, NodeError, UseLists};
 use crate::heads::{shorten, signers_tag};
 use crate::history::{RestoredEntries, Seen, SeenHash, contains, has_entry, recorded_statements};
 use crate::lock;
@@ -35,12 +35,20 @@ const REQUEST_WINDOW: u64 = 2 * 3_600;
 pub(crate) enum ExchangeMode {
     /// All that either side lacks.
     Full,
+    /// As `Full`, followed by the lists of used grants. Nothing on the way of a stop or a check asks for these.
+    WithUseLists,
     /// Only enrolments and retirements, for a command that is in a hurry. Those can't wait, because this may be the
     /// installation's last contact before it confirms a stop. If it did not know of its member's other machines then, it
     /// would confirm for them too.
     Enrolments,
     /// None. A background process uses this to fetch a new stop, and follows it with a full exchange.
     Urgent,
+}
+
+impl ExchangeMode {
+    pub(super) const fn is_full(self) -> bool {
+        matches!(self, Self::Full | Self::WithUseLists)
+    }
 }
 
 impl Replication<'_> {
@@ -95,7 +103,7 @@ impl Replication<'_> {
         } else {
             ExchangeMode::Full
         };
-        Ok(SyncMessage {
+        let mut reply = SyncMessage {
             visitors: lock(&self.node.gate).roster.peers(&view.state),
             ticket: self.node.ticket(header.from),
             poll_token,
@@ -103,7 +111,9 @@ impl Replication<'_> {
             // The host collects ballots from requests only.
             ballots: Vec::new(),
             ..self.node.pack(&view, Some(&message), header.from, mode)
-        })
+        };
+        UseLists::of(self.node).answer(&message, &mut reply, &view.state);
+        Ok(reply)
     }
 
     /// The latest checkpoint. If its head and signers have the tag `seen`, the caller has the other members' signatures
@@ -234,6 +244,9 @@ impl Node {
             ballots: Vec::new(),
             confirmed: None,
             confirmations: Vec::new(),
+            use_tag: None,
+            use_dates: None,
+            use_lists: Vec::new(),
             host_time: None,
             visitors: Vec::new(),
             ticket: None,
@@ -332,13 +345,14 @@ impl Node {
 
         match (mode, theirs) {
             (_, Some(theirs)) if theirs.summary.confirmations == confirmations => {}
-            (ExchangeMode::Full, Some(theirs)) => {
+            (ExchangeMode::Full | ExchangeMode::WithUseLists, Some(theirs)) => {
                 self.pack_confirmations(&mut message, theirs, &mut budget)
             }
             (ExchangeMode::Enrolments, _) => {
                 self.pack_enrolments(&mut message, theirs, &mut budget)
             }
-            (ExchangeMode::Full, None) | (ExchangeMode::Urgent, _) => {}
+            (ExchangeMode::Full | ExchangeMode::WithUseLists, None) | (ExchangeMode::Urgent, _) => {
+            }
         }
         message
     }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::value::to_raw_value;
 
 use super::exchange::{ExchangeMode, summary};
-use super::{Node, NodeError, Replication};
+use super::{Node, NodeError, Replication, UseLists};
 use crate::error::CopyError;
 use crate::peers::{
     self, AddressBook, Announcement, Arrivals, CachedBook, CachedStops, OpenPolls, PeerRequest,
@@ -62,6 +62,8 @@ pub(super) struct Peers {
     unpacking: Mutex<()>,
     /// True if an exchange of [enrolments](ExchangeMode::Enrolments) has left other confirmations for later.
     pub(super) has_postponed: AtomicBool,
+    /// True if this process has signed a list of used grants that its relay has not heard of.
+    pub(super) has_new_use_list: AtomicBool,
     /// True if the last sync found the followed server waiting after a restore.
     pub(super) is_host_waiting: AtomicBool,
     /// The head, the tag of the pending stops and the period at the follower's last step.
@@ -369,6 +371,10 @@ impl Node {
                 });
             }
         }
+        if let (Ok(last), ExchangeMode::WithUseLists) = (&outcome, mode) {
+            // The next exchange tries again, and until then the older lists say how old they are.
+            let _ = UseLists::of(self).trade(peer, connection, last);
+        }
         outcome
     }
 
@@ -394,15 +400,16 @@ impl Node {
         (!is_verified).then(|| CopyError::coded("host.former", detail, hint))
     }
 
-    fn trade(
+    /// The first message of an exchange. The arguments are those of [`exchange_with`](Self::exchange_with).
+    fn opening_message(
         &self,
+        view: &LedgerView,
         peer: &Peer,
-        connection: &Connection,
-        theirs: Option<SyncMessage>,
+        theirs: Option<&SyncMessage>,
         stops: &[Digest],
         mode: ExchangeMode,
-    ) -> Result<SyncMessage, NodeError> {
-        let mut message = self.pack(&*self.view_for_peers()?, theirs.as_ref(), peer.member, mode);
+    ) -> SyncMessage {
+        let mut message = self.pack(view, theirs, peer.member, mode);
         // The peer may be fetching the entries from the host at this moment.
         message.entries = None;
         // A server leaves no stop out, because the host takes its request as proof that it has missed none.
@@ -415,33 +422,61 @@ impl Node {
                 .retain(|it| proposal_of(it).is_some_and(is_meant));
             message.complete.retain(|hash| is_meant(*hash));
         }
+        message
+    }
+
+    /// Sends one message, and stores what the reply brings.
+    pub(super) fn round(
+        &self,
+        peer: &Peer,
+        connection: &Connection,
+        message: &SyncMessage,
+        mode: ExchangeMode,
+    ) -> Result<SyncMessage, NodeError> {
+        let reply = connection
+            .exchange(&self.sign_request(message, peer.member)?)
+            .inspect_err(|error| {
+                if peer.is_followed && error.code() == Reason::Recipient.code() {
+                    lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
+                }
+            })?;
+        if mode == ExchangeMode::Urgent && !reply.stops.is_empty() {
+            let served = reply.visitors.iter().copied().chain([peer.member]);
+            self.deny_first(&reply.stops, &reply.complete, &served.collect());
+        }
+        // Every peer sends the same missed stops. Side by side, each thread would verify and store them all.
+        let turn = (mode == ExchangeMode::Enrolments).then(|| lock(&self.peers.unpacking));
+        self.unpack(&reply);
+        drop(turn);
+        self.peers
+            .most_entries
+            .fetch_max(reply.summary.entries, SeqCst);
+        self.note_reply(&peer.url, &reply);
+        Ok(reply)
+    }
+
+    fn trade(
+        &self,
+        peer: &Peer,
+        connection: &Connection,
+        theirs: Option<SyncMessage>,
+        stops: &[Digest],
+        mode: ExchangeMode,
+    ) -> Result<SyncMessage, NodeError> {
+        let view = self.view_for_peers()?;
+        let mut message = self.opening_message(&view, peer, theirs.as_ref(), stops, mode);
+        let wants_lists = mode == ExchangeMode::WithUseLists;
+        let use_tag = wants_lists.then(|| UseLists::of(self).tag(&view.state));
 
         let mut rounds = 1..MAX_ROUNDS;
         let mut last = None;
         loop {
-            let mut reply = connection
-                .exchange(&self.sign_request(&message, peer.member)?)
-                .inspect_err(|error| {
-                    if peer.is_followed && error.code() == Reason::Recipient.code() {
-                        lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
-                    }
-                })?;
-            if mode == ExchangeMode::Urgent && !reply.stops.is_empty() {
-                let served = reply.visitors.iter().copied().chain([peer.member]);
-                self.deny_first(&reply.stops, &reply.complete, &served.collect());
-            }
-            // Every peer sends the same missed stops. Side by side, each thread would verify and store them all.
-            let turn = (mode == ExchangeMode::Enrolments).then(|| lock(&self.peers.unpacking));
-            self.unpack(&reply);
-            drop(turn);
-            self.peers
-                .most_entries
-                .fetch_max(reply.summary.entries, SeqCst);
-            self.note_reply(&peer.url, &reply);
+            message.use_tag = use_tag;
+            let mut reply = self.round(peer, connection, &message, mode)?;
 
             let next = self.pack(&*self.view_for_peers()?, Some(&reply), peer.member, mode);
-            let has_left_out = mode != ExchangeMode::Full
-                && next.summary.confirmations != reply.summary.confirmations;
+            let has_left_out =
+                !mode.is_full() && next.summary.confirmations != reply.summary.confirmations;
             let mut wanted = reply.summary;
             if has_left_out && mode == ExchangeMode::Enrolments {
                 self.peers.has_postponed.store(true, SeqCst);
@@ -563,7 +598,7 @@ impl Node {
         }
 
         if feed.confirmations.is_some() && feed.confirmations != self.confirmations_tag() {
-            let stops = if mode == ExchangeMode::Full {
+            let stops = if mode.is_full() {
                 self.compared_stops()
             } else {
                 self.peers.has_postponed.store(true, SeqCst);

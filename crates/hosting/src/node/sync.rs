@@ -94,7 +94,8 @@ impl SyncOptions {
 
     const fn exchange_mode(self) -> ExchangeMode {
         match self.purpose {
-            SyncPurpose::General => ExchangeMode::Full,
+            SyncPurpose::General if self.is_brief => ExchangeMode::Full,
+            SyncPurpose::General => ExchangeMode::WithUseLists,
             SyncPurpose::Check | SyncPurpose::Stop => ExchangeMode::Enrolments,
         }
     }
@@ -146,7 +147,7 @@ impl Node {
 
         let followed = followed_host(self.dir()).ok();
         let mode = options.exchange_mode();
-        let wants_confirmations = options.asks_everyone && mode == ExchangeMode::Full;
+        let wants_confirmations = options.asks_everyone && mode.is_full();
         let stops = wants_confirmations.then(|| self.compared_stops());
         let executor = match self.is_alone() {
             true => Executor::InOrder,

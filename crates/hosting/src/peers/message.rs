@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 
 use crate::history::{RestoredEntries, Seen};
 use crate::protocol::exchange::Summary;
+use crate::protocol::use_lists::ListDates;
 use crate::store::confirmations::Holdings;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statement::StatementContent;
@@ -134,6 +135,19 @@ pub struct SyncMessage {
     /// The confirmations of stops that the recipient lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) confirmations: Vec<Signed<Confirmation>>,
+    /// In a request: a hash of the sender's lists of used grants, if it wants to compare them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) use_tag: Option<Digest>,
+    /// The dates of the sender's lists of used grants, if they may differ from the recipient's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) use_dates: Option<ListDates>,
+    /// The lists of used grants that the recipient lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(
+        feature = "schemars",
+        schemars(with = "Vec<Signed<crate::protocol::use_lists::UseList>>")
+    )]
+    pub(crate) use_lists: Vec<Box<RawValue>>,
     /// In the host's reply: its time when the request arrived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) host_time: Option<Timestamp>,

@@ -20,6 +20,9 @@ pub(crate) const MAX_BYTES: usize = 1 << 20;
 /// The maximum size of the reply to a poll, which every peer sends whether or not the receiver has the news already.
 const MAX_POLL_BYTES: usize = 128 << 10;
 
+/// The maximum size of the lists of used grants in one message.
+const MAX_LIST_BYTES: usize = 128 << 10;
+
 /// How long a recorded stop is offered to a peer whose history lacks it.
 const RECENT: Seconds = Seconds::days(30);
 
@@ -281,6 +284,15 @@ impl Budget {
     /// For the whole reply to a poll.
     pub(crate) const fn of_poll() -> Self {
         Self(MAX_POLL_BYTES)
+    }
+
+    /// For the lists of used grants, which get only what the rest of a message has left.
+    pub(crate) fn for_lists(message: &impl Serialize) -> Self {
+        let mut budget = Self::new();
+        match budget.fits(message) {
+            true => Self(budget.0.min(MAX_LIST_BYTES)),
+            false => Self(0),
+        }
     }
 
     /// Reserves space for `item` if it fits, and returns whether it did.

@@ -47,6 +47,8 @@ pub(crate) enum Input {
     Heartbeat(Option<Duration>),
     /// The confirmations here may no longer be those in the summary.
     ConfirmationsChanged,
+    /// This installation has a new list of the grants that it uses.
+    UseListSigned,
     /// An exchange has ended. A failure carries the time to wait before the next attempt.
     Exchanged(Peer, Result<Reply, Timer>),
     Polled(Peer, Summary),
@@ -102,6 +104,9 @@ struct Link {
     is_exchanging: bool,
     is_polling: bool,
     has_failed: bool,
+    /// True if the lists of used grants have to be compared. The summaries don't cover them, because earlier releases
+    /// compute the tag of a summary too, and would poll without pause if it never matched.
+    owes_use_lists: bool,
     not_before: Duration,
 }
 
@@ -115,6 +120,8 @@ pub(crate) enum Urgency {
     /// The two differ in entries, or in stops that the peer should fetch by itself.
     Soon,
     Background,
+    /// The two may differ only in their lists of used grants.
+    UseLists,
 }
 
 #[derive(Debug, Default)]
@@ -141,6 +148,9 @@ pub(crate) struct Links {
     heartbeat: Option<Duration>,
     next_probe: Duration,
     probes: usize,
+    /// How many times a peer's turn to compare the lists of used grants has come.
+    list_turns: u32,
+    next_list_exchange: Duration,
     effects: Vec<Effect>,
 }
 
@@ -178,6 +188,11 @@ impl Links {
             Input::ConfirmationsChanged => {
                 let at = now + self.background_pause();
                 self.publish_at.get_or_insert(at);
+            }
+            Input::UseListSigned => {
+                for link in self.links.values_mut() {
+                    link.owes_use_lists = true;
+                }
             }
             Input::Exchanged(peer, outcome) => self.exchanged(peer, outcome, now),
             Input::Polled(peer, summary) => {
@@ -262,6 +277,7 @@ impl Links {
         let was_polling = link.is_polling;
         *link = Link {
             is_polling: was_polling,
+            owes_use_lists: link.owes_use_lists,
             ..Link::default()
         };
 
@@ -290,6 +306,7 @@ impl Links {
     pub(crate) fn due(&mut self, now: Duration) -> Vec<Effect> {
         if let Some(mine) = self.mine {
             self.start_exchanges(mine, now);
+            self.start_list_exchange(now);
             self.start_probe(now);
             self.start_feed(now);
         }
@@ -339,8 +356,48 @@ impl Links {
             }
 
             link.is_exchanging = true;
+            link.owes_use_lists &= urgency != Urgency::First;
             self.effects.push(Effect::Exchange { peer, urgency });
         }
+    }
+
+    /// Starts an exchange for the lists of used grants, if one is due and no other background work is.
+    fn start_list_exchange(&mut self, now: Duration) {
+        if now >= self.next_list_turn() {
+            // After a long pause, such as sleep, the missed turns count as one.
+            self.list_turns = (now.as_secs() / Timer::ListTurn.duration().as_secs()) as u32;
+            let polled = self.links.values_mut().filter(|link| link.theirs.is_some());
+            let mut polled = Vec::from_iter(polled);
+            if !polled.is_empty() {
+                let turn = self.list_turns as usize % polled.len();
+                polled[turn].owes_use_lists = true;
+            }
+        }
+        if now < self.next_list_exchange.max(self.background_at()) {
+            return;
+        }
+
+        let is_due = |link: &Link| {
+            link.owes_use_lists
+                && link.theirs.is_some()
+                && !link.is_exchanging
+                && now >= link.not_before
+        };
+        // The followed server goes first, because most voters read its pages or sync with it.
+        let due = self.links.iter_mut().filter(|(_, link)| is_due(link));
+        if let Some((peer, link)) = due.min_by_key(|(peer, _)| !peer.is_followed) {
+            link.owes_use_lists = false;
+            link.is_exchanging = true;
+            self.next_list_exchange = now + Timer::Background.duration();
+            self.effects.push(Effect::Exchange {
+                peer: peer.clone(),
+                urgency: Urgency::UseLists,
+            });
+        }
+    }
+
+    fn next_list_turn(&self) -> Duration {
+        Timer::ListTurn.duration() * self.list_turns.saturating_add(1)
     }
 
     /// Starts the probes that are due. A host probes all peers. An installation without an address probes one at a
@@ -379,6 +436,7 @@ impl Links {
     /// The next time after `now` at which something may become due without an input.
     pub(crate) fn next_timeout(&self, now: Duration) -> Option<Duration> {
         let mut times = vec![self.feed.not_before, self.background_at(), self.next_probe];
+        times.extend([self.next_list_exchange, self.next_list_turn()]);
         times.extend(self.publish_at);
         for link in self.links.values() {
             times.push(link.not_before);

@@ -33,6 +33,8 @@ pub(crate) enum Timer {
     Failed,
     /// After a server turned a request down, as earlier releases do, or did not take all that it was offered.
     Refused,
+    /// Between two comparisons of the lists of used grants, each with another peer, while this side has no new one.
+    ListTurn,
 }
 
 impl Timer {
@@ -46,6 +48,7 @@ impl Timer {
             Self::Failed => 4_000,
             Self::Probe => 5_000,
             Self::Refused | Self::Burst => 30_000,
+            Self::ListTurn => 300_000,
         })
     }
 }

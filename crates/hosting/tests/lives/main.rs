@@ -36,4 +36,5 @@ mod stops;
 mod traffic;
 mod traps;
 mod untrusted;
+mod use_lists;
 mod world;

@@ -62,7 +62,7 @@ impl EnforcementPoints<'_> {
 
 impl Node {
     /// Returns whether this machine gets its entries from a database, and not from a host.
-    pub(super) fn is_on_database(&self) -> bool {
+    pub(in crate::node) fn is_on_database(&self) -> bool {
         self.is_cache && self.role() != Role::Replica
     }
 

@@ -253,3 +253,79 @@ fn a_process_is_in_touch_only_while_one_peer_answers() {
         assert_eq!(links.is_in_touch(), is_in_touch, "{number}");
     }
 }
+
+/// Answers every exchange at once, and returns the peers with which only the lists of used grants were compared.
+fn list_exchanges(links: &mut Links, millis: u64) -> Vec<Peer> {
+    let mut peers = Vec::new();
+    for effect in links.due(at(millis)) {
+        let Effect::Exchange { peer, urgency } = effect else {
+            continue;
+        };
+        let reply = Reply {
+            theirs: links.mine.unwrap(),
+            mine: links.mine,
+            ticket: Some(TICKET),
+        };
+        links.handle(Input::Exchanged(peer.clone(), Ok(reply)), at(millis));
+        peers.extend((urgency == Urgency::UseLists).then_some(peer));
+    }
+    peers
+}
+
+#[test]
+fn a_new_use_list_goes_to_every_peer_and_otherwise_one_peer_is_asked_every_five_minutes() {
+    let mut links = agreed(true);
+    links.handle(Input::UseListSigned, at(1_000));
+    let mut asked = Vec::new();
+    for millis in (1_000..1_000_000).step_by(100) {
+        let peers = list_exchanges(&mut links, millis);
+        asked.extend(peers.into_iter().map(|peer| (millis, peer)));
+    }
+    let expected = [
+        (1_000, 1),
+        (1_500, 2),
+        (2_000, 3),
+        (300_000, 2),
+        (600_000, 3),
+        (900_000, 1),
+    ];
+    assert_eq!(asked, expected.map(|(millis, it)| (millis, peer(it))));
+}
+
+#[test]
+fn a_use_list_that_is_signed_during_an_exchange_gets_another() {
+    let mut links = agreed(true);
+    links.handle(Input::UseListSigned, at(1_000));
+    assert_eq!(exchanges(&mut links, 1_000), [peer(1)]);
+    links.handle(Input::UseListSigned, at(1_001));
+    let reply = Reply {
+        theirs: summary(0, 0),
+        mine: Some(summary(0, 0)),
+        ticket: Some(TICKET),
+    };
+    links.handle(Input::Exchanged(peer(1), Ok(reply)), at(1_002));
+    assert_eq!(list_exchanges(&mut links, 1_500), [peer(1)]);
+}
+
+#[test]
+fn use_lists_wait_for_a_new_stop_and_for_the_confirmations() {
+    let mut links = agreed(true);
+    for number in 1..=3 {
+        links.handle(Input::Polled(peer(number), summary(1, 0)), at(1_000));
+    }
+    let local = Input::Local {
+        summary: summary(1, 0),
+        peers: (1..=3).map(peer).collect(),
+        is_announced: true,
+    };
+    links.handle(local, at(1_000));
+    links.handle(Input::UseListSigned, at(1_000));
+    links.handle(Input::Polled(peer(3), summary(1, 1)), at(1_000));
+
+    assert_eq!(exchanges(&mut links, 1_000), []);
+    assert_eq!(exchanges(&mut links, 1_499), []);
+    let [Effect::Exchange { peer: to, urgency }] = &links.due(at(1_500))[..] else {
+        panic!("expected one exchange");
+    };
+    assert_eq!((to, *urgency), (&peer(3), Urgency::Background));
+}
