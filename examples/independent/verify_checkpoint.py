@@ -244,7 +244,7 @@ def outcome(statements, entry, time):
         return "an operator declared a silent process or machine stopped"
     times = [count.get("within_ms") if one in current else None for one, count in counts.items() if count["running"]]
     if not times:
-        return "nothing was seen running"
+        return "no known process to end"
     return "stopped" if None in times else f"stopped within {max(times)} ms"
 
 

@@ -443,11 +443,13 @@ impl GroupOutcome {
         let members = if all == 1 { "member" } else { "members" };
         let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
         if self.is_idle() {
-            if confirmed == all && all > 1 {
-                return "nothing was seen running at any member".to_owned();
+            // It says nothing of other versions, or of processes that an earlier freeze has ended.
+            if confirmed == all {
+                return "this vote ended no known process".to_owned();
             }
             // "At 1 of 3 members" would suggest that the other two knew of a process.
-            let idle = self.clause("nothing was seen running at", MemberOutcome::is_confirmed);
+            let words = "this vote ended no known process at";
+            let idle = self.clause(words, MemberOutcome::is_confirmed);
             return idle.unwrap_or_default();
         }
 
@@ -477,7 +479,7 @@ impl GroupOutcome {
                     duration(millis)
                 );
             }
-            idle = self.clause("nothing was seen running at", |it| {
+            idle = self.clause("it ended no known process at", |it| {
                 it.outcome == Outcome::NothingRunning
             });
         }
@@ -658,7 +660,7 @@ mod tests {
             member("c", &[counts(1, 1, [2, 1, 1, 0], &[])]),
             member("d", &[]),
         ]);
-        let rest = "; nothing was seen running at b; lost contact with a process at c; the stop is not confirmed by d";
+        let rest = "; it ended no known process at b; lost contact with a process at c; the stop is not confirmed by d";
         assert_eq!(
             group.to_string(),
             format!("stopped at 2 of 4 members within 0.4 s{rest}")
@@ -677,7 +679,10 @@ mod tests {
         declared.stop.as_mut().unwrap().mark_declared();
         for (other, expected) in [
             (seen, "stopped at 1 of 2 members"),
-            (counts(1, 1, [0; 4], &[]), "nothing was seen running at a"),
+            (
+                counts(1, 1, [0; 4], &[]),
+                "this vote ended no known process at a",
+            ),
         ] {
             let group = GroupOutcome(vec![
                 member("a", &[other]),

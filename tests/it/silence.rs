@@ -111,7 +111,7 @@ fn the_sentence_says_why_a_member_cannot_confirm() {
     );
     assert_eq!(
         group(&[idle("a"), enrols("b", 10)], Some(10), None).to_string(),
-        "nothing was seen running at a; cannot confirm with only a passkey or voting key: c; \
+        "this vote ended no known process at a; cannot confirm with only a passkey or voting key: c; \
          began to confirm only after this stop: b"
     );
 }

@@ -954,10 +954,7 @@ fn a_stop_that_nothing_enforces_names_the_owner_and_claims_nothing() {
 
     let status = place.ok("status").stdout;
     assert!(status.says(warning), "{status}");
-    assert!(
-        !status.to_lowercase().says("nothing was seen running"),
-        "{status}"
-    );
+    assert!(!status.to_lowercase().says("no known process"), "{status}");
 }
 
 #[test]

@@ -163,7 +163,7 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
                     expected,
                     "{path}"
                 );
-                assert!(!page.contains("nothing was seen running"), "{path}");
+                assert!(!page.contains("no known process"), "{path}");
             }
         }
         for (path, flag) in [

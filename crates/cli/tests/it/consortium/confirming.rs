@@ -401,7 +401,7 @@ fn a_founder_without_a_server_confirms_the_first_stop() {
     place.ok("stop m --reason Incident");
     assert_eq!(
         place.ok("status --json").json()["confirmations"][0]["sentence"],
-        "nothing was seen running at a"
+        "this vote ended no known process"
     );
 
     // It keeps no count while it is switched off, so its earlier word must not stand.
