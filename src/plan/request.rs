@@ -78,6 +78,8 @@ pub enum Resolution {
         draft: Box<ProposalDraft>,
         /// A digest in `keep` that never had such a grant, so that the draft replaces nothing.
         unknown_keep: Option<Digest>,
+        /// The grants that `keep` would have retired if no member used them.
+        spared: BTreeSet<GrantId>,
     },
 }
 
@@ -94,11 +96,13 @@ pub enum RequestError {
 }
 
 impl GrantRequest {
-    /// `state` is at the present time, and includes pending stops and kept statements.
+    /// `state` is at the present time, and includes pending stops and kept statements. A release retires no grant that
+    /// `is_in_use` accepts, because its voters could otherwise only reject the whole release.
     pub fn resolve(
         &self,
         state: &State,
         requester: &Requester<'_>,
+        is_in_use: impl Fn(GrantId) -> bool,
         default_title: fn(&State, &Renewal, GrantId) -> String,
     ) -> Result<Resolution, RequestError> {
         if !self.keep.is_empty() && !self.action.is_release() {
@@ -121,6 +125,7 @@ impl GrantRequest {
         });
         let mut terms = terms.clone();
         let mut unknown_keep = None;
+        let mut spared = BTreeSet::new();
         if let Some(vote) = earlier.filter(|vote| !is_unanswered(state, vote)) {
             match due_grant(state, vote.id, terms.expires_at, state.now) {
                 Some(due) => terms.replaces = BTreeSet::from([due]),
@@ -128,13 +133,16 @@ impl GrantRequest {
             }
         } else if !self.keep.is_empty() {
             match retired_by(state, &terms, &self.keep) {
-                Ok(retired) => terms.replaces = retired,
+                Ok(retired) => {
+                    (spared, terms.replaces) = retired.into_iter().partition(|id| is_in_use(*id));
+                }
                 Err(digest) => unknown_keep = Some(digest),
             }
         }
         Ok(Resolution::Propose {
             draft: self.draft(state, requester, action(terms), None)?,
             unknown_keep,
+            spared,
         })
     }
 
@@ -174,6 +182,7 @@ impl GrantRequest {
         Ok(Resolution::Propose {
             draft: self.draft(state, requester, action, title)?,
             unknown_keep: None,
+            spared: BTreeSet::new(),
         })
     }
 

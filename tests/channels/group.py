@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
+from support.clock import libfaketime
 from support.ports import free_port, wait_for_port
 from support.program import Runner, places
 from support.waiting import wait_until
@@ -47,7 +48,7 @@ class Grant:
 
 class Installation(Runner):
     def __init__(self, directory):
-        directory.mkdir(exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
         # Nothing is inherited, so that no setting of the caller's can point the program at another server.
         super().__init__(env=places(directory) | {"HOME": str(directory), "PATH": os.defpath}, cwd=directory.parent)
         self.directory = directory
@@ -77,23 +78,36 @@ class Site(Installation):
         self.cleanup = cleanup
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
+        self.server = None
         self.running = {}
         self.ended = set()
 
-    def launch(self, *arguments):
+    def launch(self, *arguments, env=None):
         log = self.cleanup.enter_context((self.directory / "log").open("a"))
-        process = self.cleanup.enter_context(self.background(*arguments, stdout=log, stderr=subprocess.STDOUT))
+        runner = Runner(env=self.env | (env or {}), cwd=self.cwd)
+        process = self.cleanup.enter_context(runner.background(*arguments, stdout=log, stderr=subprocess.STDOUT))
         # A wrapper needs the chance to end its command.
         self.cleanup.callback(process.wait)
         self.cleanup.callback(process.terminate)
         return process
 
-    def serve(self):
+    def serve(self, *options, minutes_ahead=0):
+        """Starts the server, in the place of one that is running."""
+        self.stop_serving()
         secret = self.directory / "proxy-secret"
         secret.write_text(PROXY_SECRET)
         login = [f"--proxy-secret-file={secret}", f"--proxy-allow=user:{self.member}@example.org=read,sign"]
-        server = self.launch("serve", f"--listen=127.0.0.1:{self.port}", "--grace=1", "--sign-as", self.member, *login)
-        wait_for_port(self.port, process=server)
+        clock = {}
+        if minutes_ahead:
+            clock = {"LD_PRELOAD": str(libfaketime()), "FAKETIME": f"+{minutes_ahead}m", "DONT_FAKE_MONOTONIC": "1"}
+        listen = f"--listen=127.0.0.1:{self.port}"
+        self.server = self.launch("serve", listen, "--grace=1", "--sign-as", self.member, *login, *options, env=clock)
+        wait_for_port(self.port, process=self.server)
+
+    def stop_serving(self):
+        if self.server:
+            self.server.terminate()
+            self.server.wait()
 
     def start(self, work):
         self.running[work] = self.launch("run", *work.arguments(), "--", "sleep", "3600")
@@ -140,26 +154,35 @@ class Group(ExitStack):
         self.sites = [self.host]
         self.grants = []
 
-    def found(self):
-        for version in "v1", "v2", "v3":
+    def found(self, *options):
+        for version in "v1", "v2", "v3", "v4":
             (self.directory / version).mkdir()
             (self.directory / version / "weights").write_text(version)
         members = ["lab", "clinic", "chair"]
         for member in members:
             self.host.run("key", "new", member)
         self.host.run("init", "--name=Hospitals", f"--url={self.host.url}", *(f"--founder={it}" for it in members))
-        self.host.serve()
+        self.host.serve(*options)
 
-    def join_clinic(self):
+    def join_clinic(self, serves=True):
         clinic = Site("clinic", self.directory, self)
         for folder in "keys", "keys/machines":
             (clinic.directory / folder).mkdir(mode=0o700)
             for file in (self.host.directory / folder).glob("clinic.*"):
                 shutil.move(file, clinic.directory / folder)
         clinic.run("join", self.host.url)
-        clinic.serve()
+        if serves:
+            clinic.serve()
         self.sites.append(clinic)
         return clinic
+
+    def laptop(self, site):
+        """Another machine with a member's keys."""
+        laptop = Site(site.member, self.directory / f"{site.member}-laptop", self)
+        laptop.cwd = self.directory
+        shutil.copytree(site.directory / "keys", laptop.directory / "keys")
+        laptop.run("join", self.host.url)
+        return laptop
 
     def propose(self, *action):
         return self.host.run("propose", *action, "--title=A vote", "--approve", "--as=chair")["proposal_id"]

@@ -14,8 +14,7 @@ from datetime import date, datetime
 from group import LATE, SOON, Group, Work, terms
 
 STOPS = r"runs (here|on \S+), and stops at the deciding vote"
-STOPS_NOTHING = r"This vote stops nothing that runs here"
-RUNS_OTHERWISE = r"[Aa]nother version|under another (approval|grant)"
+SURVIVES = r"stays allowed, and is in use here"
 LAST_RAN_AND_STOPS = r"last ran here on[^.]* the deciding vote"
 
 PAGE_DATE = r"\d\d? [A-Z][a-z][a-z] \d{4}"
@@ -69,7 +68,7 @@ class Channels(unittest.TestCase):
         self.group.grant("chat", ["staging"], LATE, files="v2")
         self.host.start(VERSION_1)
         self.check_channels()
-        self.check_that_the_other_environment_is_unknown(self.host)
+        self.check_that_other_members_are_unknown(self.host)
 
     def test_a_narrower_grant_outlasts_a_wider_one(self):
         self.group.grant("chat", ["prod", "staging"], SOON)
@@ -116,8 +115,8 @@ class Channels(unittest.TestCase):
         self.host.start(Work("chat", "staging", "v2"))
         clinic.start(VERSION_1)
         self.check_channels()
-        self.check_that_the_other_environment_is_unknown(self.host)
-        self.check_that_the_other_environment_is_unknown(clinic)
+        self.check_that_other_members_are_unknown(self.host)
+        self.check_that_other_members_are_unknown(clinic)
 
     def check_channels(self):
         for site in self.group.sites:
@@ -138,9 +137,9 @@ class Channels(unittest.TestCase):
     def system_page(self, site):
         return site.page(f"/authorizations?subject={self.group.grants[0].subject}")
 
-    def check_that_the_other_environment_is_unknown(self, site):
+    def check_that_other_members_are_unknown(self, site):
         with self.case(site, "versions"):
-            self.assertIn("Can’t tell from here", main_text(self.system_page(site)))
+            self.assertIn("It can’t tell what runs elsewhere", main_text(self.system_page(site)))
 
     def check_dates(self, site):
         subject = self.group.grants[0].subject
@@ -210,15 +209,15 @@ class Channels(unittest.TestCase):
                     del channels["ballot"]
                     # A freeze's plan does not look for work, so that nothing delays a stop.
                     with self.case(site, "plan", vote=name):
-                        self.assertNotRegex(channels.pop("plan"), f"{STOPS}|{STOPS_NOTHING}")
+                        self.assertNotRegex(channels.pop("plan"), f"{STOPS}|{SURVIVES}")
 
                 for channel, text in channels.items():
                     with self.case(site, channel, vote=name):
                         self.check_what_stops(text, stopped, ended)
-                        self.check_what_is_missed(text, site, stopped, revoked)
+                        self.check_what_survives(text, site, oracle, revoked)
                 if name != "replace":
                     with self.case(site, "ballot's heading", vote=name):
-                        self.check_heading(part_of(ballot, r'id="running".*?</div>'), site, stopped, revoked)
+                        self.check_heading(part_of(ballot, r'id="running".*?</div>'), stopped)
 
     def check_what_stops(self, text, stopped, ended):
         self.assertEqual(bool(re.search(STOPS, text)), bool(stopped), f"it stops {stopped}, and says: {text}")
@@ -227,30 +226,20 @@ class Channels(unittest.TestCase):
         if not ended:
             self.assertNotRegex(text, LAST_RAN_AND_STOPS)
 
-    def check_what_is_missed(self, text, site, stopped, revoked):
-        if not misses_work(site, stopped, revoked):
-            self.assertNotRegex(text, STOPS_NOTHING)
-        elif len(revoked.environments) == 1:
-            # Only equal limits count as evidence, so a wider grant's revocation may be silent.
-            self.assertRegex(text, STOPS_NOTHING)
-            self.assertRegex(text, RUNS_OTHERWISE)
-            if len(self.group.sites) > 1:
-                self.assertIn("Other members may run this one", text)
+    def check_what_survives(self, text, site, oracle, revoked):
+        """A revocation names the work that goes on within its limits."""
+        if not revoked:
+            self.assertNotRegex(text, SURVIVES)
+            return
+        seen = [work for work in [*site.running, *site.ended] if work.subject == revoked.subject]
+        survivors = [work for work in seen if oracle.allows(work)]
+        if any(work in site.running and work.environment in revoked.environments for work in survivors):
+            self.assertRegex(text, SURVIVES)
+        elif not survivors:
+            self.assertNotRegex(text, SURVIVES)
 
-    def check_heading(self, heading, site, stopped, revoked):
+    def check_heading(self, heading, stopped):
         if stopped:
             self.assertRegex(heading, rf"Running {len(stopped)} process")
-        elif not misses_work(site, stopped, revoked):
-            self.assertNotRegex(heading, f"Running|{RUNS_OTHERWISE}")
-        elif len(revoked.environments) == 1:
-            if any(work.files == revoked.files for work in site.running):
-                self.assertIn("It runs here under another approval", heading)
-            else:
-                self.assertIn("Another version is running here", heading)
-
-
-def misses_work(site, stopped, revoked):
-    """Whether a vote is a revocation that stops nothing, although its system runs here within its limits."""
-    if stopped or not revoked:
-        return False
-    return any(work.subject == revoked.subject and work.environment in revoked.environments for work in site.running)
+        else:
+            self.assertNotIn("Running", heading)

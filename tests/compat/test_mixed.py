@@ -17,7 +17,7 @@ from peer_proxy import PeerProxy
 from releases import restore
 from support.ports import free_port
 from support.program import ALTHING as CURRENT
-from support.program import ROOT
+from support.program import ROOT, Runner
 from support.waiting import TIMEOUT_SECONDS, wait_until
 from test_stop_files import STOP, found_four
 
@@ -457,3 +457,25 @@ def test_a_revocation_by_a_member_of_the_release_is_offered(group):
             terminal.answer("[y/N]", "y")
             assert terminal.exit_code() == 0
         assert host.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no peers")
+def test_lists_travel_between_new_peers_past_an_old_host_whose_use_stays_unknown(tmp_path: Path) -> None:
+    names = {"host": OLD, "bea": CURRENT, "cid": CURRENT, "dan": CURRENT}
+    host, bea, cid, dan = members = [Machine(program, tmp_path / name) for name, program in names.items()]
+    host_port, port = found_four(members), free_port()
+
+    def status_at_dan() -> str:
+        runner = Runner(CURRENT, {"HOME": str(dan.home)}, dan.home)
+        return " ".join(runner.output("status", tour.MODEL).split())
+
+    with host.serve(port=host_port), cid.background(tour.wrapped(tour.MODEL)):
+        wait_until(lambda: cid.run("leases")["leases"], "the lease")
+        with cid.serve("--share-use"):
+            wait_until(lambda: any((cid.home / tour.LEDGER).glob("in-use-v1/*[0-9]")), "cid's list")
+            assert_in_step(host, cid)
+            assert "in use at" not in status_at_dan()
+
+            with bea.serve(f"--url http://127.0.0.1:{port}", port):
+                wait_until(lambda: "in use at cid" in status_at_dan(), "the list at dan")
+                assert "Use is reported by cid. Unknown at ada and bea." in status_at_dan()

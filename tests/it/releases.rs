@@ -51,6 +51,14 @@ impl Team {
     }
 
     fn resolve(&self, request: &Value) -> Result<Resolution, RequestError> {
+        self.resolve_while_using(request, &[])
+    }
+
+    fn resolve_while_using(
+        &self,
+        request: &Value,
+        in_use: &[ProposalId],
+    ) -> Result<Resolution, RequestError> {
         let request: GrantRequest = serde_json::from_str(&request.to_string()).unwrap();
         let requester = Requester {
             token_name: &"ci".parse().unwrap(),
@@ -59,7 +67,12 @@ impl Team {
         };
         let mut state = State::clone(&self.0.state);
         state.now = self.0.now;
-        request.resolve(&state, &requester, |_, _, _| "Change".to_owned())
+        request.resolve(
+            &state,
+            &requester,
+            |grant| in_use.contains(&grant),
+            |_, _, _| "Change".to_owned(),
+        )
     }
 
     fn ask(&mut self, request: &Value) -> ProposalId {
@@ -129,6 +142,20 @@ fn a_release_replaces_what_is_older_than_the_newest_kept_version() {
     let (team, [one, _, three, _, _]) = Team::with_versions();
     assert_eq!(team.retired(&[2, 4]), [one, three].into());
     assert_eq!(team.retired(&[]), [].into());
+}
+
+#[test]
+fn a_release_spares_an_old_version_that_is_in_use() {
+    let (team, [one, two, three, four]) = Team::with_versions();
+    let resolution = team.resolve_while_using(&release(99, &[4]), &[one, four]);
+    let Ok(Resolution::Propose { draft, spared, .. }) = resolution else {
+        panic!("a new version is proposed");
+    };
+    assert_eq!(
+        draft.action.grants().unwrap().1.replaces,
+        [two, three].into()
+    );
+    assert_eq!(spared, [one].into());
 }
 
 #[test]

@@ -17,7 +17,7 @@ use althing::records::UseCounts;
 use althing::side_files::CONFIRMATIONS;
 use althing::{State, Subject};
 use althing_hosting::Node;
-use althing_hosting::internal::ledger_dir;
+use althing_hosting::internal::{GroupUse, UseLists, ledger_dir};
 use althing_views::SettledState;
 use althing_views::model::refusals::Refusal;
 use althing_views::model::standing::has_block;
@@ -37,6 +37,8 @@ pub struct Situation<'a> {
     /// Loaded lazily, because most pages don't need the records.
     records: OnceCell<io::Result<Arc<UseCounts>>>,
     work: OnceCell<Arc<LocalWork>>,
+    /// `None` for a reader who may not know what the members use.
+    shared_use: Option<OnceCell<Option<GroupUse>>>,
 }
 
 impl<'a> Situation<'a> {
@@ -65,6 +67,7 @@ impl<'a> Situation<'a> {
             cache: None,
             records: OnceCell::new(),
             work: OnceCell::new(),
+            shared_use: None,
         }
     }
 
@@ -104,6 +107,13 @@ impl<'a> Situation<'a> {
         self
     }
 
+    /// Adds what the members report of the grants that they use. It is for members, and never for programs or owners.
+    #[must_use]
+    pub fn with_shared_use(mut self) -> Self {
+        self.shared_use = Some(OnceCell::new());
+        self
+    }
+
     /// Reads only the records that `cache` has not counted yet.
     #[must_use]
     pub const fn with_cache(mut self, cache: &'a RecordCache) -> Self {
@@ -140,6 +150,17 @@ impl<'a> Situation<'a> {
     /// The evidence of what runs at this installation. The first call blocks on disk I/O.
     pub(crate) fn work(&self) -> &Arc<LocalWork> {
         self.work.get_or_init(|| Arc::new(LocalWork::read(self)))
+    }
+
+    /// Whether the reader may know what the members use.
+    pub(crate) const fn has_shared_use(&self) -> bool {
+        self.shared_use.is_some()
+    }
+
+    /// The members' lists, if there are any and the reader may know them. The first call blocks on disk I/O.
+    pub(crate) fn lists(&self) -> Option<&GroupUse> {
+        let load = || UseLists::of(self.node).load(self.authorizer.state());
+        self.shared_use.as_ref()?.get_or_init(load).as_ref()
     }
 
     /// Returns whether this installation has blocked or refused a subject, which the ledger need not know.

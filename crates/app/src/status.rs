@@ -13,6 +13,7 @@ mod interruption;
 mod overdue;
 mod pending;
 mod sentences;
+mod shared_use;
 mod spare;
 mod stopped;
 mod subject;
@@ -41,11 +42,12 @@ use althing_hosting::internal::{
 };
 use althing_hosting::{NodeError, NodeReport};
 use althing_views::evidence::{EvidenceSummary, open_conflicts};
-use althing_views::model::notices::Notice;
+use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::refusals::Refusal;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
+use althing_views::wording::shared_use::use_of_grant;
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub use agenda::{Agenda, AgendaItem};
@@ -91,6 +93,8 @@ pub struct Status<'a> {
     pub health: Health,
     pub host_absence: Option<HostAbsence>,
     dropped: Vec<DroppedDecision>,
+    /// The work that other installations report down.
+    outages_elsewhere: Vec<Interruption>,
     pub own: OwnFacts<'a>,
 }
 
@@ -176,8 +180,19 @@ impl<'a> Status<'a> {
             }
         };
 
-        spare::mark(&mut notices, &own.work, &timeline);
+        let outages_elsewhere = situation.outages_elsewhere();
+        let is_reported = |grant| {
+            !situation.claims_on(&[grant], inquiry.access).is_empty()
+                || outages_elsewhere.iter().any(|it| it.grant == grant)
+        };
+        spare::mark(&mut notices, &own.work, &is_reported, &timeline);
+        name_users(&mut notices, situation, inquiry.access);
         own.endings = own.work.endings(&timeline, &notices, &own.credentials);
+
+        let mut interruptions = own.outages.iter_mut().chain(&mut own.endings);
+        if let Some(first) = interruptions.find(|it| it.is_due_to_vote()) {
+            first.suggests_sharing = situation.could_share_use();
+        }
 
         let health = authorizer.health();
         let mut host_absence = None;
@@ -202,6 +217,7 @@ impl<'a> Status<'a> {
             health,
             host_absence,
             dropped: authorizer.dropped(),
+            outages_elsewhere,
             own,
         })
     }
@@ -357,6 +373,17 @@ pub fn dismiss_outages(
         outage.dismiss(situation)?;
     }
     Ok(!outages.is_empty())
+}
+
+/// Makes the notice of an expiry say which members report using the grant.
+fn name_users(notices: &mut [Notice], situation: &Situation<'_>, access: Access) {
+    for notice in notices.iter_mut().filter(|it| it.topic == Topic::Expiring) {
+        let grant = notice.proposal_id;
+        let claims = situation.users_of(grant, access);
+        if let Some(users) = use_of_grant(&situation.names, grant, &claims) {
+            notice.detail = format!("{users} {}", notice.detail);
+        }
+    }
 }
 
 fn waits_after(wrapper: &WaitingWrapper, revocation: ProposalId) -> bool {

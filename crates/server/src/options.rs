@@ -13,6 +13,7 @@ pub struct ServerOptions {
     pub(crate) mail_from: Option<MailAddress>,
     pub(crate) smtp_relay: Option<SmtpRelay>,
     pub(crate) webhook_notices: bool,
+    pub(crate) shares_use: bool,
     pub(crate) max_staleness: Option<Seconds>,
     pub(crate) pinned_heads: Option<PinnedHeads>,
     pub(crate) anchor_interval: Option<Seconds>,
@@ -47,6 +48,14 @@ impl ServerOptions {
     #[must_use]
     pub const fn with_webhook_notices(mut self, is_wanted: bool) -> Self {
         self.webhook_notices = is_wanted;
+        self
+    }
+
+    /// Tells the other members which grants are in use or down at this installation, so that voters see what they would
+    /// stop. It shares no machine's name, count or context. By default, a server shares nothing.
+    #[must_use]
+    pub const fn with_shared_use(mut self, is_shared: bool) -> Self {
+        self.shares_use = is_shared;
         self
     }
 

@@ -16,6 +16,7 @@ pub mod renewal;
 pub mod renewal_step;
 pub mod review;
 pub mod sections;
+pub mod shared_use;
 pub mod standing;
 pub mod stopped_work;
 pub mod subjects;

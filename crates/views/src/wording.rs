@@ -32,6 +32,7 @@ pub mod renewals;
 pub(crate) mod reversals;
 pub mod rules;
 pub(crate) mod shared_model;
+pub mod shared_use;
 pub mod shortfall;
 pub mod standing;
 pub mod stopped_work;

@@ -1,4 +1,4 @@
-//! Adds what this installation has seen to the list of a system's versions.
+//! Adds what this installation has seen, and what the members report, to the list of a system's versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +6,8 @@ use super::work::Source;
 use super::{Cause, Credentials, Interruption};
 use crate::Access;
 use crate::situation::Situation;
-use althing::{GrantKind, Subject};
-use althing_hosting::internal::{EnforcementPoints, Lease, OpenLease, Seen, Sighting, Usage};
+use althing::{GrantId, GrantKind, Subject};
+use althing_hosting::internal::{EnforcementPoints, Lease, OpenLease, Usage};
 use althing_views::model::inventory::System;
 use althing_views::model::subjects::system_kind;
 use althing_views::model::timeline::Timeline;
@@ -21,25 +21,53 @@ impl<'a> Situation<'a> {
             self.add_activity(&mut versions, subject, &self.open_leases());
         }
         add_outages(&mut versions, &self.outages(access));
+        self.add_reports(&mut versions, &self.outages_elsewhere(), access);
+        versions.coverage = self.coverage(access);
         versions
     }
 
-    /// The versions of each system that was seen at this installation.
+    /// The versions of each system that was seen at this installation, or that a member reports.
     pub fn active_versions(&self) -> Vec<Versions<'a>> {
-        let grants = self
-            .work()
-            .evidence
-            .iter()
-            .filter_map(|it| self.state.grants.get(it.sighting.grant));
-        let systems =
-            BTreeSet::from_iter(grants.map(|it| (system_kind(it.kind), &it.terms.subject)));
-        let leases = self.open_leases();
+        let mut all = self.versions_seen_here(&self.open_leases());
+        let mut reported = BTreeSet::<GrantId>::new();
+        for list in self.lists_for(Access::Own) {
+            reported.extend(list.in_use.iter().chain(&list.down));
+        }
+
+        let mut others = self.systems_of(reported);
+        for row in all.iter().filter_map(|versions| versions.rows.first()) {
+            others.remove(&(system_kind(row.grant.kind), &row.grant.terms.subject));
+        }
+        all.extend(others.into_iter().map(|(kind, it)| self.rows(kind, it)));
+
+        let outages = self.outages_elsewhere();
+        for versions in &mut all {
+            self.add_reports(versions, &outages, Access::Own);
+        }
+        all
+    }
+
+    fn systems_of(
+        &self,
+        grants: impl IntoIterator<Item = GrantId>,
+    ) -> BTreeSet<(GrantKind, &Subject)> {
+        let grants = grants
+            .into_iter()
+            .filter_map(|id| self.state.grants.get(id));
+        grants
+            .map(|it| (system_kind(it.kind), &it.terms.subject))
+            .collect()
+    }
+
+    /// The versions of each system that was seen at this installation. The `leases` are counted as their processes.
+    pub(super) fn versions_seen_here(&self, leases: &[OpenLease]) -> Vec<Versions<'a>> {
+        let systems = self.systems_of(self.work().evidence.iter().map(|it| it.sighting.grant));
         let outages = self.outages(Access::Own);
 
         let mut all = Vec::new();
         for (kind, subject) in systems {
             let mut versions = self.rows(kind, subject);
-            self.add_activity(&mut versions, subject, &leases);
+            self.add_activity(&mut versions, subject, leases);
             add_outages(&mut versions, &outages);
             all.push(versions);
         }
@@ -58,6 +86,14 @@ impl<'a> Situation<'a> {
         for outage in &outages {
             down.extend(use_of(outage.grant));
         }
+        let elsewhere = self.outages_elsewhere();
+        let mut down_at = BTreeMap::<_, BTreeSet<String>>::new();
+        for outage in &elsewhere {
+            if let Some(own) = use_of(outage.grant) {
+                let members = outage.members.iter().map(|it| self.names.person(*it));
+                down_at.entry(own).or_default().extend(members);
+            }
+        }
         for work in outages.iter().chain(&endings) {
             if let (Cause::Grant(ended), Some(own), false) =
                 (&work.cause, use_of(work.grant), work.may_start)
@@ -67,11 +103,12 @@ impl<'a> Situation<'a> {
         }
 
         // Deriving the uses of every system would slow down a long inventory.
-        let affected =
-            BTreeSet::from_iter(outages.iter().chain(&endings).map(|it| it.subject.as_str()));
+        let affected = outages.iter().chain(&endings).chain(&elsewhere);
+        let affected = BTreeSet::from_iter(affected.map(|it| it.subject.as_str()));
         for system in inventory.iter_mut().filter(|it| affected.contains(it.id)) {
             if let Some(own) = system.decision.and_then(|vote| use_of(vote.id)) {
                 system.is_down = down.contains(&own);
+                system.down_at = down_at.remove(&own).unwrap_or_default();
                 system.ends_here = ends.get(&own).copied();
             }
         }
@@ -114,7 +151,7 @@ impl<'a> Situation<'a> {
         )
     }
 
-    /// If they can't be read, [`work`](Self::work) is incomplete too, so no row is called unseen.
+    /// `althing leases` and the server's log report an error.
     fn open_leases(&self) -> Vec<OpenLease> {
         EnforcementPoints::of(self.node)
             .leases()
@@ -162,18 +199,22 @@ impl<'a> Situation<'a> {
             }
         }
 
-        let sightings = work.evidence.iter().map(|it| &it.sighting);
-        let sightings = Vec::from_iter(sightings.filter(|it| it.subject == *subject));
         for (row, activity) in versions.rows.iter_mut().zip(seen) {
-            // "Not seen here" would be a guess if some evidence can't be read, and would mislead if this installation
-            // runs only other environments.
-            let own = Sighting::new(&self.state, row.id, self.state.at, Seen::Running);
-            let would_be_seen = || {
-                work.is_complete
-                    && own.is_some_and(|own| sightings.iter().any(|it| own.has_limits_of(it)))
-            };
-            if activity != Activity::default() || would_be_seen() {
-                row.activity = Some(activity);
+            row.activity = activity;
+        }
+    }
+
+    /// `outages` are those at other installations.
+    fn add_reports(&self, versions: &mut Versions<'_>, outages: &[Interruption], access: Access) {
+        if self.lists().is_none() {
+            return;
+        }
+        for row in &mut versions.rows {
+            let grants = Vec::from_iter(row.grants());
+            if row.is_live() {
+                row.activity.in_use_at = self.claims_on(&grants, access);
+            } else if let Some(outage) = outages.iter().find(|it| grants.contains(&it.grant)) {
+                row.activity.down_at.clone_from(&outage.members);
             }
         }
     }
@@ -183,8 +224,7 @@ fn add_outages(versions: &mut Versions<'_>, outages: &[Interruption]) {
     let by_grant = versions.by_grant();
     for outage in outages {
         if let Some(index) = by_grant.get(&outage.grant) {
-            let activity = versions.rows[*index].activity.get_or_insert_default();
-            activity.down_since = Some(outage.at);
+            versions.rows[*index].activity.down_since = Some(outage.at);
         }
     }
 }

@@ -4,14 +4,14 @@
 //! | --- | --- | --- |
 //! | `attention`, and its gauge | [tasks and alarms](Agenda::attention) | somebody has to act |
 //! | the terminal, *Today* | [those and information](Agenda::lists), each fact once | people read them whole |
-//! | mail | [news](Agenda::news), and [alerts](Agenda::attention) for operators | members' mail names no machine or token |
+//! | mail | [news](Agenda::news), outages and overdue stops, and all [alerts](Agenda::attention) for operators | members' mail names no machine or token |
 //! | the feed | [the listed notices and outages](Agenda::for_feed) | its readers may be outside this installation |
 //! | the webhook | [those, and the hidden ones](Agenda::for_webhook) | programs rely on early notices |
 
 use super::overdue::has_lasted;
 use super::{Alert, Cause, ExpiringToken, Interruption, Status};
-use althing::GrantId;
 use althing::records::Finding;
+use althing::{GrantId, Timestamp};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::sections::{List, Section, Urgency, lists};
 
@@ -32,7 +32,7 @@ impl Status<'_> {
     pub fn agenda(&self) -> Agenda<'_> {
         let items = self.alerts().into_iter().map(|alert| AgendaItem {
             alert,
-            urgency: urgency(alert),
+            urgency: urgency(alert, self.situation.state.at),
             is_repeat: self.repeats(alert),
         });
         Agenda {
@@ -81,10 +81,16 @@ impl<'a> Agenda<'a> {
 
     /// What a screen shows its reader.
     pub fn lists(&self) -> Vec<List<AgendaItem<'a>>> {
-        let shown = self
-            .items
-            .iter()
-            .filter(|item| !item.is_repeat && is_listed(item.alert));
+        // An outage elsewhere is not mailed, so only a screen can do without the notice of its grant.
+        let is_down_elsewhere = |alert| match alert {
+            Alert::Notice(notice) if matches!(notice.topic, Topic::Expired | Topic::Orphaned) => {
+                has_grant(&self.status.outages_elsewhere, notice.proposal_id)
+            }
+            _ => false,
+        };
+        let shown = self.items.iter().filter(|item| {
+            !item.is_repeat && is_listed(item.alert) && !is_down_elsewhere(item.alert)
+        });
         lists(shown.map(|item| (self.section(item.alert), *item)))
     }
 
@@ -150,13 +156,14 @@ impl<'a> Agenda<'a> {
     }
 }
 
-const fn urgency(alert: Alert<'_>) -> Urgency {
+fn urgency(alert: Alert<'_>, now: Timestamp) -> Urgency {
     match alert {
         Alert::Notice(notice) => notice.urgency,
         Alert::Outage(_)
         | Alert::RefusedToken(_)
         | Alert::UnreadableTokens(_)
         | Alert::NotSwitchedOff(_) => Urgency::Alarm,
+        _ if alert.overdue_stop(now).is_some() => Urgency::Alarm,
         Alert::AroundStop(finding) if finding.is_routine() => Urgency::Information,
         _ => Urgency::Task,
     }

@@ -49,6 +49,8 @@ pub enum Alert<'a> {
     /// The installations that this server may have replaced.
     Reinstalled(&'a [OtherMachine]),
     Outage(&'a Interruption),
+    /// Other installations report this work down. It is never in JSON, and the members there get the mail.
+    OutageElsewhere(&'a Interruption),
     /// Clients still send this expired token.
     RefusedToken(&'a ExpiringToken),
     /// Why the tokens can't be read.
@@ -119,6 +121,7 @@ impl Status<'_> {
         alerts.extend(unreadable.map(Alert::UnreadableTokens));
         alerts.extend(self.held_down().map(Alert::WaitingWrapper));
         alerts.extend(own.endings.iter().map(Alert::WorkEnding));
+        alerts.extend(self.outages_elsewhere.iter().map(Alert::OutageElsewhere));
 
         // Whether stops take effect.
         if own.is_retired {
@@ -214,7 +217,16 @@ impl Status<'_> {
     }
 }
 
-impl Alert<'_> {
+impl<'a> Alert<'a> {
+    /// The stop that should have taken effect everywhere by now, if that is what the alert is about.
+    pub fn overdue_stop(self, now: Timestamp) -> Option<&'a ConfirmedStop> {
+        match self {
+            Self::Unconfirmed(overdue) => Some(&overdue.stop),
+            Self::StillRunning(stop) if has_lasted(stop.decided_at, now) => Some(stop),
+            _ => None,
+        }
+    }
+
     /// The alert's `kind` in JSON.
     const fn kind(self) -> &'static str {
         match self {
@@ -234,7 +246,7 @@ impl Alert<'_> {
             Self::OriginalNotRetired(_) => "original_not_retired",
             Self::DatabaseNotRetired(_) => "database_not_retired",
             Self::Reinstalled(_) => "reinstalled",
-            Self::Outage(_) | Self::RefusedToken(_) => "outage",
+            Self::Outage(_) | Self::OutageElsewhere(_) | Self::RefusedToken(_) => "outage",
             Self::UnreadableTokens(_) => "unreadable_tokens",
             Self::WorkEnding(_) => "work_ending",
             Self::ExpiringCertificate(_) => "expiring_certificate",
@@ -281,7 +293,9 @@ impl Alert<'_> {
                 holders.iter().any(|it| stop.subject.covers(it))
             }
 
-            Self::Outage(work) | Self::WorkEnding(work) => work.subject == *subject,
+            Self::Outage(work) | Self::OutageElsewhere(work) | Self::WorkEnding(work) => {
+                work.subject == *subject
+            }
             Self::WaitingWrapper(wrapper) => wrapper.subject == *subject,
             Self::LostLease(subjects) => subjects.contains(subject),
             Self::NotSwitchedOff(stop) => stop.stopped.subject == *subject,
@@ -336,10 +350,9 @@ impl Alert<'_> {
                     work.is_last_call
                 )
             }
-            Self::StillRunning(stop) if has_lasted(stop.decided_at, now) => {
-                stop.proposal.to_string()
+            Self::StillRunning(_) | Self::Unconfirmed(_) => {
+                self.overdue_stop(now)?.proposal.to_string()
             }
-            Self::Unconfirmed(overdue) => overdue.stop.proposal.to_string(),
             Self::OriginalNotRetired(id) | Self::DatabaseNotRetired(id) => id.to_string(),
             Self::RecordGap(Finding::Damaged) => "damaged".to_owned(),
             Self::TooManyLeases | Self::UnreadableTokens(_) => String::new(),

@@ -12,9 +12,12 @@ use althing::records::{EventKind, RecordEvent};
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::storage::LockTimeout;
-use althing::{GrantId, GrantTerms, ProposalId, Scope, Seconds, State, Subject, Timestamp};
+use althing::{GrantId, GrantTerms, NodeId, ProposalId, Scope, Seconds, State, Subject, Timestamp};
 use althing_hosting::NodeError;
-use althing_hosting::internal::{EnforcementPoints, LeaseToken, Point, Sighting, Work};
+use althing_hosting::internal::{
+    EnforcementPoints, LeaseToken, Point, Seen, Sighting, Work, unwanted_end,
+};
+use althing_views::SettledState;
 use althing_views::layout::{self, shell_word, time};
 use althing_views::model::notices::Notice;
 use althing_views::model::versions::Version;
@@ -22,7 +25,7 @@ use althing_views::wording::advice::Advice;
 use althing_views::wording::answers::how_it_ended;
 use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
-use althing_views::wording::{mail_subjects, words};
+use althing_views::wording::{mail_subjects, shared_use, words};
 
 /// How long before the end of a token or a vote operators are told again.
 const LAST_CALL: Seconds = Seconds::days(3);
@@ -44,6 +47,10 @@ pub struct Interruption {
     /// When it stops at the latest, or since when it is down.
     pub at: Timestamp,
     pub cause: Cause,
+    /// The members that report it down. Empty for work at this installation.
+    pub members: Vec<NodeId>,
+    /// True if the alert has to mention that the voters can't see this work.
+    pub(super) suggests_sharing: bool,
     pub(super) now: Timestamp,
     pub(super) is_last_call: bool,
     /// True if it is down, but allowed again.
@@ -73,6 +80,8 @@ impl Interruption {
             grant,
             at,
             cause,
+            members: Vec::new(),
+            suggests_sharing: false,
             now,
             is_last_call: at <= now.saturating_add(LAST_CALL),
             may_start: false,
@@ -82,6 +91,28 @@ impl Interruption {
             is_running: false,
             machines: BTreeSet::new(),
             leases: Vec::new(),
+        }
+    }
+
+    /// The work under an ended grant that `members` report down.
+    pub(super) fn elsewhere(
+        state: &SettledState<'_>,
+        grant: GrantId,
+        members: Vec<NodeId>,
+    ) -> Option<Self> {
+        let ended = unwanted_end(state, grant)?;
+        let sighting = Sighting::new(state, grant, ended.at, Seen::CutOff)?;
+        let mut outage = Self::new(&sighting, grant, ended.at, Cause::Grant(ended), state.at);
+        outage.members = members;
+        Some(outage)
+    }
+
+    /// Whether a vote has ended the work, or would.
+    pub(super) const fn is_due_to_vote(&self) -> bool {
+        match &self.cause {
+            Cause::Grant(ended) => ended.replaced_by.is_some(),
+            Cause::Vote(_) => true,
+            Cause::Token(_) => false,
         }
     }
 
@@ -223,6 +254,16 @@ impl Interruption {
         self.with_switch(sentence, names)
     }
 
+    /// A list does not say since when the work is down, or what could run in its place.
+    pub(super) fn outage_elsewhere(&self, names: &Names<'_>) -> String {
+        format!(
+            "{} is down at {}, because {}.",
+            self.version(names),
+            shared_use::members(names, &self.members),
+            self.ledger_cause()
+        )
+    }
+
     fn ledger_cause(&self) -> String {
         match &self.cause {
             Cause::Grant(ended) => format!("{} {}", self.whose_grant(ended), how_it_ended(ended)),
@@ -311,6 +352,13 @@ impl Interruption {
         !self.is_running
             && self.now < self.at
             && Version::of(&own.terms.scope) != Version::of(&newest.scope)
+    }
+
+    pub(super) fn sharing_advice(&self) -> Option<Advice> {
+        let lead =
+            "Other members can't see what is in use here. To show them, add to `althing serve`";
+        self.suggests_sharing
+            .then(|| Advice::new(lead, "--share-use"))
     }
 
     pub(super) fn dismissal(&self, state: &State) -> Advice {

@@ -4,17 +4,23 @@ use super::{Alert, OverdueStop, certificate_warning};
 use crate::mail::MailFailure;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, Health, Role};
+use althing::receipts::confirmation::Outcome;
 use althing::records::Finding;
+use althing::rules::action::FreezeTarget;
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
 use althing_hosting::SentStatement;
-use althing_hosting::internal::{HostAbsence, OtherMachine, WaitingWrapper};
+use althing_hosting::internal::{ConfirmedStop, HostAbsence, OtherMachine, WaitingWrapper};
 use althing_views::layout::{argument, shell_word, time};
+use althing_views::text::plural;
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
-use althing_views::wording::{answers, findings, members, owners, words};
+use althing_views::wording::{answers, findings, mail_subjects, members, owners, words};
+
+/// The most characters of members' names in the subject line of a mail.
+const PLACE_CHARS: usize = 24;
 
 impl Alert<'_> {
     /// A few words for the subject line of a mail, if the alert has them.
@@ -22,6 +28,15 @@ impl Alert<'_> {
         match self {
             Self::Outage(work) => Some(work.outage_subject(names)),
             Self::WorkEnding(work) => Some(work.ending_subject(names)),
+            Self::Unconfirmed(overdue) => {
+                let members = overdue.members.iter().map(|it| names.person(*it));
+                Some(may_still_run(&overdue.stop, members, names))
+            }
+            Self::StillRunning(stop) => {
+                let members = stop.members.with(Outcome::StillRunning);
+                let members = members.map(|it| names.person_named(&it.member));
+                Some(may_still_run(stop, members, names))
+            }
             Self::RecordGap(Finding::Damaged) => Some("a record is damaged".to_owned().into()),
             Self::RefusedToken(token) => {
                 Some(format!("the clients of the token {} are refused", token.name).into())
@@ -99,8 +114,12 @@ impl Alert<'_> {
                 .remedy(state)
                 .into_iter()
                 .chain([work.dismissal(state)])
+                .chain(work.sharing_advice())
                 .collect(),
-            Self::WorkEnding(work) => Vec::from_iter(work.remedy(state)),
+            Self::OutageElsewhere(work) | Self::WorkEnding(work) => {
+                let advice = work.remedy(state).into_iter();
+                advice.chain(work.sharing_advice()).collect()
+            }
             Self::Blocked(Block {
                 subject: Some(subject),
                 ..
@@ -129,6 +148,7 @@ impl Alert<'_> {
     pub fn statement(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
         match self {
             Self::Outage(work) => work.outage(names),
+            Self::OutageElsewhere(work) => work.outage_elsewhere(names),
             Self::WorkEnding(work) => work.ending(names),
             Self::RefusedToken(token) => token.refusal(),
             Self::UnreadableTokens(problem) => {
@@ -266,6 +286,28 @@ impl Alert<'_> {
 
 fn is_hosts_address(url: &str, state: &State) -> bool {
     (state.host.url.as_ref()).is_some_and(|address| address.as_str() == url)
+}
+
+fn may_still_run(
+    stop: &ConfirmedStop,
+    members: impl Iterator<Item = String>,
+    names: &Names<'_>,
+) -> Headline {
+    let vote = names.state().proposals.get(stop.proposal);
+    let version = vote.and_then(|vote| mail_subjects::version(names, &vote.content.action));
+    let members = Vec::from_iter(members);
+    // Long names would leave no room for the system.
+    let place = match words::listed(members.iter().cloned()) {
+        Some(all) if all.chars().count() <= PLACE_CHARS => all,
+        _ => plural(members.len(), "member"),
+    };
+    let name = match &stop.subject {
+        FreezeTarget::Everything => "a system".to_owned(),
+        target => names.target(target),
+    };
+    Headline::from(name)
+        .with_version(version)
+        .ending_with(&format!("may still be running at {place}"))
 }
 
 fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {

@@ -12,8 +12,14 @@ use althing_views::model::timeline::Timeline;
 use althing_views::model::versions::{Row, Version};
 use althing_views::wording::names::Names;
 
-/// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed.
-pub(super) fn mark(notices: &mut [Notice], work: &LocalWork, timeline: &Timeline<'_>) {
+/// Demotes the notices of versions whose work is all idle, if a later one or one that is in use stays allowed. A grant
+/// that a member's list names is never idle.
+pub(super) fn mark(
+    notices: &mut [Notice],
+    work: &LocalWork,
+    is_reported: &dyn Fn(GrantId) -> bool,
+    timeline: &Timeline<'_>,
+) {
     if !work.is_complete {
         return;
     }
@@ -35,8 +41,9 @@ pub(super) fn mark(notices: &mut [Notice], work: &LocalWork, timeline: &Timeline
     let names = Names::of(future);
     let busy = work.evidence.iter().filter(|it| it.usage != Usage::Idle);
     let busy = BTreeSet::from_iter(busy.map(|it| it.sighting.grant));
+    let is_busy = |grant| busy.contains(&grant) || is_reported(grant);
     for ((kind, subject), notices) in by_system {
-        mark_system(notices, kind, subject, &busy, &names, timeline);
+        mark_system(notices, kind, subject, &is_busy, &names, timeline);
     }
 }
 
@@ -44,7 +51,7 @@ fn mark_system(
     notices: Vec<&mut Notice>,
     kind: GrantKind,
     subject: &Subject,
-    busy: &BTreeSet<GrantId>,
+    is_busy: &dyn Fn(GrantId) -> bool,
     names: &Names<'_>,
     timeline: &Timeline<'_>,
 ) {
@@ -68,7 +75,7 @@ fn mark_system(
         let equal = same_version.filter(|other| other.grant.terms.scope == row.grant.terms.scope);
         Vec::from_iter(equal.flat_map(|other| other.grants()))
     };
-    let is_needed = |row: &Row<'_>| equal_grants(row).iter().any(|id| busy.contains(id));
+    let is_needed = |row: &Row<'_>| equal_grants(row).into_iter().any(is_busy);
 
     for notice in notices {
         let Some(own) = by_grant

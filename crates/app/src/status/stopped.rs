@@ -1,4 +1,5 @@
-//! What a vote would stop at this installation. Ballots, lists of votes and plans all ask here.
+//! What a vote would do to the work here, and to the work that the members report. Ballots, lists of votes, plans and
+//! mail all ask here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,13 +7,17 @@ use super::forecast::Need;
 use super::work::Evidence;
 use crate::Access;
 use crate::situation::Situation;
-use althing::plan::Consequences;
+use althing::plan::{Consequences, Plan};
+use althing::receipts::confirmation::GroupOutcome;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, ProposalKind};
-use althing_hosting::internal::{OpenLease, Seen, Sighting, Usage, Work};
-use althing_views::model::stopped_work::{LostGrant, Miss, StoppedWork};
+use althing::{Action, Decision, Grant, GrantId, GrantKind, NodeId, ProposalKind};
+use althing_hosting::internal::{OpenLease, Usage, Work};
+use althing_views::model::standing::covers;
+use althing_views::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor};
+use althing_views::model::switch_off::met_running_work;
+use althing_views::model::versions::Row;
 use althing_views::wording::stopped_work;
-use althing_views::wording::versions::revoked_grant;
+use althing_views::wording::versions::{revoked_grant, revoked_version};
 use althing_views::wording::warnings::Warnings;
 
 #[derive(Default)]
@@ -29,30 +34,46 @@ impl Stopped {
         next.is_some_and(|id| id.starts_with(&lease.id))
     }
 
-    fn add(&mut self, lost: LostGrant) {
-        match self.work.grants.iter_mut().find(|it| it.id == lost.id) {
-            Some(known) => {
-                known.is_running |= lost.is_running;
-                known.last_seen = known.last_seen.max(lost.last_seen);
-            }
-            None => self.work.grants.push(lost),
+    /// Leaves out the work here, for a page that shows it in another way.
+    pub fn forget_local_work(&mut self) {
+        self.work.grants.retain(|lost| !lost.members.is_empty());
+        for lost in &mut self.work.grants {
+            lost.here = None;
         }
+    }
+
+    fn lost(&mut self, id: GrantId) -> &mut LostGrant {
+        let grants = &mut self.work.grants;
+        let index = grants.iter().position(|lost| lost.id == id);
+        let index = index.unwrap_or_else(|| {
+            grants.push(LostGrant {
+                id,
+                here: None,
+                members: Vec::new(),
+                is_partly_kept: false,
+            });
+            grants.len() - 1
+        });
+        &mut grants[index]
     }
 }
 
 impl Situation<'_> {
-    /// The work here that would be denied if an open vote passed, including that of delegates.
+    /// The work that would be denied or restored if an open vote passed, including that of delegates.
     pub fn stopped_by(&self, vote: &ProposalState, access: Access) -> Stopped {
         let action = &vote.content.action;
-        if access != Access::Own
-            || vote.ended.is_some()
-            || !can_stop_work(action)
-            || self.work().evidence.is_empty()
-        {
+        if vote.ended.is_some() {
             return Stopped::default();
         }
+        // A forecast is too slow to make for every vote of a list.
+        let knows_work = || {
+            self.lists().is_some() || (access == Access::Own && !self.work().evidence.is_empty())
+        };
+        if !can_stop_work(action) || !knows_work() {
+            return self.restored_by(action);
+        }
         let found = Consequences::direct(&self.state, vote, None, self.state.at);
-        self.stopped_with(action, &found)
+        self.stopped_with(action, &found, access)
     }
 
     /// The warnings about [that work](Self::stopped_by), to add to the vote's own.
@@ -61,14 +82,72 @@ impl Situation<'_> {
         stopped_work::warnings(&self.names, &vote.content.action, &stopped.work)
     }
 
-    /// As [`stopped_by`](Self::stopped_by), for a plan, whose proposal the ledger may not have yet.
-    pub fn stopped_with(&self, action: &Action, found: &Consequences) -> Stopped {
-        let mut stopped = Stopped::default();
+    /// As [`work_warnings`](Self::work_warnings), for a decision whose consequences are known.
+    pub fn forecast_warnings(
+        &self,
+        action: &Action,
+        found: &Consequences,
+        access: Access,
+    ) -> Warnings {
+        let stopped = self.stopped_with(action, found, access);
+        stopped_work::warnings(&self.names, action, &stopped.work)
+    }
+
+    /// As [`work_warnings`](Self::work_warnings), for a plan, whose proposals the ledger may not have yet.
+    pub fn plan_warnings(&self, plan: &Plan, access: Access) -> Warnings {
+        let mut warnings = Warnings::default();
+        for step in &plan.steps {
+            let step = plan.effective(step);
+            let is_objection =
+                matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
+            if let (Some(found), false) = (&step.consequences, is_objection) {
+                warnings.append(self.forecast_warnings(&step.action, found, access));
+            }
+        }
+        warnings
+    }
+
+    /// What the result of a revoked version has to add, so that nobody takes the whole system for stopped.
+    pub fn other_versions_after(
+        &self,
+        revocation: &ProposalState,
+        outcome: &GroupOutcome,
+        access: Access,
+    ) -> Vec<String> {
+        let action = &revocation.content.action;
+        if revoked_version(&self.state, action).is_none() {
+            return Vec::new();
+        }
+        let rows = self.rows_beside(action, access);
+        let in_use = Vec::from_iter(rows.iter().filter_map(survivor));
+        if in_use.is_empty() && !rows.is_empty() && !met_running_work(outcome) {
+            return vec!["Other versions may be running.".to_owned()];
+        }
+        stopped_work::survivors(&self.names, &in_use)
+    }
+
+    fn stopped_with(&self, action: &Action, found: &Consequences, access: Access) -> Stopped {
+        let mut stopped = self.restored_by(action);
         if !can_stop_work(action) {
             return stopped;
         }
         stopped.work.decided_at = found.waits.then_some(found.decided_at);
+        if access == Access::Own {
+            self.add_local_work(&mut stopped, action, found);
+        }
+        if self.lists().is_some() {
+            self.add_reported_work(&mut stopped, found, access);
+            self.add_coverage(&mut stopped.work, action, found, access);
+        }
 
+        let is_running = |lost: &LostGrant| lost.here.is_some_and(|run| run.is_running);
+        stopped.work.grants.sort_by_key(|lost| !is_running(lost));
+        let rows = self.rows_beside(action, access);
+        stopped.work.survivors = rows.iter().filter_map(survivor).collect();
+        stopped
+    }
+
+    fn add_local_work(&self, stopped: &mut Stopped, action: &Action, found: &Consequences) {
         let local = self.work();
         let changed = BTreeSet::from_iter(found.changes.iter().map(|it| &it.terms.subject));
         // Thousands of leases can share a few contexts.
@@ -96,19 +175,14 @@ impl Situation<'_> {
                 stopped.leases.insert(work.lease.id.to_string());
             }
             if evidence.usage == Usage::InUse {
-                stopped.add(LostGrant {
-                    id,
+                let run = LocalRun {
                     is_running: work.is_some_and(Work::is_running),
                     last_seen: evidence.sighting.until,
-                });
+                };
+                let here = &mut stopped.lost(id).here;
+                *here = Some(run).max(*here);
             }
         }
-
-        stopped.work.grants.sort_by_key(|lost| !lost.is_running);
-        if stopped.leases.is_empty() {
-            stopped.work.miss = self.miss(action);
-        }
-        stopped
     }
 
     fn lost_grant(&self, evidence: &Evidence, found: &Consequences) -> Option<GrantId> {
@@ -119,29 +193,152 @@ impl Situation<'_> {
         }
     }
 
-    /// Why a revocation that stops no process here leaves some running. Work with other limits, such as another
-    /// environment, says nothing about the revoked grant.
-    fn miss(&self, action: &Action) -> Option<Miss> {
-        let (id, grant) = revoked_grant(&self.state, action)?;
-        let revoked = Sighting::new(&self.state, id, self.state.at, Seen::Running)?;
-
-        let mut miss = None;
-        for work in self.work().leases.iter().filter(|work| work.is_running()) {
-            let sighting = work.sighting.as_ref();
-            if !sighting.is_some_and(|run| revoked.has_limits_of(run)) {
+    /// A list has no context, so its member may need all that a listed grant allows.
+    fn add_reported_work(&self, stopped: &mut Stopped, found: &Consequences, access: Access) {
+        let state = &self.state;
+        for (listed, grant) in self.grants_within(found) {
+            let claims = self.claims_on(&[listed], access);
+            if claims.is_empty() {
                 continue;
             }
-            if !work.lease.ask(|it| grant.terms.scope.admits(it.context)) {
-                miss = Some(Miss::OtherVersion);
-            } else if work.lease.is_allowed(self.authorizer) {
-                return Some(Miss::OtherGrant);
-            } else {
-                // The revoked version runs although it is denied already.
-                return None;
+            let Some(id) = Need::Scope(grant).lost_by(found, state, state.at) else {
+                continue;
+            };
+            let lost = stopped.lost(id);
+            lost.is_partly_kept |= is_partly_kept(grant, found);
+            for claim in claims {
+                claim.add_to(&mut lost.members);
             }
         }
-        miss
     }
+
+    /// The grants whose work a changed grant allows. Ended ones are among them, because a list may predate a renewal.
+    fn grants_within(&self, found: &Consequences) -> BTreeMap<GrantId, &Grant> {
+        let grants = &self.state.grants;
+        let mut within = BTreeMap::new();
+        for change in found.changes.iter().filter(|it| it.grant.is_some()) {
+            let kinds = GrantKind::ALL.iter();
+            for id in kinds.flat_map(|kind| grants.of(*kind, &change.terms.subject)) {
+                if let Some(grant) = grants.get(*id)
+                    && covers(&change.terms.scope, &grant.terms.scope)
+                {
+                    within.insert(*id, grant);
+                }
+            }
+        }
+        within
+    }
+
+    /// Adds whose use is known, if the vote denies anything, and the ending grants that nobody reports.
+    fn add_coverage(
+        &self,
+        work: &mut StoppedWork,
+        action: &Action,
+        found: &Consequences,
+        access: Access,
+    ) {
+        let state = &self.state;
+        let is_lost = |id| {
+            let grant = state.grants.get(id);
+            grant.is_some_and(|it| Need::Scope(it).lost_by(found, state, state.at).is_some())
+        };
+        if !found.changes.iter().any(|it| it.grant.is_some_and(is_lost)) {
+            return;
+        }
+        let Some(coverage) = self.coverage(access) else {
+            return;
+        };
+
+        if coverage.unknown.is_empty() && !coverage.known.is_empty() {
+            // A delegate's work ends with its parent's grant, which no list need name.
+            let stops_delegate = work.grants.iter().any(|lost| {
+                let grant = state.grants.get(lost.id);
+                grant.is_some_and(|grant| grant.parent.is_some())
+            });
+            for mut ending in stopped_work::ending_grants(state, action, found) {
+                if !stops_delegate && work.grants.iter().all(|lost| lost.id != ending.id) {
+                    ending.is_routine &= self.has_reported_successor(ending.id);
+                    work.unreported.push(ending);
+                }
+            }
+        }
+        work.coverage = Some(coverage);
+    }
+
+    /// Whether a list names another version with a grant's limits. Otherwise the work may be where no list sees it.
+    fn has_reported_successor(&self, id: GrantId) -> bool {
+        let grants = &self.state.grants;
+        let Some(old) = grants.get(id) else {
+            return false;
+        };
+        let limits = old.terms.scope.without_version();
+        let mut others = grants.of(old.kind, &old.terms.subject).to_vec();
+        others.retain(|other| {
+            grants.get(*other).is_some_and(|other| {
+                let scope = &other.terms.scope;
+                *scope != old.terms.scope && scope.without_version() == limits
+            })
+        });
+        !self.claims_on(&others, Access::Member).is_empty()
+    }
+
+    /// The live rows that share some of the limits of the one grant that an action revokes. Work with other limits,
+    /// such as another environment, says nothing about that grant.
+    fn rows_beside(&self, action: &Action, access: Access) -> Vec<Row<'_>> {
+        let Some((id, revoked)) = revoked_grant(&self.state, action) else {
+            return Vec::new();
+        };
+        let limits = revoked.terms.scope.without_version();
+        let mut rows = self
+            .versions(revoked.kind, &revoked.terms.subject, access)
+            .rows;
+        rows.retain(|row| {
+            let scope = &row.grant.terms.scope;
+            row.is_live() && row.id != id && scope.without_version().overlaps(&limits)
+        });
+        rows
+    }
+
+    /// The work that is reported down, and that an action's grant would allow again at once.
+    fn restored_by(&self, action: &Action) -> Stopped {
+        let mut stopped = Stopped::default();
+        let Some((_, new)) = action.grants() else {
+            return stopped;
+        };
+        if new.not_before.is_some_and(|start| start > self.state.at) {
+            return stopped;
+        }
+        let is_restored = |(id, _): &(GrantId, Vec<NodeId>)| {
+            self.state.grants.get(*id).is_some_and(|old| {
+                old.terms.subject == new.subject && covers(&new.scope, &old.terms.scope)
+            })
+        };
+        let down = self.reported_down(self.lists_for(Access::Member));
+        stopped.work.restored = down.into_iter().filter(is_restored).collect();
+        stopped
+    }
+}
+
+fn survivor(row: &Row<'_>) -> Option<Survivor> {
+    let members = &row.activity.in_use_at;
+    (row.is_in_use() || !members.is_empty()).then(|| Survivor {
+        id: row.id,
+        is_in_use_here: row.is_in_use(),
+        members: members.clone(),
+    })
+}
+
+/// Whether some grant allows a part of what `lost` did, right after the decision.
+fn is_partly_kept(lost: &Grant, found: &Consequences) -> bool {
+    let scope = &lost.terms.scope;
+    let mut grants = found.changes.iter().chain(&found.unchanged);
+    grants.any(|other| {
+        let has_files = !other.terms.scope.artifact_digests().is_empty();
+        other.terms.subject == lost.terms.subject
+            && other.after.iter().any(|it| it.contains(found.decided_at))
+            && other.terms.scope.overlaps(scope)
+            && has_files != scope.artifact_digests().is_empty()
+    })
 }
 
 fn can_stop_work(action: &Action) -> bool {

@@ -327,7 +327,7 @@ fn refusals(
 }
 
 /// Whether all that an ended grant allowed is allowed again, by a grant that has begun.
-fn is_allowed_again(state: &State, ended: &Grant, now: Timestamp) -> bool {
+pub(super) fn is_allowed_again(state: &State, ended: &Grant, now: Timestamp) -> bool {
     let others = Need::Scope(ended).grants(state, now).into_iter();
     let mut others = others.filter_map(|id| state.grants.get(id));
     others.any(|other| other.terms.not_before.is_none_or(|start| start <= now))

@@ -11,6 +11,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::{GrantId, GrantKind, State, Subject, SubjectName};
+use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_views::authorizations::GrantList;
 use althing_views::layout::{self, Text, plural};
@@ -18,6 +19,7 @@ use althing_views::model::versions::{Activity, Row};
 use althing_views::moment::MomentViews as _;
 use althing_views::terminal::{Times, VersionTable};
 use althing_views::wording::names::Names;
+use althing_views::wording::shared_use;
 use althing_views::{SettledState, View};
 
 /// Arguments of `grants`.
@@ -61,19 +63,25 @@ struct GrantsReport<'a> {
     times: Times,
     #[serde(skip)]
     activity: BTreeMap<GrantId, Activity>,
+    /// Whose use the tables show.
+    #[serde(skip)]
+    coverage: Option<String>,
 }
 
 impl CommandReport for GrantsReport<'_> {
     const SCHEMA: &'static str = <GrantList as View>::SCHEMA;
 
     fn text(&self) -> String {
-        tables(
+        let mut text = tables(
             self.state,
             self.subject.as_ref(),
             self.times,
             &self.activity,
-        )
-        .to_string()
+        );
+        if let Some(coverage) = &self.coverage {
+            text.line(layout::escaped(coverage));
+        }
+        text.to_string()
     }
 }
 
@@ -120,7 +128,7 @@ pub fn tables(
     let mut models = VersionTable::with_subjects(&names, "model", times);
     let mut agents = VersionTable::with_subjects(&names, "agent", times);
     for row in &mut rows {
-        row.activity = activity.get(&row.id).copied();
+        row.activity = activity.get(&row.id).cloned().unwrap_or_default();
         match row.grant.kind {
             GrantKind::Model => models.add(row, Text::new()),
             GrantKind::Agent | GrantKind::Delegation => agents.add(row, Text::new()),
@@ -194,20 +202,22 @@ pub fn run(
         false => Times::From(state.at),
     };
     let mut activity = BTreeMap::new();
+    let mut coverage = None;
     if !args.past.is_given() && !output.is_json() {
         let node = session.node()?;
         let authorizer = node.authorizer()?;
-        for versions in Situation::now(node, &authorizer).active_versions() {
-            activity.extend(
-                versions
-                    .rows
-                    .iter()
-                    .filter_map(|row| Some((row.id, row.activity?))),
-            );
+        let situation = Situation::now(node, &authorizer).for_terminal();
+        let situation = situation.with_shared_use();
+        for versions in situation.active_versions() {
+            activity.extend(versions.rows.into_iter().map(|row| (row.id, row.activity)));
         }
+        coverage = situation
+            .coverage(Access::Own)
+            .and_then(|found| shared_use::coverage(&situation.names, &found));
     }
     output.show(&GrantsReport {
         activity,
+        coverage,
         list,
         state: &state,
         subject,

@@ -15,7 +15,8 @@ use crate::statement_file;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
-use althing::{Action, Command, Decision, NodeId, ProposalKind, State};
+use althing::{Action, Command, NodeId, ProposalKind, State};
+use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::situation::Situation;
 use althing_hosting::Committed;
@@ -26,7 +27,6 @@ use althing_views::terminal::{self, Needs};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::deed;
 use althing_views::wording::plan::WordedPlan;
-use althing_views::wording::stopped_work;
 use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 
@@ -71,34 +71,21 @@ impl ShownPlan {
     }
 }
 
-/// Says what a plan would stop at this installation.
+/// Says what a plan would do to the work in use.
 fn work_warnings(plan: &Plan, session: &CliSession) -> Result<Warnings, CliError> {
-    let mut warnings = Warnings::default();
     // This reads the leases and the records, and an urgent stop must not wait for that.
     let has_freeze = plan
         .steps
         .iter()
         .any(|step| step.action.kind() == ProposalKind::EmergencyFreeze);
     if plan.intent.is_stop() || has_freeze {
-        return Ok(warnings);
+        return Ok(Warnings::default());
     }
 
     let node = session.node()?;
     let authorizer = node.authorizer()?;
     let situation = Situation::now(node, &authorizer).for_terminal();
-    for step in &plan.steps {
-        let step = plan.effective(step);
-        let is_objection = matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
-        if let (Some(found), false) = (&step.consequences, is_objection) {
-            let stopped = situation.stopped_with(&step.action, found);
-            warnings.append(stopped_work::warnings(
-                &situation.names,
-                &step.action,
-                &stopped.work,
-            ));
-        }
-    }
-    Ok(warnings)
+    Ok(situation.with_shared_use().plan_warnings(plan, Access::Own))
 }
 
 /// The state in which names are looked up.

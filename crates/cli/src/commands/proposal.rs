@@ -16,6 +16,7 @@ use althing::model_files::ProposedFiles;
 use althing::plan::Consequences;
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalStatus;
+use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::situation::Situation;
 use althing_views::SettledState;
@@ -27,7 +28,6 @@ use althing_views::proposals::{ProposalList, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
-use althing_views::wording::stopped_work;
 use althing_views::wording::warnings::Warnings;
 
 /// Look at proposals.
@@ -182,12 +182,12 @@ pub fn run(
                 is_open.then(|| Consequences::of_vote(&state, proposal, local, state.at));
             let mut here = Warnings::default();
             if !show.past.is_given()
+                && !output.is_json()
                 && let (Some(authorizer), Some(found)) = (local, &forecast)
             {
                 let situation = Situation::now(session.node()?, authorizer).for_terminal();
-                let action = &proposal.content.action;
-                let stopped = situation.stopped_with(action, found);
-                here = stopped_work::warnings(&situation.names, action, &stopped.work);
+                let situation = situation.with_shared_use();
+                here = situation.forecast_warnings(&proposal.content.action, found, Access::Own);
             }
 
             let invitations = Invitations::new(session.ledger_dir(), &state, state.at);

@@ -60,6 +60,9 @@ pub struct ServeArgs {
     /// The public URL, including any path prefix, if the server is behind a proxy.
     #[arg(long, value_name = "URL", value_parser = crate::address::url::<PublicUrl>)]
     url: Option<PublicUrl>,
+    /// Tell the other members which grants are in use or down here, so that voters see what they would stop
+    #[arg(long)]
+    share_use: bool,
     /// Post every entry to this URL, signed with the secret in LEDGER/webhook-secret.
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
@@ -227,6 +230,7 @@ fn run_server(
     let options = ServerOptions::default()
         .with_proxy_login(proxy_login(serve)?)
         .with_webhook_notices(serve.webhook_notices)
+        .with_shared_use(serve.share_use)
         .with_mail_from(serve.mail_from.clone())
         .with_anchor_interval(serve.anchor_every)
         .with_state_directory(session.memory().dir().map(PathBuf::from))

@@ -73,7 +73,7 @@ pub fn run(
     let mut situation = Situation::now(node, &authorizer);
     // JSON output keeps the server's wording.
     if !output.is_json() {
-        situation = situation.for_terminal();
+        situation = situation.for_terminal().with_shared_use();
     }
 
     let mut asked = None;

@@ -290,7 +290,7 @@ def report_to_an_auditor(site, member):
     auditor = site.person(file.as_uri())
     revocation = "[aria-label^=Stops] tr:has-text('Triage assistant')"
     # The other members' servers joined later, so a local record of the stop must not count as theirs.
-    says(auditor, "nothing was seen running at medicine", revocation)
+    says(auditor, "no known process at medicine", revocation)
     says(auditor, "began to confirm only after this stop: nursing, privacy, visitor", revocation)
     says(auditor, "37", f"{revocation} td:last-child")
     says(auditor, "For: medicine, Ethics", ".report > .cards")

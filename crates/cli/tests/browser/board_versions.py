@@ -143,11 +143,11 @@ def incident(board: Board) -> None:
     page = board.page
     wrapper = board.deploy(3)
     board.await_row(3, "Running")
-    expect(board.row(1)).to_contain_text("Not seen here")
+    expect(board.row(1)).not_to_contain_text("Running")
 
     board.row(1).get_by_role("link", name="Revoke").click()
     sign(page)
-    says(page, "Another version is running", "#running")
+    says(page, "stays allowed, and is in use here")
     expect(board.row(1)).to_contain_text("Ends if this passes")
     board.show("ballot")
     board.site.run("withdraw", MODEL, "--as", "privacy")

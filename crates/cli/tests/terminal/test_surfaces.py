@@ -134,9 +134,8 @@ class Release(GroupTest):
             alerts = wait_until(lambda: self.host.run("status --as ada")["attention"], "the alert", process=wrapper)
         self.assertIn(self.limits[-8:], str(alerts))
 
-    def test_a_ballot_does_not_fold_an_outage_away(self):
+    def test_a_ballot_folds_no_warning_away(self):
         without_files = f"authorize-model fraud --scope environment=prod --replaces {self.running} --title Test --as cy"
         vote = self.host.run("propose", without_files)["proposal_id"]
-        shown, _, folded = self.page(f"/proposals/{vote}").partition("more warning")
-        self.assertIn("stops at the deciding vote", shown)
-        self.assertIn("allows more", folded)
+        shown = self.page(f"/proposals/{vote}").partition("Earlier decisions")[0]
+        self.assertRegex(shown, "(?s)stops at the deciding vote.*allows more")

@@ -1,5 +1,7 @@
 //! Proposes a grant for a pipeline, whose token can't vote or read the ledger.
 
+use std::collections::BTreeSet;
+
 use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::task::block_in_place;
@@ -13,7 +15,9 @@ use crate::service::Asker;
 use althing::plan::outcome::ProposalOutcome;
 use althing::plan::renewal::RenewalError;
 use althing::plan::request::{GrantRequest, RequestError, Requester, Resolution};
-use althing::{Digest, ProposalId};
+use althing::{Digest, GrantId, ProposalId};
+use althing_app::Access;
+use althing_app::situation::Situation;
 use althing_hosting::internal::Plans;
 use althing_views::View;
 use althing_views::wording::renewals::default_title;
@@ -28,6 +32,19 @@ pub(crate) struct RequestedProposal {
     /// A digest in `keep` that never had a grant with these limits. The new proposal then replaces nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     unknown_keep: Option<Digest>,
+    /// The grants that the new proposal does not retire, although `keep` would, because a member reports using them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(default)]
+    spared: Vec<SparedGrant>,
+}
+
+/// A version that stays approved. A pipeline is no member, so it does not learn who uses it.
+#[derive(Serialize, schemars::JsonSchema)]
+struct SparedGrant {
+    /// The grant.
+    grant_id: GrantId,
+    /// The digests of its files.
+    files: Vec<Digest>,
 }
 
 impl View for RequestedProposal {
@@ -60,19 +77,23 @@ pub(crate) async fn request(
             subjects: binding.proposes(),
             member,
         };
-        let (proposal_id, unknown_keep) =
-            match request.resolve(&state, &requester, default_title)? {
+        let authorizer = service.ledger.authorizer()?;
+        let situation = service.situation(&authorizer).with_shared_use();
+        let is_in_use = |grant| !situation.users_of(grant, Access::Member).is_empty();
+        let (proposal_id, unknown_keep, spared) =
+            match request.resolve(&state, &requester, is_in_use, default_title)? {
                 Resolution::Repeats(id) => {
                     plans.resend_proposals(&[id])?;
-                    (id, None)
+                    (id, None, BTreeSet::new())
                 }
                 Resolution::Propose {
                     draft,
                     unknown_keep,
+                    spared,
                 } => {
                     let id =
                         plans.propose_only(&key, *draft, |it| log_signature(&asker, member, it))?;
-                    (id, unknown_keep)
+                    (id, unknown_keep, spared)
                 }
             };
         let outcome = match state.proposals.get(proposal_id) {
@@ -83,8 +104,25 @@ pub(crate) async fn request(
             proposal_id,
             outcome,
             unknown_keep,
+            spared: Vec::from_iter(spared.into_iter().map(|it| report_spared(&situation, it))),
         }))
     })
+}
+
+/// Logs who uses a spared grant, and returns what the pipeline may know of it.
+fn report_spared(situation: &Situation<'_>, grant_id: GrantId) -> SparedGrant {
+    let state = &situation.state;
+    let users = situation.users_of(grant_id, Access::Member).into_iter();
+    let members = Vec::from_iter(users.map(|claim| state.members.name_of(claim.member)));
+    let members = members.join(", ");
+    tracing::info!(grant = %grant_id, members, "a release spares a version that is in use");
+
+    let grant = state.grants.get(grant_id);
+    let digests = grant
+        .iter()
+        .flat_map(|it| it.terms.scope.artifact_digests());
+    let files = digests.filter_map(|digest| digest.parse().ok()).collect();
+    SparedGrant { grant_id, files }
 }
 
 impl From<RequestError> for HttpError {

@@ -30,6 +30,7 @@ use crate::tasks::anchors;
 use crate::tasks::health;
 use crate::tasks::mail;
 use crate::tasks::resources;
+use crate::tasks::shared_use;
 use crate::tasks::webhook;
 use crate::tasks::webhook::Webhook;
 use crate::{MailSettings, ServeError, ServerConfig, ServerOptions, following};
@@ -132,6 +133,7 @@ impl Listener {
         besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
         besides.spawn(leases::keep_gates(Arc::clone(&service)));
         besides.spawn(anchors::run(Arc::clone(&service)));
+        besides.spawn(shared_use::run(Arc::clone(&service)));
         // The first request need not wait until all records are counted.
         let counting = Arc::clone(&service);
         besides.spawn_blocking(move || {

@@ -412,7 +412,7 @@ async fn show(
             .signs_for(&view.state)
             .filter(|_| person.member.is_none() && person.secretary.is_none());
         let is_reader = client.may_sign && (client.has_login || person.is_from_proxy);
-        let source = PageSource {
+        let mut source = PageSource {
             asker: &it,
             files: &service.files,
             view,
@@ -421,6 +421,10 @@ async fn show(
             member: person.member.or(signer.filter(|_| is_reader)),
             pending_stops: PendingStop::all(&service.node, &service.node.report()?),
         };
+
+        if source.sees_machines() {
+            source.situation = source.situation.with_shared_use();
+        }
 
         let content = make(&source, &mut parameters)?;
         parameters.end()?;

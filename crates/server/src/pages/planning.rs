@@ -234,7 +234,7 @@ impl PageSource<'_> {
                 let plan = WordedPlan::of(&plan, &self.state, &self.names);
                 IfApproved {
                     warnings: markup::warnings(&plan),
-                    changes: markup::changes(&plan),
+                    changes: markup::changes(&self.names, &plan),
                 }
             }
             Some(Err(error @ NodeError::Declined(_))) => IfApproved {

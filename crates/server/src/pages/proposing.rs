@@ -95,6 +95,7 @@ pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent 
         form,
         source.signing(),
         |draft| source.plan_draft(draft),
+        |plan| source.plan_warnings(plan, source.access()),
     ));
     PageContent::titled(form.heading(), NavItem::Proposals, body)
 }

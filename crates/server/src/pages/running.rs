@@ -45,16 +45,8 @@ pub(super) fn of(
     let mut leases = source.asker.leases()?;
     let Some(end) = &vote.ended else {
         leases.retain(|lease| stopped.includes(lease));
-        let missed = stopped
-            .work
-            .miss
-            .map(|miss| markup::missed(&source.names, miss));
         return Ok(StopParts {
-            running: parts::join([
-                state_of(&leases),
-                missed.unwrap_or_default(),
-                versions(source, vote),
-            ]),
+            running: parts::join([state_of(&leases), versions(source, vote)]),
             proof: Markup::default(),
             details: process_details(source, &leases),
         });
@@ -85,6 +77,10 @@ pub(super) fn of(
     let mut running = vec![switch_off::notices(source, &by_hand)];
     let mut details = vec![process_details(source, &leases)];
     for stop in &confirmed {
+        let remaining = &stop.remaining_grants;
+        let allowed_now = after_stop(&source.state, &source.names, vote.id, remaining, None);
+        let mut still_allowed = Vec::from_iter(allowed_now);
+        still_allowed.extend(source.other_versions_after(vote, &stop.members, source.access()));
         let stop = Stop {
             names: &source.names,
             members: &stop.members,
@@ -92,13 +88,7 @@ pub(super) fn of(
             is_readers_doing: source.member.is_some() && source.member == last_approver(vote),
             is_stopping,
             is_unenforced: !by_hand.is_empty(),
-            allowed_now: after_stop(
-                &source.state,
-                &source.names,
-                vote.id,
-                &stop.remaining_grants,
-                None,
-            ),
+            still_allowed,
         };
         running.push(stop.panel());
         details.push(stop.details());

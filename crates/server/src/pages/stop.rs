@@ -185,7 +185,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         card,
         plan: plan
             .map(|plan| WordedPlan::of(&plan, state, &source.names))
-            .map(|plan| parts::join([if_approved(&plan), changes(&plan)]))
+            .map(|plan| parts::join([if_approved(&plan), changes(&source.names, &plan)]))
             .unwrap_or_default(),
         is_blocked: is_blocked(source, &subject),
         signing,

@@ -277,6 +277,12 @@ fn local_parts(
         rows.push(interruption::row(names, &notice, &Markup::default()));
         details.push(Alert::Outage(outage).sentence(state, names, None));
     }
+    for outage in source.outages_elsewhere() {
+        if own.contains_key(&outage.grant) {
+            let notice = outage.outage_for_members(state, names);
+            rows.push(interruption::row(names, &notice, &Markup::default()));
+        }
+    }
     for ending in &endings {
         let notice = ending.ending_for_members(state, names);
         rows.push(interruption::row(names, &notice, &Markup::default()));

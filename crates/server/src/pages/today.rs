@@ -98,7 +98,9 @@ fn laid_out(source: &PageSource<'_>, items: &[AgendaItem<'_>]) -> Markup {
     let alerts = items.iter().map(|item| {
         let sentence = item.alert.sentence(state, names, source.member);
         let notice = match (item.alert, item.alert.summary(names)) {
-            (Alert::Outage(work), _) => work.outage_for_members(state, names),
+            (Alert::Outage(work) | Alert::OutageElsewhere(work), _) => {
+                work.outage_for_members(state, names)
+            }
             (Alert::WorkEnding(work), _) => work.ending_for_members(state, names),
             (_, Some(summary)) => {
                 return (LocalAlert::Other(summary, item.urgency), Some(sentence));

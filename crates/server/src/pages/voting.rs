@@ -55,10 +55,9 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let if_approved = source.if_approved(proposal);
     let mut stopped = source.stopped_by(proposal, source.access());
     let stop = running::of(source, proposal, &stopped)?;
-    // The page has a block of its own for these.
-    stopped.work.miss = None;
+    // The page has a block of its own for what a freeze stops here.
     if proposal.content.action.kind() == ProposalKind::EmergencyFreeze {
-        stopped.work.grants.clear();
+        stopped.forget_local_work();
     }
     let card = Card::of(state, &source.names, proposal)
         .with_status(source.unrecorded(proposal.id))

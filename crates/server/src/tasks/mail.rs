@@ -152,13 +152,15 @@ impl MailSettings {
             return Ok(false);
         }
 
-        let situation = service.board_situation(&authorizer).for_people();
+        let situation = service.board_situation(&authorizer);
+        let situation = situation.for_people().with_shared_use();
         let Situation { state, names, .. } = &situation;
         let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
         let status = Status::of(&situation, inquiry)?;
 
         let drafts = Drafts::new(&service.dir, state, state.at);
         let mut news = News {
+            situation: &situation,
             state,
             names,
             url: &service.url,

@@ -72,6 +72,8 @@ pub struct System<'a> {
     pub is_partly_expired: bool,
     /// Whether this installation has an outage of it.
     pub is_down: bool,
+    /// The names of the members that report it down.
+    pub down_at: BTreeSet<String>,
     /// When its work at this installation has stopped or is about to, and the grant that it loses.
     pub ends_here: Option<(Timestamp, GrantId)>,
 }
@@ -93,6 +95,7 @@ impl<'a> System<'a> {
             may_be_running: false,
             is_partly_expired: false,
             is_down: false,
+            down_at: BTreeSet::new(),
             ends_here: None,
         }
     }
@@ -192,10 +195,11 @@ impl<'a> System<'a> {
     /// What needs attention, beyond its status.
     pub(crate) fn flags(&self) -> impl Iterator<Item = &'static str> + use<> {
         let running = self.may_be_running.then_some(MAY_BE_RUNNING);
+        let is_down = self.is_down || !self.down_at.is_empty();
         running
             .into_iter()
-            .chain(self.is_down.then_some(DOWN))
-            .chain((self.is_partly_expired && !self.is_down).then_some(PARTLY_EXPIRED))
+            .chain(is_down.then_some(DOWN))
+            .chain((self.is_partly_expired && !is_down).then_some(PARTLY_EXPIRED))
             .chain(self.review_problem.map(ReviewProblem::name))
     }
 

@@ -1,29 +1,54 @@
-//! What a vote would stop at one installation. Members share no leases, so this says nothing about other members.
+//! What a vote would do to the work at this installation, and to the work that other members report.
 
-use althing::{GrantId, Timestamp};
+use super::shared_use::{Claim, Coverage};
+use althing::{GrantId, NodeId, Timestamp};
 
-/// The default is for a vote that stops nothing here, and for a reader who may not know.
+/// The default is for a vote that affects no known work, and for a reader who may not know.
 #[derive(Debug, Clone, Default)]
 pub struct StoppedWork {
     /// The work in use that passing would deny, by the grant that it loses.
     pub grants: Vec<LostGrant>,
-    pub miss: Option<Miss>,
+    /// The grants that end although every member's use is known, and nobody reports using them.
+    pub unreported: Vec<EndingGrant>,
+    /// The versions in use that a revocation leaves allowed within its limits.
+    pub survivors: Vec<Survivor>,
+    /// The ended grants whose work is down until the vote passes, and where.
+    pub restored: Vec<(GrantId, Vec<NodeId>)>,
+    /// Whose use is known, if the vote would deny something and the reader has any list.
+    pub coverage: Option<Coverage>,
     /// When the vote is decided, if it has to wait for its deadline.
     pub decided_at: Option<Timestamp>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostGrant {
     pub id: GrantId,
+    /// The work at this installation.
+    pub here: Option<LocalRun>,
+    /// The members that report using it.
+    pub members: Vec<Claim>,
+    /// Whether some of what it allows stays allowed. A list does not say which part a member needs.
+    pub is_partly_kept: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LocalRun {
     /// Whether the work has an open lease.
     pub is_running: bool,
     pub last_seen: Timestamp,
 }
 
-/// Why a revocation stops none of the processes that run here within its limits.
+/// A grant that a decision replaces or revokes, and whose work no other grant takes over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Miss {
-    OtherVersion,
-    /// The revoked version runs, but another grant allows it too.
-    OtherGrant,
+pub struct EndingGrant {
+    pub id: GrantId,
+    /// Whether it is an old version that a release retires, while a later one stays. Without a gap, that is routine.
+    pub is_routine: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Survivor {
+    pub id: GrantId,
+    pub is_in_use_here: bool,
+    pub members: Vec<Claim>,
 }

@@ -193,19 +193,30 @@ pub fn met_running_work(outcome: &GroupOutcome) -> bool {
 /// one member.
 pub fn sole_server(outcome: &GroupOutcome) -> Option<&MemberOutcome> {
     let members = outcome.0.iter();
-    let able = members.filter(|member| member.obstacle != Some(Obstacle::NoMachineKey));
+    let able = members.filter(|member| !has_no_machine(member));
     match Vec::from_iter(able)[..] {
         [server] if outcome.0.len() > 1 => Some(server),
         _ => None,
     }
 }
 
-/// Whether a stop lacks a confirmation. On a board with only passkeys, only the server can confirm. If nothing ran
-/// there, its confirmation is not needed for a use that must be switched off by hand.
+/// Whether a member has no machine, and so nothing to confirm.
+pub fn has_no_machine(member: &MemberOutcome) -> bool {
+    member.obstacle == Some(Obstacle::NoMachineKey)
+}
+
+/// Whether a stop lacks a confirmation. A member without a machine is excused if all others have confirmed.
+///
+/// On a board with only passkeys, only the server can confirm. If nothing ran there, its confirmation is not needed for
+/// a use that must be switched off by hand.
 pub fn lacks_confirmation(outcome: &GroupOutcome, is_unenforced: bool) -> bool {
     match sole_server(outcome) {
         Some(server) => !server.is_confirmed() && (server.running > 0 || !is_unenforced),
-        None => !outcome.is_complete(),
+        None if outcome.0.iter().all(has_no_machine) => !outcome.is_complete(),
+        None => {
+            let mut members = outcome.0.iter();
+            members.any(|member| !member.is_confirmed() && !has_no_machine(member))
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 pub use self::index::{Position, Version, VersionIndex};
 use super::notices::NEWS;
+use super::shared_use::{Claim, Coverage};
 use super::standing::{Status, ending, ending_decision};
 use super::subjects::system_kind;
 use super::system_uses::{Use, Uses};
@@ -17,13 +18,13 @@ use super::vote_state::VoteState;
 use crate::SettledState;
 use althing::authorization::GrantStanding;
 use althing::rules::state::ProposalState;
-use althing::{Context, Grant, GrantId, GrantKind, Scope, State, Subject, Timestamp};
+use althing::{Context, Grant, GrantId, GrantKind, NodeId, Scope, State, Subject, Timestamp};
 
 /// How many of the rows that have ended are shown, besides those that are running or down.
 const SHOWN_ENDED: usize = 3;
 
-/// What an installation has seen of a row. It has only counts and times, so it names no machine.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// What an installation has seen of a row, and what the members report of it. It names no machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Activity {
     pub running: usize,
     /// The processes that have gone silent, and may still be running.
@@ -32,6 +33,10 @@ pub struct Activity {
     pub last_seen: Option<Timestamp>,
     /// Whether it runs, or is expected to run again because no other version has taken over.
     pub is_in_use: bool,
+    /// The members that report using it.
+    pub in_use_at: Vec<Claim>,
+    /// The members that report it down.
+    pub down_at: Vec<NodeId>,
 }
 
 /// One grant of a version.
@@ -45,8 +50,8 @@ pub struct Row<'a> {
     pub use_id: Option<GrantId>,
     /// The ended grants with the same terms that it stands for, such as those that it renews.
     former: Vec<GrantId>,
-    /// `None` if the reader may see no evidence of work within its limits, in any version.
-    pub activity: Option<Activity>,
+    /// Empty if the reader may see no evidence of its work.
+    pub activity: Activity,
 }
 
 impl<'a> Row<'a> {
@@ -59,7 +64,7 @@ impl<'a> Row<'a> {
             version: Version::of(&grant.terms.scope),
             use_id: None,
             former: Vec::new(),
-            activity: None,
+            activity: Activity::default(),
         })
     }
 
@@ -91,18 +96,20 @@ impl<'a> Row<'a> {
     }
 
     pub fn is_down(&self) -> bool {
-        self.activity.is_some_and(|it| it.down_since.is_some())
+        self.activity.down_since.is_some()
     }
 
     /// Whether it is approved, and this installation depends on that.
     pub fn is_in_use(&self) -> bool {
-        self.is_live() && self.activity.is_some_and(|it| it.is_in_use)
+        self.is_live() && self.activity.is_in_use
     }
 
     /// Whether no list may leave it out.
     pub fn is_active(&self) -> bool {
-        let has_process = self.activity.is_some_and(|it| it.running + it.lost > 0);
-        has_process || self.is_down() || self.is_in_use()
+        let activity = &self.activity;
+        let has_process = activity.running + activity.lost > 0;
+        let is_reported = !activity.in_use_at.is_empty() || !activity.down_at.is_empty();
+        has_process || is_reported || self.is_down() || self.is_in_use()
     }
 
     fn admits(&self, context: &Context) -> bool {
@@ -120,6 +127,8 @@ impl<'a> Row<'a> {
 pub struct Versions<'a> {
     /// The live rows come first, and each part has the latest grant first.
     pub rows: Vec<Row<'a>>,
+    /// Whose use the rows show; `None` if the reader has no member's list.
+    pub coverage: Option<Coverage>,
 }
 
 impl<'a> Versions<'a> {
@@ -152,7 +161,10 @@ impl<'a> Versions<'a> {
                 rows.push(row);
             }
         }
-        Self { rows }
+        Self {
+            rows,
+            coverage: None,
+        }
     }
 
     /// Leaves out the rows of the system's other uses.

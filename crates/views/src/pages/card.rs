@@ -275,7 +275,10 @@ impl Card {
         lines.extend(self.changes.iter().map(ToString::to_string));
         lines.extend(self.conditions());
         for warning in self.warnings.important() {
-            lines.push(format!("Warning: {}", warning.text));
+            lines.push(match warning.must_be_read() {
+                true => format!("Warning: {}", warning.text),
+                false => warning.text.clone(),
+            });
         }
         lines.extend(self.aftermath.clone());
         lines.extend(self.why().map(|why| format!("Why: {why}")));

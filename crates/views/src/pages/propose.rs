@@ -105,6 +105,7 @@ impl<'a> ProposalDesk<'a> {
     }
 
     /// Like [`of`](Self::of), but checked by an installation: `plan` returns the draft's plan, or why it is refused.
+    /// `work_warnings` says what that plan would do to the work in use.
     #[doc(hidden)]
     #[must_use]
     pub fn planned(
@@ -113,6 +114,7 @@ impl<'a> ProposalDesk<'a> {
         form: &'a ProposalForm,
         signing: Signing,
         plan: impl FnOnce(&ProposalDraft) -> Result<Plan, String>,
+        work_warnings: impl FnOnce(&Plan) -> Warnings,
     ) -> Self {
         Self::new(state, names, form, |draft| {
             let mut plan = plan(draft)?;
@@ -123,6 +125,7 @@ impl<'a> ProposalDesk<'a> {
             let described = describe_with(state, names, draft, |names| {
                 let mut warnings = WordedPlan::of(&plan, state, names).warnings;
                 warnings.add_history(state, names, &draft.action, &draft.parameters);
+                warnings.append(work_warnings(&plan));
                 warnings
             });
             Ok(CheckedDraft::of(state, draft, described, signing))

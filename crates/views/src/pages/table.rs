@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::model::conditions::has_conditions;
 use crate::model::facts::CONDITIONS;
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{ReviewProblem, Status, System, system_kind};
+use crate::model::inventory::{DOWN, ReviewProblem, Status, System, system_kind};
 use crate::model::standing::end_of;
 use crate::pages::effect;
 use crate::pages::icons::Icon;
@@ -98,6 +98,7 @@ pub fn status(status: Status) -> Markup {
 pub(crate) fn statuses(system: &System<'_>) -> Markup {
     let (tone, icon) = match system.review_problem {
         _ if system.may_be_running || system.is_down => ("bad", Icon::Warning),
+        _ if !system.down_at.is_empty() => ("bad", Icon::Warning),
         Some(ReviewProblem::Failed) => ("bad", Icon::Warning),
         _ if system.is_partly_expired => ("open", Icon::Clock),
         Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
@@ -111,6 +112,12 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
     };
     for flag in system.flags() {
         text += &format!(", {flag}");
+        if flag == DOWN
+            && let Some(members) = words::listed(system.down_at.iter().cloned())
+        {
+            let here = if system.is_down { "here and " } else { "" };
+            text += &format!(" {here}at {members}");
+        }
     }
     if let (Status::Unregistered, Some(day)) = (system.status, system.last_use) {
         text += &format!(", used {}", words::day(day));

@@ -31,7 +31,7 @@ pub enum Needs {
 
 /// Shows what will be signed, who proposed it, the files, the changes, the warnings and the other votes that matter.
 ///
-/// `local` are the warnings about work at this installation, which are no part of the plan.
+/// `local` are the warnings about work in use, which are no part of the plan.
 pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs, local: Warnings) -> Text {
     let mut worded = WordedPlan::of(plan, state, names);
     worded.warnings.append(local);
@@ -66,7 +66,7 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs, local: 
             text.line("It is stopped already.");
         }
     }
-    text.append(outcome(&worded, state, needs));
+    text.append(outcome(&worded, state, names, needs));
     for extra in &worded.also_signs {
         text.line(escaped(extra));
     }
@@ -76,6 +76,7 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs, local: 
     for warning in worded.warnings.iter().filter(|it| !has_entry(it.vote)) {
         match warning.concern {
             Concern::Background => background.warning(escaped(&warning.text)),
+            Concern::Routine => text.line(escaped(&warning.text)),
             _ => text.warning(escaped(&warning.text)),
         };
     }
@@ -158,7 +159,7 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
 }
 
 /// What the signature does to the vote, and what holds if it passes.
-fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
+fn outcome(worded: &WordedPlan, state: &State, names: &Names<'_>, needs: Needs) -> Text {
     let plan = &worded.plan;
     let steps = Vec::from_iter(plan.steps.iter().map(|step| plan.effective(step)));
     let decides = steps.iter().all(|it| it.prospect == Prospect::DecidesNow);
@@ -175,7 +176,7 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
 
     // If the only row is the new grant itself, listing it would repeat the terms.
     let rows = &worded.afterwards.rows;
-    let repeats_terms = !decides && !is_enough && rows.iter().all(|row| row.id.is_none());
+    let repeats_terms = !decides && !is_enough && !worded.afterwards.has_other_grants();
     let mut list = Text::new();
     if !rows.is_empty() && !repeats_terms {
         let mut consequences = steps.iter().flat_map(|step| &step.consequences);
@@ -186,7 +187,7 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
         } else {
             "If it passes:"
         });
-        list = afterwards(&worded.afterwards);
+        list = afterwards(names, &worded.afterwards);
     }
 
     let mut text = Text::new();
@@ -205,7 +206,7 @@ fn can_wait_for_result(step: &PlanStep) -> bool {
 }
 
 /// What holds after a decision, as a table.
-pub fn afterwards(list: &Afterwards) -> Text {
+pub fn afterwards(names: &Names<'_>, list: &Afterwards) -> Text {
     // A version's name stays beside its digest, as long as that leaves the outcome this much room.
     const ROOM: usize = 36;
     let fits = list
@@ -231,6 +232,10 @@ pub fn afterwards(list: &Afterwards) -> Text {
 
     let mut text = Text::new();
     text.table(table);
+    if let Some(others) = list.others(names) {
+        // It is indented as a row without a mark is.
+        text.hanging("   ", Text::of(others));
+    }
     if list.omitted > 0 {
         text.line(format!(
             "and {} more; see `althing grants` and `althing proposal list`",

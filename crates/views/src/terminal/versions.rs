@@ -1,10 +1,11 @@
 //! The one table of grants, for `status NAME`, `grants` and an error that asks which grant is meant.
 
 use super::quotes::own_title;
-use crate::layout::{self, Column, Table, Text, dim};
-use crate::model::standing::end_of;
-use crate::model::versions::{Activity, Row};
+use crate::layout::{self, Column, Table, Text, dim, escaped};
+use crate::model::standing::{Status, end_of};
+use crate::model::versions::Row;
 use crate::wording::names::Names;
+use crate::wording::shared_use;
 use crate::wording::words::joined;
 use althing::GrantTerms;
 use althing::authorization::{DenialCause, LocalDenial, Permission};
@@ -71,11 +72,7 @@ impl<'a> VersionTable<'a> {
         }
 
         let mut status = vec![status(state, row, self.times)];
-        status.extend(
-            row.activity
-                .map(|seen| activity(row, seen))
-                .unwrap_or_default(),
-        );
+        status.extend(activity(self.names, row));
         self.table.row([
             dim(&layout::id(state, row.id)),
             subject,
@@ -121,7 +118,8 @@ fn name_in_cell(names: &Names<'_>, terms: &GrantTerms) -> String {
 }
 
 /// Says nothing of a row that was not seen here, because it may run elsewhere.
-fn activity(row: &Row<'_>, seen: Activity) -> Vec<String> {
+fn activity(names: &Names<'_>, row: &Row<'_>) -> Vec<String> {
+    let seen = &row.activity;
     let mut words = Vec::new();
     if seen.running > 0 {
         words.push("running here".to_owned());
@@ -138,6 +136,19 @@ fn activity(row: &Row<'_>, seen: Activity) -> Vec<String> {
         && let Some(at) = seen.last_seen
     {
         words.push(format!("last seen here on {}", layout::time(at)));
+    }
+
+    if let Some(places) = shared_use::places(names, &seen.in_use_at) {
+        let was = if row.status() == Status::Frozen {
+            "was "
+        } else {
+            ""
+        };
+        words.push(escaped(&format!("{was}in use {places}")));
+    }
+    if !seen.down_at.is_empty() {
+        let members = shared_use::members(names, &seen.down_at);
+        words.push(escaped(&format!("down at {members}")));
     }
     words
 }

@@ -20,7 +20,7 @@ use althing::{Action, NodeId, ProposalKind, State};
 
 /// What a vote would do, who asked for it, who objects, its warnings, and what it needs from `reader` or others.
 ///
-/// `local` are the warnings about work at this installation, and `advice` says how to keep that running.
+/// `local` are the warnings about work in use, and `advice` says how to keep the work here running.
 pub fn open_vote(
     state: &SettledState<'_>,
     names: &Names<'_>,
@@ -80,6 +80,7 @@ pub fn warnings<'a>(
                 text.warning(escaped(&past_heading(names, action, &earlier)) + ".")
                     .indented(quotes::past_reason(names, action, &earlier))
             }
+            (Concern::Routine, _) => text.line(escaped(&warning.text)),
             _ => text.warning(escaped(&warning.text)),
         };
     }

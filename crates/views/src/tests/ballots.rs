@@ -6,16 +6,19 @@ use std::sync::Arc;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::{TestGroup, actions};
 use althing::{Action, Decision, Event, GrantTerms, Policy, ProposalId, ProposalKind};
-use maud::Markup;
+use maud::{Markup, html};
 use serde_json::{Value, json};
 
 use super::cards::{propose, vote};
 use super::{approve, propose_as, settled};
 use crate::pages::board::running::{Process, running};
 use crate::pages::board::voting::{LocalFacts, local_warnings, review_card};
-use crate::pages::card::Card;
+use crate::pages::card::warnings::ranked;
+use crate::pages::card::{Card, Emphasis};
 use crate::pages::decision::{Extras, page};
+use crate::text::escaped;
 use crate::wording::names::Names;
+use crate::wording::warnings::{Concern, Warnings};
 
 const REASON: &str = "It sent forty wrong letters.";
 const OBJECTION: &str = "The backlog would double.";
@@ -126,7 +129,7 @@ fn every_kind_of_ballot_has_its_reason_and_then_one_box() {
         details: String::new(),
         is_lost,
     });
-    let mut with_fold = 0;
+    let mut with_several = 0;
     for action in all {
         let (kind, is_stop) = (action.kind(), action.is_stop());
         let id = propose_as(&mut group, action, "Title", &long_reason);
@@ -148,22 +151,37 @@ fn every_kind_of_ballot_has_its_reason_and_then_one_box() {
             let [opened, closed] =
                 ["<details", "</details"].map(|tag| before_objection.matches(tag).count());
             assert_eq!(opened, closed, "{kind} should not fold its objection");
-            if let Some((summary, rest)) = before_objection.split_once(" more warning") {
-                let count = rest
-                    .split("</details")
-                    .next()
-                    .unwrap()
-                    .matches("<li>")
-                    .count();
-                assert!(summary.ends_with(&format!(">{count}")), "{kind}: {page}");
-                with_fold += 1;
+
+            let unfolded = String::from_iter(page.split("<details").enumerate().map(
+                |(index, part)| match index {
+                    0 => part,
+                    _ => part.split_once("</details>").map_or("", |(_, rest)| rest),
+                },
+            ));
+            for warning in card.warnings.iter() {
+                let text = html! { (escaped(&warning.text)) }.into_string();
+                let is_precedent = warning.concern == Concern::Precedent;
+                assert!(page.contains(&text), "{kind} lacks {text}");
+                assert_eq!(!unfolded.contains(&text), is_precedent, "{kind}: {text}");
             }
+            with_several += usize::from(card.warnings.iter().count() > 1);
         }
     }
     assert!(
-        with_fold >= 20,
-        "only {with_fold} ballots had several warnings"
+        with_several >= 20,
+        "only {with_several} ballots had several warnings"
     );
+}
+
+#[test]
+fn a_precedent_is_folded_away_and_is_never_in_the_box() {
+    let mut warnings = Warnings::default();
+    warnings.add(Concern::Precedent, ["Frozen last year.".to_owned()]);
+    warnings.add(Concern::Background, ["A rule.".to_owned()]);
+    let page = ranked(&warnings, Emphasis::Box).into_string();
+    assert_eq!(boxes(&page), [0; 0], "{page}");
+    let (shown, folded) = page.split_once("Earlier decisions").unwrap();
+    assert!(shown.contains("A rule.") && folded.contains("Frozen last year."));
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::model::inventory::{Status, System};
 use crate::wording::inventory_csv::csv;
 use crate::wording::progress::needs;
 use crate::wording::thresholds::thresholds;
-use crate::wording::warnings::{Warnings, background};
+use crate::wording::warnings::{Warnings, freeze_rule};
 
 fn form(kind: ProposalKind, fields: &[(&str, &str)]) -> ProposalForm {
     let fields = fields.iter().chain(&[("title", "A title")]);
@@ -45,13 +45,13 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     assert!(status(&group).ends_with("from member-1, member-3 or member-4."));
     approve(&mut group, &[1], freeze);
     assert_eq!(status(&group), "This is already decided.");
-    let rule = background(
+    let rule = freeze_rule(
         &group.state,
         &Names::of(&group.state),
         &actions::freeze("third", 1),
         group.now,
     )
-    .concat();
+    .unwrap();
     assert!(
         rule.contains("used by member-0 (until") && !rule.contains("member-2"),
         "{rule}"
@@ -219,6 +219,7 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
         review_problem: None,
         may_be_running: false,
         is_down: false,
+        down_at: Default::default(),
         ends_here: None,
         is_partly_expired: false,
         ended: Vec::new(),

@@ -114,7 +114,7 @@ fn a_stop_is_green_only_once_every_member_has_confirmed_it() {
             is_readers_doing: true,
             is_stopping,
             is_unenforced,
-            allowed_now: None,
+            still_allowed: Vec::new(),
         };
         stop.panel().into_string()
     };
@@ -152,7 +152,7 @@ fn a_stop_is_green_only_once_every_member_has_confirmed_it() {
             &idle,
             Outcome::NothingRunning,
             false,
-            "Nothing was seen running",
+            "This vote ended no known process",
         ),
     ] {
         let page = panel(own.clone(), other, is_stopping, false);
@@ -200,6 +200,49 @@ fn a_board_with_only_passkeys_asks_no_member_for_a_confirmation() {
     assert!(lacks_confirmation(&two, true));
     assert_eq!(
         confirmations(&names, &two),
-        "nothing was seen running at lab; the stop is not confirmed by member-0; cannot confirm with only a passkey or voting key: member-1"
+        "this vote ended no known process at lab; the stop is not confirmed by member-0; cannot confirm with only a passkey or voting key: member-1"
     );
+}
+
+#[test]
+fn only_a_member_without_a_machine_is_excused_from_confirming() {
+    use Obstacle::{Database, NoMachineKey, PredatesConfirmations};
+    let group = TestGroup::of(&[1; 4]);
+    let names = Names::of(&group.state);
+    let unable = |name, obstacle| MemberOutcome {
+        obstacle: Some(obstacle),
+        ..member(name, Outcome::CannotConfirm, 0)
+    };
+
+    for (third, is_stopped) in [
+        (member("member-2", Outcome::NothingRunning, 0), true),
+        (unable("member-2", NoMachineKey), true),
+        (member("member-2", Outcome::Unconfirmed, 0), false),
+        (unable("member-2", Database), false),
+        (unable("member-2", PredatesConfirmations), false),
+    ] {
+        let members = GroupOutcome(vec![
+            member("member-0", Outcome::Stopped, 1),
+            member("member-1", Outcome::NothingRunning, 0),
+            third,
+            unable("member-3", NoMachineKey),
+        ]);
+        let stop = Stop {
+            names: &names,
+            members: &members,
+            is_freeze: false,
+            is_readers_doing: false,
+            is_stopping: false,
+            is_unenforced: false,
+            still_allowed: Vec::new(),
+        };
+        let page = stop.panel().into_string();
+        assert_eq!(lacks_confirmation(&members, false), !is_stopped);
+        assert_eq!(page.contains("<strong>Stopped</strong>"), is_stopped);
+        assert_eq!(page.contains("the receipt can’t be complete"), is_stopped);
+        assert!(!members.is_complete());
+    }
+
+    let nobody = ["member-0", "member-1"].map(|name| unable(name, NoMachineKey));
+    assert!(lacks_confirmation(&GroupOutcome(nobody.into()), false));
 }

@@ -1,5 +1,6 @@
 //! The views of groups that are driven step by step.
 
+mod afterwards;
 mod authorizations;
 mod ballots;
 mod board;

@@ -44,7 +44,7 @@ fn terms(scope: &str) -> GrantTerms {
     terms
 }
 
-fn lasting(days: u32, scope: &str) -> GrantTerms {
+pub(super) fn lasting(days: u32, scope: &str) -> GrantTerms {
     GrantTerms {
         duration_seconds: Some(Seconds::days(days)),
         ..terms(scope)

@@ -8,6 +8,7 @@ use super::terms::{Detail, named_effect_of};
 use super::words::{self, allows_any_tool};
 use crate::layout;
 use crate::model::versions::Position;
+use crate::text::plural;
 use althing::plan::dormant::is_dormant;
 use althing::plan::{Consequences, GrantChange, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
@@ -25,6 +26,9 @@ pub struct Afterwards {
     pub rows: Vec<AfterwardsRow>,
     /// How many rows were left out. The steps' `consequences` have them all.
     pub omitted: usize,
+    /// How many grants have no row because they simply stay allowed. Programs get their rows.
+    #[serde(skip)]
+    stay_allowed: usize,
 }
 
 /// A grant or an open vote.
@@ -78,6 +82,7 @@ impl Afterwards {
             extended = changes::extended_grant(found);
         }
 
+        let first_row = self.rows.len();
         for (index, change) in found.changes.iter().enumerate() {
             if extended.is_some_and(|old| old.grant == change.grant) {
                 continue;
@@ -103,8 +108,18 @@ impl Afterwards {
             self.rows.push(row);
         }
 
-        let grants = found.unchanged.iter().rev();
-        let grants = grants.filter_map(|grant| unchanged_grant(names, action, grant, found));
+        if names.is_for_people() && matches!(action, Action::EmergencyFreeze { .. }) {
+            self.merge_frozen(first_row, names, found);
+        }
+
+        let mut grants = Vec::new();
+        for grant in found.unchanged.iter().rev() {
+            if names.is_for_people() && simply_stays(names, grant, found) {
+                self.stay_allowed += 1;
+            } else {
+                grants.extend(unchanged_grant(names, action, grant, found));
+            }
+        }
         let mut votes = Vec::from_iter(&found.open_votes);
         // The list is cut short, so a lost vote must not hide a live one.
         votes.sort_by_cached_key(|it| {
@@ -114,7 +129,7 @@ impl Afterwards {
         let votes = votes
             .into_iter()
             .filter_map(|vote| open_vote(names, action, vote, found, now));
-        for row in grants.chain(votes) {
+        for row in grants.into_iter().chain(votes) {
             // The row of a vote's grant already says what becomes of that vote.
             if names.is_for_people()
                 && row.mark.is_none()
@@ -132,6 +147,46 @@ impl Afterwards {
 
         if names.is_for_people() {
             self.rows.sort_by_key(|row| row.place);
+        }
+    }
+
+    /// Gives a frozen subject one row, if all of its grants fare alike. The freeze's rows begin at `first_row`.
+    fn merge_frozen(&mut self, first_row: usize, names: &Names<'_>, found: &Consequences) {
+        let is_own = |row: &AfterwardsRow| matches!(row.place, Place::Version(_));
+        let own = Vec::from_iter(self.rows[first_row..].iter().filter(|row| is_own(row)));
+        let [first, _, ..] = own[..] else {
+            return;
+        };
+        if !found.unchanged.is_empty() || own.iter().any(|row| row.outcome != first.outcome) {
+            return;
+        }
+
+        let what = match own.len() {
+            2 => format!("both {}s", names.grant_noun()),
+            count => format!("all {}", plural(count, names.grant_noun())),
+        };
+        let merged = AfterwardsRow {
+            what,
+            ..first.clone()
+        };
+        let mut others = self.rows.split_off(first_row);
+        others.retain(|row| !is_own(row));
+        self.rows.push(merged);
+        self.rows.extend(others);
+    }
+
+    /// Whether it says anything beyond the terms of the new grant.
+    pub fn has_other_grants(&self) -> bool {
+        self.stay_allowed > 0 || self.rows.iter().any(|row| row.id.is_some())
+    }
+
+    /// "5 other grants stay allowed"
+    pub(crate) fn others(&self, names: &Names<'_>) -> Option<String> {
+        let noun = names.grant_noun();
+        match self.stay_allowed {
+            0 => None,
+            1 => Some(format!("1 other {noun} stays allowed")),
+            count => Some(format!("{count} other {noun}s stay allowed")),
         }
     }
 
@@ -166,6 +221,22 @@ fn extent(
         text += ", any tool";
     }
     text
+}
+
+/// Whether nobody needs to read an unchanged grant's row: it allows now, and none of what a grant that ends did.
+fn simply_stays(names: &Names<'_>, grant: &GrantChange, found: &Consequences) -> bool {
+    let is_issued = grant
+        .grant
+        .is_some_and(|id| names.state().grants.get(id).is_some());
+    let overlaps = |change: &GrantChange| {
+        changes::sign(change) == '-'
+            && change.terms.subject == grant.terms.subject
+            && change.terms.scope.overlaps(&grant.terms.scope)
+    };
+    is_issued
+        && changes::allows(&grant.after, found.decided_at)
+        && grant.denials.is_empty()
+        && !found.changes.iter().any(overlaps)
 }
 
 /// `None` for the grant of an open vote, which gets that vote's row.

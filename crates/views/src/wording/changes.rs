@@ -10,6 +10,7 @@ use super::words::{self, listed};
 use crate::layout::{self, duration};
 use crate::model::inventory::short_name;
 use crate::model::standing::covers;
+use crate::model::stopped_work::EndingGrant;
 use crate::model::versions::Version;
 use crate::text;
 use crate::text::plural;
@@ -336,6 +337,58 @@ fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Opt
     })
 }
 
+/// Whether `old` is replaced by `new`, and no grant allows all of its work right after the decision.
+fn is_interrupted(new: &GrantChange, old: &GrantChange, found: &Consequences) -> bool {
+    let at = found.decided_at;
+    let mut remaining = found.unchanged.iter().chain([new]);
+    old.grant.is_some_and(|id| new.terms.replaces.contains(&id))
+        && allows(&old.before, at)
+        && !remaining.any(|other| takes_over(other, old, at))
+}
+
+/// Whether `new` goes on allowing some of what `old` did, for the same files.
+fn is_narrowed(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
+    let old_files = old.terms.scope.artifact_digests();
+    new.terms.subject == old.terms.subject
+        && allows(&new.after, at)
+        && new.terms.scope.overlaps(&old.terms.scope)
+        && old_files.is_subset(&new.terms.scope.artifact_digests())
+}
+
+/// Whether a revocation ends the grant `id`, and no other grant allows the same.
+fn is_stopped(id: GrantId, found: &Consequences) -> bool {
+    let is_taken_over = |old| {
+        let mut others = found.unchanged.iter();
+        others.any(|other| takes_over(other, old, found.decided_at))
+    };
+    let mut changes = found.changes.iter();
+    changes.any(|old| old.grant == Some(id) && !is_taken_over(old))
+}
+
+/// The single grants that a decision ends with all of their work.
+pub fn ending_grants(state: &State, action: &Action, found: &Consequences) -> Vec<EndingGrant> {
+    let at = found.decided_at;
+    let mut ending = Vec::new();
+    if let Some((id, _)) = revoked_grant(state, action)
+        && is_stopped(id, found)
+    {
+        let is_routine = false;
+        ending.push(EndingGrant { id, is_routine });
+    }
+    if let Some(new) = found.changes.iter().find(|change| change.grant.is_none()) {
+        for old in &found.changes {
+            if let Some(id) = old.grant
+                && is_interrupted(new, old, found)
+                && !is_narrowed(new, old, at)
+            {
+                let is_routine = allows(&new.after, at) && only_retires(state, &new.terms, id);
+                ending.push(EndingGrant { id, is_routine });
+            }
+        }
+    }
+    ending
+}
+
 /// Warns of each replaced grant whose work no other grant allows right after the decision.
 pub(super) fn add_interruptions(list: &mut Warnings, names: &Names<'_>, found: &Consequences) {
     let Some(new) = found.changes.iter().find(|change| change.grant.is_none()) else {
@@ -347,7 +400,7 @@ pub(super) fn add_interruptions(list: &mut Warnings, names: &Names<'_>, found: &
 }
 
 /// Warns a group with several servers that a revoked version stops at all of them. "Nobody uses it" is easily said, and
-/// no server can check that.
+/// only the members' lists can bear that out.
 pub(super) fn add_revoked_version(
     list: &mut Warnings,
     names: &Names<'_>,
@@ -358,15 +411,7 @@ pub(super) fn add_revoked_version(
     let Some((id, grant)) = revoked_version(state, action) else {
         return;
     };
-    let at = found.decided_at;
-    let stops = found.changes.iter().any(|old| {
-        old.grant == Some(id)
-            && !found
-                .unchanged
-                .iter()
-                .any(|other| takes_over(other, old, at))
-    });
-    if !stops || !has_replicas(state) {
+    if !is_stopped(id, found) || !has_replicas(state) {
         return;
     }
 
@@ -379,7 +424,7 @@ pub(super) fn add_revoked_version(
         let text = format!("No version stays approved {}.", words::limits(&limits));
         list.add(Concern::Outage, [text]);
     }
-    let text = "This version stops at the deciding vote, wherever it runs. Each member sees only what it runs itself.";
+    let text = "This version stops at the deciding vote, wherever it runs.";
     list.add_outage(id, text.to_owned());
 }
 
@@ -395,11 +440,7 @@ fn add_interruption(
         return;
     };
     let at = found.decided_at;
-    let mut remaining = found.unchanged.iter().chain([new]);
-    if !new.terms.replaces.contains(&id)
-        || !allows(&old.before, at)
-        || remaining.any(|other| takes_over(other, old, at))
-    {
+    if !is_interrupted(new, old, found) {
         return;
     }
 
@@ -412,12 +453,7 @@ fn add_interruption(
         "at the deciding vote".to_owned()
     };
 
-    let old_files = old.terms.scope.artifact_digests();
-    let is_narrowed = new.terms.subject == old.terms.subject
-        && allows(&new.after, at)
-        && new.terms.scope.overlaps(&old.terms.scope)
-        && old_files.is_subset(&new.terms.scope.artifact_digests());
-    if is_narrowed {
+    if is_narrowed(new, old, at) {
         // A check need not state an amount, but has to state every key that lists values.
         let has_new_key = new.terms.scope.dimensions().any(|(key, _)| {
             !new.terms.scope.values_of(key.as_str()).is_empty()

@@ -5,8 +5,6 @@ use std::fmt;
 use super::version_label::VersionLabel;
 use super::words::shortened;
 
-/// The length up to which a subject line keeps a version's title.
-const WITH_TITLE_CHARS: usize = 100;
 const SUBJECT_CHARS: usize = 120;
 /// With these, the longest frame, label and ending still leave room for a system's name.
 const GROUP_CHARS: usize = 24;
@@ -60,16 +58,21 @@ impl Headline {
             }
         };
 
-        let whole = line(self);
-        if length(&whole) <= WITH_TITLE_CHARS {
-            return whole;
-        }
         let room = SUBJECT_CHARS.saturating_sub(length(&line(&"")));
         line(&self.within(room))
     }
 
-    /// Leaves out the title, and then cuts the limits and the start. The digest stays.
+    /// Leaves out a named version's digest. If that is not enough, it leaves out the title instead, and then cuts the
+    /// limits and the start. Without both, one version would read as the whole system.
     fn within(&self, room: usize) -> String {
+        let mut short = self.clone();
+        short.version = short.version.map(VersionLabel::without_digest);
+        for text in [self.to_string(), short.to_string()] {
+            if length(&text) <= room {
+                return text;
+            }
+        }
+
         let mut short = self.clone();
         short.version = short.version.map(VersionLabel::without_name);
         if length(&short.to_string()) > room
@@ -139,11 +142,25 @@ mod tests {
             revocation("chat", "Chat 2", "prod").subject("Clinics", true, 2),
             "URGENT: vote on revoking chat \"Chat 2\" (environment=prod, files 2fca07bd), and 2 more (Clinics)"
         );
-        assert_eq!(
-            revocation("chat", "Fix for the Chat 2 dosage tables", "prod")
-                .subject("Clinics", true, 0),
-            "URGENT: vote on revoking chat (environment=prod, files 2fca07bd) (Clinics)"
-        );
+        for (title, version) in [
+            (
+                "Fix for the Chat 2 dosage tables",
+                "\"Fix for the Chat 2 dosage tables\" (environment=prod, files 2fca07bd)",
+            ),
+            (
+                "Fix for the Chat 2 dosage tables of the wards",
+                "\"Fix for the Chat 2 dosage tables of the wards\" (environment=prod)",
+            ),
+            (
+                "Fix for the Chat 2 dosage tables of the wards and the emergency room",
+                "(environment=prod, files 2fca07bd)",
+            ),
+        ] {
+            assert_eq!(
+                revocation("chat", title, "prod").subject("Clinics", true, 0),
+                format!("URGENT: vote on revoking chat {version} (Clinics)")
+            );
+        }
     }
 
     #[test]
@@ -153,14 +170,17 @@ mod tests {
             let title = long("Ж");
             let draft = Headline::from(format!("Ready to sign: “{title}”"));
             let version = revocation(&long("s"), &title, &long("v")).ending_with("is down");
-            for (headline, has_digest) in [(draft, false), (version, true)] {
+            for (headline, has_version) in [(draft, false), (version, true)] {
                 let subject = headline.subject(&long("g"), true, 1_000);
                 assert!(length(&subject) <= SUBJECT_CHARS, "{subject}");
                 assert!(
                     subject.contains(&title) || !subject.contains('Ж'),
                     "{subject}"
                 );
-                assert_eq!(subject.contains("2fca07bd"), has_digest, "{subject}");
+                assert!(
+                    !has_version || subject.contains("2fca07bd") || subject.contains(&title),
+                    "{subject}"
+                );
             }
         }
     }

@@ -17,6 +17,7 @@ use althing::{Action, Decision, NodeId, State, Timestamp};
 /// How far an open vote is from passing at once.
 pub(crate) struct Margin {
     approving: u64,
+    total: u64,
     /// The approving weight that passes it at once; `None` if it has to run until its deadline.
     decisive: Option<u64>,
     /// What each member's approval would add.
@@ -55,6 +56,7 @@ impl Margin {
         });
         Self {
             approving: tally.approve,
+            total: tally.total,
             decisive: decisive_for(&vote.content.action, &rules_of(state, vote), tally.total),
             weights: weights.collect(),
             deadline: vote.deadline,
@@ -91,6 +93,7 @@ impl Margin {
         let ends = rules.iter().map(|rule| now.saturating_add(rule.voting));
         Self {
             approving: 0,
+            total: state.members.total_weight(),
             decisive: decisive_for(action, &rules, state.members.total_weight()),
             weights: weights.collect(),
             deadline: ends.max().unwrap_or(now),
@@ -100,6 +103,11 @@ impl Margin {
 
     fn weight_of(&self, member: NodeId) -> u64 {
         self.weights.get(&member).copied().unwrap_or(0)
+    }
+
+    /// Whether more than half of the weight approves.
+    pub(super) const fn has_majority(&self) -> bool {
+        self.approving > self.total / 2
     }
 
     pub(super) const fn can_end_early(&self) -> bool {

@@ -140,7 +140,7 @@ fn clauses(names: &Names<'_>, outcome: &GroupOutcome) -> Vec<String> {
 
 /// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.
 ///
-/// "Nothing was seen running" would suggest that a vendor's product is off. So unless a member found a running process,
+/// "No known process" would suggest that a vendor's product is off. So unless a member found a running process,
 /// this names only the members who have not confirmed, since one of their processes may still be running. A board with
 /// only passkeys has no such members.
 pub fn confirmations_beside(

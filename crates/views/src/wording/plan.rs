@@ -254,6 +254,26 @@ impl WordedPlan {
             list.add(Concern::Background, surprise);
         }
         self.warnings.append(list);
+        self.add_freeze_rule(step, margin, state, names);
+    }
+
+    /// A terminal is where an urgent freeze is signed, so it mentions the quota only to a member who may spend it.
+    fn add_freeze_rule(
+        &mut self,
+        step: &PlanStep,
+        margin: &Margin,
+        state: &State,
+        names: &Names<'_>,
+    ) {
+        let now = self.plan.at;
+        let rule = if !names.is_for_terminal() {
+            warnings::freeze_rule(state, names, &step.action, now)
+        } else if step.decision() == Some(Decision::Approve) && !margin.has_majority() {
+            warnings::freeze_quota(state, names, &step.action, now)
+        } else {
+            None
+        };
+        self.warnings.add(Concern::Background, rule);
     }
 
     /// Suggests how to keep the delegates of a replaced grant running, and how to end a freeze that is in the way.
@@ -295,8 +315,8 @@ impl WordedPlan {
                 "You also abstain on {any_vote}, which you had approved, because it would undo this revocation."
             ),
             Purpose::FreezeMeanwhile => {
-                let rule = warnings::background(state, names, &step.action, self.plan.at);
-                self.warnings.add(Concern::Background, rule);
+                let margin = Margin::after(state, &self.plan, step);
+                self.add_freeze_rule(step, &margin, state, names);
                 let details = freeze_details(step, self.plan.at, names);
                 format!("You also approve {freeze}{details}")
             }

@@ -1,14 +1,14 @@
-//! A renewal's default title, and the warning that its grant has expired.
+//! A renewal's default title, and the warning that its grant has ended.
 
 use super::changes::allows;
 use super::names::Names;
 use super::words::suggested_title;
 use crate::layout;
 use crate::model::standing::{covers, end_of};
-use althing::plan::Consequences;
 use althing::plan::renewal::Renewal;
+use althing::plan::{Consequences, GrantChange};
 use althing::values::label::Title;
-use althing::{GrantId, State};
+use althing::{GrantId, GrantTerms, State, Timestamp};
 
 const PREFIX: &str = "Renewal: ";
 
@@ -44,8 +44,8 @@ fn title_of_change(state: &State, renewal: &Renewal) -> String {
     format!("Change {name:.120} to {new:.100}")
 }
 
-/// Says that a vote renews a grant which has expired, unless another grant allows the same.
-pub(super) fn expired(names: &Names<'_>, found: &Consequences) -> Option<String> {
+/// Says that a vote brings back a grant which has expired or was replaced, unless another grant allows the same.
+pub(super) fn expired(names: &Names<'_>, found: &Consequences) -> Option<(GrantId, String)> {
     let state = names.state();
     let at = found.decided_at;
     let new = found.changes.iter().find(|change| change.grant.is_none())?;
@@ -53,26 +53,46 @@ pub(super) fn expired(names: &Names<'_>, found: &Consequences) -> Option<String>
         return None;
     }
 
-    let (id, old, end) = new.terms.replaces.iter().find_map(|id| {
-        let old = state.grants.get(*id)?;
-        let end = end_of(state, old)?;
-        let is_renewed =
-            old.terms.subject == new.terms.subject && old.terms.scope == new.terms.scope;
-        (is_renewed && old.ended.is_none() && end <= state.now).then_some((*id, old, end))
-    })?;
+    let (id, how, end) = match renewed_after_expiry(state, &new.terms) {
+        Some((id, end)) => (id, "expired", end),
+        None => {
+            let (id, end) = replaced_earlier(state, new)?;
+            (id, "was replaced", end)
+        }
+    };
     let mut others = found.changes.iter().chain(&found.unchanged);
     let is_allowed = others.any(|other| {
-        other.terms.subject == old.terms.subject
+        other.terms.subject == new.terms.subject
             && allows(&other.before, at)
-            && covers(&other.terms.scope, &old.terms.scope)
+            && covers(&other.terms.scope, &new.terms.scope)
     });
     if is_allowed {
         return None;
     }
 
-    Some(format!(
-        "{} expired on {}, and may not run until this passes.",
+    let text = format!(
+        "{} {how} on {}, and may not run until this passes.",
         names.labelled(id),
         names.day(end)
-    ))
+    );
+    Some((id, text))
+}
+
+fn renewed_after_expiry(state: &State, new: &GrantTerms) -> Option<(GrantId, Timestamp)> {
+    new.replaces.iter().find_map(|id| {
+        let old = state.grants.get(*id)?;
+        let end = end_of(state, old)?;
+        let is_renewed = old.terms.subject == new.subject && old.terms.scope == new.scope;
+        (is_renewed && old.ended.is_none() && end <= state.now).then_some((*id, end))
+    })
+}
+
+/// The last grant with the same subject and scope, if a vote has replaced it. A vote that brings it back can't name it
+/// in `replaces`, because it has ended.
+fn replaced_earlier(state: &State, new: &GrantChange) -> Option<(GrantId, Timestamp)> {
+    let grants = state.grants.of(new.kind, &new.terms.subject).iter();
+    let mut grants = grants.filter_map(|id| Some((*id, state.grants.get(*id)?)));
+    let (id, old) = grants.rfind(|(_, old)| old.terms.scope == new.terms.scope)?;
+    let (_, end) = old.ended?;
+    state.grants.revoked_by(id).is_none().then_some((id, end))
 }

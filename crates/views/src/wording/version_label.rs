@@ -50,6 +50,15 @@ impl VersionLabel {
         }
     }
 
+    /// Leaves out the digest, if the version has a name to be told by.
+    #[must_use]
+    pub(crate) fn without_digest(mut self) -> Self {
+        if self.name().is_some() {
+            self.files.clear();
+        }
+        self
+    }
+
     /// Gives new files the title of the vote that proposes them.
     #[must_use]
     pub(crate) fn proposed_as(mut self, title: &str) -> Self {
@@ -61,7 +70,7 @@ impl VersionLabel {
 
     /// Whether the grant is for any version, everywhere.
     pub fn is_empty(&self) -> bool {
-        self.limits.is_empty() && self.files.is_empty()
+        self.limits.is_empty() && self.files.is_empty() && self.name == VersionName::None
     }
 
     /// The title that the label shows.
@@ -122,7 +131,10 @@ impl VersionLabel {
 impl fmt::Display for VersionLabel {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(name) = self.name() {
-            return write!(out, "{name} ({})", self.scope());
+            return match self.scope().as_str() {
+                "" => out.write_str(&name),
+                scope => write!(out, "{name} ({scope})"),
+            };
         }
         let VersionName::New { proposed_as } = &self.name else {
             return out.write_str(&self.scope());

@@ -56,17 +56,9 @@ fn reach(state: &State, names: &Names<'_>, action: &Action, at: Timestamp) -> Ve
     Vec::new()
 }
 
-/// The rules and risks that apply to every action of this kind.
-pub(crate) fn background(
-    state: &State,
-    names: &Names<'_>,
-    action: &Action,
-    at: Timestamp,
-) -> Vec<String> {
+/// The risks that apply to every action of this kind.
+fn background(state: &State, names: &Names<'_>, action: &Action) -> Vec<String> {
     match action {
-        Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
-            vec![freeze_rule(state, names, at)]
-        }
         Action::UpdatePolicy { policy } => evasions(policy),
         _ if names.is_for_terminal() || has_replicas(state) => {
             Vec::from_iter(replica_warning(state, action))
@@ -76,7 +68,7 @@ pub(crate) fn background(
 }
 
 /// Whether the host has an address for replicas, and another member has a server that could be one.
-pub(super) fn has_replicas(state: &State) -> bool {
+pub fn has_replicas(state: &State) -> bool {
     let mut others = state
         .members
         .iter()
@@ -387,19 +379,49 @@ fn minority_can_freeze(state: &State) -> bool {
         .any(|sum| sum > total / 3 && sum <= total / 2)
 }
 
-fn freeze_rule(state: &State, names: &Names<'_>, at: Timestamp) -> String {
+/// The rule that limits freezes by a minority, if `action` is a freeze that it could apply to.
+pub(crate) fn freeze_rule(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    at: Timestamp,
+) -> Option<String> {
     let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
         has used their one such freeze in 30 days. A majority can always freeze.";
+    with_used_freezes(rule, state, names, action, at)
+}
+
+/// What [that rule](freeze_rule) means for a member who approves, in fewer words.
+pub(crate) fn freeze_quota(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    at: Timestamp,
+) -> Option<String> {
+    let quota = "Without a majority, this uses your one minority freeze in 30 days.";
+    with_used_freezes(quota, state, names, action, at)
+}
+
+fn with_used_freezes(
+    rule: &str,
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    at: Timestamp,
+) -> Option<String> {
+    if !matches!(action, Action::EmergencyFreeze { .. }) || !minority_can_freeze(state) {
+        return None;
+    }
     let resting = state.members.iter().filter_map(|(_, member)| {
         let end = member
             .last_minority_freeze()?
             .saturating_add(State::BRAKE_REST);
         (at < end).then(|| format!("{} (until {})", member.name, names.day(end)))
     });
-    match resting.collect::<Vec<_>>().join(", ").as_str() {
+    Some(match resting.collect::<Vec<_>>().join(", ").as_str() {
         "" => rule.to_owned(),
         names => format!("{rule} Already used by {names}."),
-    }
+    })
 }
 
 /// Warns if members without a server would hold more than a third of the weight. Passkey members have no machine key,

@@ -8,6 +8,7 @@ use althing_views::model::sections::Urgency;
 use althing_views::model::versions::Version;
 use althing_views::wording::answers::how_it_ended;
 use althing_views::wording::names::Names;
+use althing_views::wording::shared_use;
 use althing_views::wording::words::{day, moment};
 
 impl Interruption {
@@ -35,7 +36,10 @@ impl Interruption {
                 "It has lost its access to this server. An operator has to restore that.".to_owned()
             }
         };
-        let headline = format!("{} is down", names.grant(self.grant));
+        let mut headline = format!("{} is down", names.grant(self.grant));
+        if !self.members.is_empty() {
+            headline += &format!(" at {}", shared_use::members(names, &self.members));
+        }
         let mut notice = self.with_remedy(state, names, headline, detail);
         notice.urgency = Urgency::Alarm;
         notice

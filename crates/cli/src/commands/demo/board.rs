@@ -27,7 +27,7 @@ use althing::records::{EventKind, RecordEvent};
 use althing::values::time::Seconds;
 use althing::{Digest, Timestamp};
 use althing_server::tokens::{TokenBinding, TokenFile};
-use althing_server::{ServerConfig, TokenScope};
+use althing_server::{ServerConfig, ServerOptions, TokenScope};
 use althing_views::forms::ProposalForm;
 use althing_views::layout::bold;
 use althing_views::uses::date;
@@ -179,7 +179,8 @@ pub(super) fn serve(
             let _ = ended.recv();
             live.map(drop)
         });
-        althing_server::serve_node(config, Default::default(), open, move |address| {
+        let options = ServerOptions::default().with_shared_use(true);
+        althing_server::serve_node(config, options, open, move |address| {
             // The receiver is blocked on this message, so the send can't fail.
             let _ = listening.send(address);
         })?;

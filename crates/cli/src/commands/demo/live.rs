@@ -29,7 +29,8 @@ impl Live {
             if !joined.status.success() {
                 return Err(io::Error::other(String::from_utf8_lossy(&joined.stderr)));
             }
-            let serve = "serve --listen 127.0.0.1:0 --log off --grace 1 --json".split(' ');
+            let serve = "serve --listen 127.0.0.1:0 --share-use --log off --grace 1 --json";
+            let serve = serve.split(' ');
             let (server, _) = started(althing(&home, &home)?.args(serve).stderr(Stdio::null()))?;
             processes.push(server);
         }

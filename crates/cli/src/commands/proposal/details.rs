@@ -127,11 +127,9 @@ fn warnings(
 
     let mut changes = Afterwards::default();
     changes.add(names, action, found, false, state.at);
-    if changes.rows.iter().any(|row| row.id.is_some())
-        && (action.grants().is_some() || is_for_one_grant(action))
-    {
+    if changes.has_other_grants() && (action.grants().is_some() || is_for_one_grant(action)) {
         text.line("If it passes:")
-            .indented(terminal::afterwards(&changes));
+            .indented(terminal::afterwards(names, &changes));
     }
 
     let mut list = Warnings::of_forecast(state, names, vote, found);

@@ -31,6 +31,15 @@ struct RequestReport {
     outcome: ProposalOutcome,
     #[serde(skip_serializing_if = "Option::is_none")]
     unknown_keep: Option<Digest>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    spared: Vec<SparedGrant>,
+}
+
+/// A version that `--keep` would have retired, if no member used it.
+#[derive(Serialize, Deserialize)]
+struct SparedGrant {
+    grant_id: GrantId,
+    files: Vec<Digest>,
 }
 
 impl CommandReport for RequestReport {
@@ -45,7 +54,16 @@ impl CommandReport for RequestReport {
                 "passed, but its grant has ended. To ask again, give a new --title."
             }
         };
-        Text::of(format!("Proposal {} {outcome}", self.proposal_id.short())).to_string()
+        let mut text = Text::of(format!("Proposal {} {outcome}", self.proposal_id.short()));
+        for grant in &self.spared {
+            let files = Vec::from_iter(grant.files.iter().map(Digest::short));
+            text.line(format!(
+                "It does not retire the files {} (grant {}), because a member reports using them.",
+                files.join(", "),
+                grant.grant_id.short()
+            ));
+        }
+        text.to_string()
     }
 }
 

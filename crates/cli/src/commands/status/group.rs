@@ -81,23 +81,34 @@ impl CommandReport for StatusReport<'_> {
         let lists = agenda.lists();
         let enforced = self.status.stops();
         let attention = self.attention(&lists);
+        // True while the last line says that nothing needs attention.
+        let mut is_quiet = false;
         if !attention.is_empty() {
             text.gap()
                 .heading(Section::Attention.heading())
                 .indented(attention);
         } else if !agenda.needs_attention() && !self.has_doubtful_stop(&enforced) {
             text.line(NOTHING_WAITS);
+            is_quiet = true;
         }
         if self.status.node.outbox.iter().any(SentStatement::is_anchor) {
             text.gap().line(format!(
                 "An anchor of the records waits for the host. After a restart, {ANCHOR_WAIT}."
             ));
+            is_quiet = false;
         }
 
         let mut stops = Stops::new(self.status, &self.status.confirmations, &self.unenforced);
         stops.drop_old();
         for (heading, body) in self.bodies(&lists, stops) {
-            text.gap().heading(heading).indented(body);
+            if heading != Section::OtherVersions.heading() {
+                text.gap().heading(heading).indented(body);
+            } else if is_quiet {
+                text.append(body);
+            } else {
+                text.gap().append(body);
+            }
+            is_quiet = false;
         }
 
         let refused = self.status.refusal_views(None);
@@ -172,7 +183,10 @@ impl StatusReport<'_> {
             if items::causing_vote(item.alert).is_some_and(|vote| votes.contains(&vote)) {
                 continue;
             }
-            if matches!(item.alert, Alert::Outage(_) | Alert::WorkEnding(_)) {
+            if matches!(
+                item.alert,
+                Alert::Outage(_) | Alert::OutageElsewhere(_) | Alert::WorkEnding(_)
+            ) {
                 interruptions += 1;
                 if interruptions > SHOWN_ITEMS {
                     continue;

@@ -137,17 +137,20 @@ pub(super) const fn causing_vote(alert: Alert<'_>) -> Option<ProposalId> {
     }
 }
 
-/// An open vote, with the work that it would stop here.
+/// An open vote, with the work that it would stop.
 pub(super) fn open_vote(status: &Status<'_>, vote: &ProposalState) -> Text {
     let Situation { state, names, .. } = status.situation;
-    let mut remedies = BTreeSet::new();
+    let mut remedies = Vec::new();
     for work in status.endings_by(vote.id) {
-        let advice = Alert::WorkEnding(work).advice(state);
-        remedies.extend(advice.iter().map(ToString::to_string));
+        for advice in Alert::WorkEnding(work).advice(state) {
+            if !remedies.contains(&advice) {
+                remedies.push(advice);
+            }
+        }
     }
     let mut advice = Text::new();
     for remedy in remedies {
-        advice.line(escaped(&remedy));
+        advice.line(escaped(&remedy.to_string()));
     }
     let local = status.situation.work_warnings(vote, Access::Own);
     terminal::open_vote(state, names, vote, status.member, local, advice)
@@ -281,7 +284,15 @@ impl<'a> Stops<'a> {
     pub(super) fn revocation(&mut self, vote: &ProposalState) -> Text {
         let subject = vote.content.action.subject();
         let mut text = quotes::debate(self.names, subject, &VoteBrief::of(vote), Detail::Brief);
+        let stop = self.unshown.iter().find(|it| it.proposal == vote.id);
+        let others = stop.map(|stop| {
+            let situation = self.status.situation;
+            situation.other_versions_after(vote, &stop.members, Access::Own)
+        });
         text.append(self.take(vote.id));
+        for sentence in others.iter().flatten() {
+            text.line(escaped(sentence));
+        }
 
         let machines = BTreeSet::from_iter(
             self.status

@@ -1,9 +1,10 @@
 //! Lays out the agenda's lists for a terminal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::items::{self, SHOWN_ITEMS, Stops};
-use althing::{GrantId, ProposalId};
+use althing::{GrantId, ProposalId, Timestamp};
+use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_app::status::{AgendaItem, Alert, Status};
 use althing_views::SettledState;
@@ -14,7 +15,9 @@ use althing_views::model::sections::{List, Section};
 use althing_views::model::versions::Version;
 use althing_views::status::{StatusItem, ended_since};
 use althing_views::terminal::{self, Detail, quotes};
+use althing_views::uses::date;
 use althing_views::wording::advice::Advice;
+use althing_views::wording::shared_use;
 
 /// Decisions need no action, so fewer of them are printed.
 const SHOWN_DECISIONS: usize = 5;
@@ -27,6 +30,9 @@ pub(super) fn body(
 ) -> Text {
     let situation = status.situation;
     let state = &situation.state;
+    if list.section == Section::OtherVersions {
+        return other_versions(state, list);
+    }
     let mut text = Text::new();
     let mut ends = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
 
@@ -36,9 +42,6 @@ pub(super) fn body(
                 add_end(&mut ends, situation, notice);
                 ends.below(renewal_advice(state, notice.proposal_id));
             }
-            (Section::OtherVersions, Alert::Notice(notice)) => {
-                add_end(&mut ends, situation, notice)
-            }
             (_, alert) => {
                 text.append(entry(status, alert, stops));
             }
@@ -46,13 +49,59 @@ pub(super) fn body(
     }
 
     text.table(ends);
-    if list.section == Section::OtherVersions {
-        text.line("If one still runs elsewhere: althing propose renew ID");
-    }
     if let more @ 1.. = list.items.len().saturating_sub(SHOWN_ITEMS) {
         text.line(format!("and {more} more; --json lists all"));
     }
     text
+}
+
+/// One line for each system. It can't be left out, because one of those versions may be another member's production.
+fn other_versions(state: &SettledState<'_>, list: &List<AgendaItem<'_>>) -> Text {
+    let mut ends = BTreeMap::<_, Vec<Timestamp>>::new();
+    for item in &list.items {
+        if let Alert::Notice(notice) = item.alert
+            && let Some(subject) = &notice.subject
+        {
+            ends.entry(subject).or_default().push(notice.at);
+        }
+    }
+
+    let mut text = Text::new();
+    for (subject, ends) in ends.iter().take(SHOWN_ITEMS) {
+        let them = if ends.len() == 1 { "it" } else { "them" };
+        text.line(format!(
+            "{}. To see {them}: althing status {}",
+            expiries(ends, state.at),
+            layout::argument(state, subject)
+        ));
+    }
+    if let more @ 1.. = ends.len().saturating_sub(SHOWN_ITEMS) {
+        text.line(format!("and {more} more; --json lists all"));
+    }
+    text
+}
+
+/// "4 grants of other versions expire from 2027-02-23"
+fn expiries(ends: &[Timestamp], now: Timestamp) -> String {
+    let coming = Vec::from_iter(ends.iter().filter(|at| **at > now));
+    let past = ends.len() - coming.len();
+    let Some(first) = coming.iter().min() else {
+        return match past {
+            1 => "1 grant of another version has expired".to_owned(),
+            _ => format!("{past} grants of other versions have expired"),
+        };
+    };
+
+    let first = date(**first);
+    let text = match coming.len() {
+        1 => format!("1 grant of another version expires on {first}"),
+        count => format!("{count} grants of other versions expire from {first}"),
+    };
+    match past {
+        0 => text,
+        1 => format!("{text}, and 1 has expired"),
+        _ => format!("{text}, and {past} have expired"),
+    }
 }
 
 fn entry(status: &Status<'_>, alert: Alert<'_>, stops: &mut Stops<'_>) -> Text {
@@ -131,6 +180,10 @@ fn add_end(table: &mut Table, situation: &Situation<'_>, notice: &Notice) {
         let mut name = Text::new();
         name.quote("Use", &found.facts.name);
         table.below(name);
+    }
+    let claims = situation.users_of(id, Access::Own);
+    if let Some(users) = shared_use::use_of_grant(names, id, &claims) {
+        table.below(Text::of(escaped(&users)));
     }
 }
 

@@ -8,6 +8,7 @@ use super::items::{self, SHOWN_ITEMS, Stops};
 use althing_app::Access;
 use althing_views::model::sections::Section;
 use althing_views::model::versions::Row;
+use althing_views::wording::shared_use;
 use althing_views::wording::versions::still_allowed;
 
 use crate::commands::leases::running_here;
@@ -219,6 +220,16 @@ impl SubjectReport<'_> {
         let name = layout::argument(state, subject);
         if let more @ 1.. = versions.rows.len() - shown.len() {
             text.line(format!("and {more} more that ended: althing grants {name}"));
+        }
+        if let Some(coverage) = &versions.coverage
+            && !shown.is_empty()
+            && let Some(sentence) = shared_use::coverage(names, coverage)
+        {
+            text.line(escaped(&sentence));
+        }
+        let lists = self.status.agenda.lists();
+        if lists.iter().any(|it| it.section == Section::OtherVersions) {
+            text.line("If an old version still runs elsewhere: althing propose renew ID");
         }
         if versions.are_several() {
             text.line(format!("To stop one version: althing propose revoke-{} {name} --grant ID --title TEXT --approve", self.status.kind));

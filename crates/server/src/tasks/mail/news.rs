@@ -7,6 +7,8 @@ use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
 use althing::{NodeId, ProposalKind};
+use althing_app::Access;
+use althing_app::situation::Situation;
 use althing_app::status::{Agenda, Alert};
 use althing_views::SettledState;
 use althing_views::feeds;
@@ -25,6 +27,7 @@ use althing_views::wording::{mail_subjects, owners};
 
 /// All current news, before it is chosen for a recipient.
 pub(super) struct News<'a> {
+    pub(super) situation: &'a Situation<'a>,
     pub(super) state: &'a SettledState<'a>,
     pub(super) names: &'a Names<'a>,
     pub(super) url: &'a PublicUrl,
@@ -73,6 +76,7 @@ impl News<'_> {
         if recipient.gets_alerts {
             self.add_alerts(&mut letter);
         } else {
+            self.add_overdue_stops(&mut letter);
             self.add_outages(&mut letter);
         }
         let mut shown = BTreeSet::new();
@@ -145,6 +149,28 @@ impl News<'_> {
                 let rank = Rank::of(item.urgency == Urgency::Alarm, false);
                 letter.add(rank, Section::Attention.heading(), headline, text);
             }
+        }
+    }
+
+    /// Tells a member once that a stopped system may still be running. Operators get these among their alerts.
+    fn add_overdue_stops(&self, letter: &mut Letter) {
+        let mut shown = BTreeSet::new();
+        for item in self.agenda.attention() {
+            let alert = item.alert;
+            let Some(stop) = alert.overdue_stop(self.state.at) else {
+                continue;
+            };
+            if !letter.note(format!("overdue-stop:{}", stop.proposal))
+                || !shown.insert(stop.proposal)
+            {
+                continue;
+            }
+            let statement = || alert.statement(self.state, self.names, None);
+            let sentence = alert.summary(self.names).unwrap_or_else(statement);
+            let link = self.link("", &LinkStyle::Paths.proposal(stop.proposal));
+            let text = escaped(&sentence) + "\n" + &link;
+            let headline = alert.headline(self.names).unwrap_or(sentence.into());
+            letter.add(Rank::Urgent, Section::Attention.heading(), headline, text);
         }
     }
 
@@ -287,7 +313,10 @@ impl News<'_> {
         if !notice.topic.is_about_grant()
             && let Some(proposal) = self.state.proposals.get(notice.proposal_id)
         {
-            text += &Card::of(self.state, self.names, proposal).text();
+            // A vote's mail is the same for every member, so it has only what the lists say.
+            let warnings = self.situation.work_warnings(proposal, Access::Member);
+            let card = Card::of(self.state, self.names, proposal).with_warnings(warnings);
+            text += &card.text();
         }
 
         text += &self.link("", &notice.link());

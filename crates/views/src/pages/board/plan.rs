@@ -6,16 +6,18 @@ use crate::pages::card::Emphasis;
 use crate::pages::card::warnings::ranked;
 use crate::pages::parts;
 use crate::text::escaped;
+use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
 use crate::wording::warnings::{Concern, Warnings};
 
 /// The collapsed list of what holds if the proposal passes.
-pub fn changes(plan: &WordedPlan) -> Markup {
+pub fn changes(names: &Names<'_>, plan: &WordedPlan) -> Markup {
     let list = &plan.afterwards;
     let lines = html! {
         @for row in &list.rows {
             p { @if let Some(mark) = row.mark { (mark) " " } (escaped(&row.what)) ": " (escaped(&row.outcome)) }
         }
+        @if let Some(others) = list.others(names) { p { (others) } }
         @if list.omitted > 0 { p { "and " (list.omitted) " more" } }
     };
     html! { @if !list.rows.is_empty() { (parts::folded("What changes if it passes", &lines)) } }

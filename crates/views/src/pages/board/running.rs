@@ -3,14 +3,13 @@
 
 use maud::{Markup, html};
 
-use crate::model::stopped_work::Miss;
-use crate::model::switch_off::{lacks_confirmation, met_running_work, sole_server};
+use crate::model::switch_off::{has_no_machine, lacks_confirmation, met_running_work, sole_server};
 use crate::pages::icons::Icon;
 use crate::pages::{LinkStyle, parts};
 use crate::text::{escaped, plural};
+use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::words::{capitalized, listed};
-use crate::wording::{members, stopped_work};
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome, duration};
 use althing::{LedgerId, ProposalId};
 
@@ -53,16 +52,6 @@ pub fn running(all: &[Process]) -> Markup {
     html! { div.cards #running { (state) } }
 }
 
-/// Says that a revocation misses what runs here.
-pub fn missed(names: &Names<'_>, miss: Miss) -> Markup {
-    let heading = match miss {
-        Miss::OtherVersion => "Another version is running here",
-        Miss::OtherGrant => "It runs here under another approval",
-    };
-    let text = html! { (stopped_work::MISSED) "." (stopped_work::elsewhere(names)) };
-    html! { div.cards #running { (parts::state("over", Icon::Running, heading, &text)) } }
-}
-
 /// The collapsed row that lists the processes.
 pub fn process_details(all: &[Process]) -> Markup {
     let list = html! {
@@ -83,8 +72,8 @@ pub struct Stop<'a> {
     pub is_stopping: bool,
     /// Whether the stop applies to a use that no software is known to enforce.
     pub is_unenforced: bool,
-    /// What of it is allowed now.
-    pub allowed_now: Option<String>,
+    /// What of it is allowed now, and which other versions may be running.
+    pub still_allowed: Vec<String>,
 }
 
 impl Stop<'_> {
@@ -105,7 +94,8 @@ impl Stop<'_> {
                 (self.state())
                 @if met_running_work(self.members) { (self.course()) }
                 ul.members { (self.member_rows()) }
-                @if let Some(sentence) = &self.allowed_now { p { (escaped(sentence)) } }
+                @for sentence in &self.still_allowed { p { (escaped(sentence)) } }
+                @if let Some(excuse) = self.excuse() { p { small { (escaped(&excuse)) } } }
             }
         }
     }
@@ -116,11 +106,25 @@ impl Stop<'_> {
         html! { @if self.has_panel() { (parts::folded("Each member’s confirmation", &html! { p { (escaped(&capitalized(&sentence))) "." } })) } }
     }
 
+    /// Why the receipt is incomplete although the stop lacks no confirmation.
+    fn excuse(&self) -> Option<String> {
+        if lacks_confirmation(self.members, false) || sole_server(self.members).is_some() {
+            return None;
+        }
+        let excused = self.members.0.iter().filter(|it| has_no_machine(it));
+        let excused = Vec::from_iter(excused.map(|it| self.names.person_named(&it.member)));
+        let verb = if excused.len() == 1 { "has" } else { "have" };
+        let members = listed(excused.into_iter())?;
+        Some(format!(
+            "{members} {verb} only a passkey or voting key, so the receipt can’t be complete."
+        ))
+    }
+
     fn has_stopped(&self) -> bool {
         !lacks_confirmation(self.members, false) && !self.is_unenforced
     }
 
-    /// The stop's overall state, taken from the worst known outcome. It is green only if every member has confirmed it.
+    /// The stop's overall state, taken from the worst known outcome. It is green only if every member that can confirm has done so.
     fn state(&self) -> Markup {
         let all = &self.members.0;
         let among = |count: usize| match sole_server(self.members) {
@@ -131,8 +135,12 @@ impl Stop<'_> {
         let count = |outcome| self.members.with(outcome).count();
         let unfinished = self.members.with(Outcome::StillRunning);
         let running = unfinished.filter(|it| !it.has_only_lost_contact()).count();
+        let able = all.iter().filter(|member| !has_no_machine(member)).count();
         let confirmed = match all.iter().filter(|member| member.is_confirmed()).count() {
             count if count == all.len() && count > 1 => format!("Confirmed by all {count} members"),
+            count if count == able && count > 1 => {
+                format!("Confirmed by all {count} members that can confirm")
+            }
             0 => "Nobody has confirmed it".to_owned(),
             count => format!("Confirmed by {}", among(count)),
         };
@@ -166,7 +174,8 @@ impl Stop<'_> {
         } else if lacks_confirmation(self.members, false) {
             ("over", Icon::Missing, "Not confirmed by all", confirmed)
         } else if !met_running_work(self.members) {
-            ("over", Icon::Stopped, "Nothing was seen running", confirmed)
+            let heading = "This vote ended no known process";
+            ("over", Icon::Stopped, heading, confirmed)
         } else if self.is_unenforced {
             (
                 "over",
@@ -233,7 +242,7 @@ fn member_state(member: &MemberOutcome) -> (&'static str, Option<Icon>, &'static
             ("over", None, "Stopped, on an operator’s word")
         }
         Outcome::Stopped => ("good", Some(Icon::Stopped), "Stopped"),
-        Outcome::NothingRunning => ("over", None, "Nothing was seen running"),
+        Outcome::NothingRunning => ("over", None, "No known process to end"),
         Outcome::CannotConfirm => ("over", None, "Can’t confirm"),
         _ => ("open", Some(Icon::Missing), "No confirmation"),
     }

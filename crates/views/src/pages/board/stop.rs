@@ -149,7 +149,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             }
 
             (plan)
-            @for rule in warnings::background(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
+            @if let Some(rule) = warnings::freeze_rule(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
             (signing.form(&link("/stop", subject), &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", subject)) {

@@ -9,7 +9,7 @@ use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::layout;
 use crate::model::standing::{Status, end_of};
-use crate::model::versions::{Row, Version, Versions};
+use crate::model::versions::{Activity, Row, Version, Versions};
 use crate::pages::icons::Icon;
 use crate::pages::parts::{self, said};
 use crate::pages::{LinkStyle, table};
@@ -18,7 +18,7 @@ use crate::wording::consequences::prevailing_reason;
 use crate::wording::names::Names;
 use crate::wording::use_titles::REVOKE_ONE_VERSION;
 use crate::wording::versions::still_allowed;
-use crate::wording::{progress, words};
+use crate::wording::{progress, shared_use, words};
 use althing::authorization::VoteBrief;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, GrantTerms};
@@ -54,11 +54,12 @@ impl<'a> VersionList<'a> {
             let vote = votes.iter().find(|vote| is_about(vote, row)).copied();
             pending.retain(|other| Some(other.id) != vote.map(|it| it.id));
             if page.contains(&position) || row.is_active() {
-                let is_running = row.activity.is_some_and(|it| it.running > 0);
-                let tone = if row.is_down() || (is_running && !row.is_live()) {
+                let is_running = row.activity.running > 0;
+                let is_down = row.is_down() || !row.activity.down_at.is_empty();
+                let tone = if is_down || (is_running && !row.is_live()) {
                     Some("bad")
                 } else {
-                    is_running.then_some("allows")
+                    (is_running || !row.activity.in_use_at.is_empty()).then_some("allows")
                 };
                 let approval = html! {
                     (self.approval(row))
@@ -120,12 +121,18 @@ impl<'a> VersionList<'a> {
             version == Version::of(&other.terms.scope)
                 && (!version.has_files() || index.introduction(one.terms).is_some())
         };
-        let has_activity = self.has_activity();
+        let coverage = self.versions.coverage.as_ref();
+        let mut rows = self.versions.rows.iter();
+        let has_activity = rows.any(|row| row.activity != Activity::default());
+        let activity_heading = match coverage {
+            Some(_) => Some("Use"),
+            None => has_activity.then_some("On this server"),
+        };
 
         html! {
             div.cards.versions #versions {
                 p.heads aria-hidden="true" {
-                    span { "Version" } " " span { "Approval" } @if has_activity { " " span { "On this server" } }
+                    span { "Version" } " " span { "Approval" } @if let Some(heading) = activity_heading { " " span { (heading) } }
                 }
                 ol {
                     @for lines in lines.chunk_by(share_a_name) {
@@ -136,16 +143,14 @@ impl<'a> VersionList<'a> {
                     }
                 }
             }
-            @if has_activity {
+            @if let Some(coverage) = coverage.and_then(|it| shared_use::coverage(self.names, it)) {
+                p.foot { small { (said(&coverage)) } }
+            } @else if has_activity {
                 p.foot { small { "This server sees only the programs that report to it. It can’t tell what runs elsewhere." } }
             } @else if self.versions.live().count() > 1 {
                 p.foot { small { "This server can’t show you which version runs. Ask the team that runs it." } }
             }
         }
-    }
-
-    fn has_activity(&self) -> bool {
-        self.versions.rows.iter().any(|row| row.activity.is_some())
     }
 
     fn name(&self, line: &Line<'_>) -> Markup {
@@ -233,7 +238,7 @@ impl<'a> VersionList<'a> {
                 parts::marked("bad", Icon::Stop, "Revoked")
             }
             (Some(_), _) => parts::marked("over", Icon::Renew, "Replaced"),
-            (None, Status::Expired) if row.is_down() => {
+            (None, Status::Expired) if row.is_down() || !row.activity.down_at.is_empty() => {
                 parts::marked("bad", Icon::Clock, "Expired")
             }
             (None, status) => table::status(status),
@@ -263,21 +268,21 @@ impl<'a> VersionList<'a> {
     }
 
     fn activity(&self, row: &Row<'_>) -> Markup {
-        let Some(seen) = row.activity else {
-            let has_column = self.has_activity();
-            return html! { @if has_column && row.is_live() { span.soft { "Can’t tell from here" } } };
-        };
+        let seen = &row.activity;
         let now = self.state.at;
         html! {
-            @if seen.running > 0 { span.verb.allows { (Icon::Running) "Running" } " " small { (processes(seen.running as u64)) } }
+            @if seen.running > 0 { span.verb.allows { (Icon::Running) "Running" } " " small { (processes(seen.running as u64)) @if self.versions.coverage.is_some() { " here" } } }
             @if seen.lost > 0 { span.verb.bad { (Icon::Warning) "Lost contact" } " " small { (processes(seen.lost as u64)) } }
             @if let Some(since) = seen.down_since {
                 span.verb.bad { (Icon::Warning) "Down" } " " small { "for " (time_between(now, since)) }
-            } @else if seen.running + seen.lost == 0 && row.is_live() {
-                @match seen.last_seen {
-                    Some(at) => { span.soft[!seen.is_in_use] { "Last seen" } " " small { (distance(now, at)) } },
-                    None => span.soft { "Not seen here" },
-                }
+            } @else if seen.running + seen.lost == 0 && row.is_live() && let Some(at) = seen.last_seen {
+                span.soft[!seen.is_in_use] { "Last seen" @if self.versions.coverage.is_some() { " here" } } " " small { (distance(now, at)) }
+            }
+            @if let Some(places) = shared_use::places(self.names, &seen.in_use_at) {
+                " " span.verb.allows { (Icon::Running) @if row.status() == Status::Frozen { "Was in use" } @else { "In use" } } " " small { (said(&places)) }
+            }
+            @if !seen.down_at.is_empty() {
+                " " span.verb.bad { (Icon::Warning) "Down" } " " small { "at " (said(&shared_use::members(self.names, &seen.down_at))) }
             }
         }
     }

@@ -66,6 +66,7 @@ impl Card {
                 (self.fact_lines())
                 @for note in &self.outline.notes { p { (escaped(note)) } }
                 @for sentence in self.consequences() { p.notice.open.consequence { (escaped(sentence)) } }
+                @for warning in self.warnings.important().filter(|it| !it.must_be_read()) { p.soft { (escaped(&warning.text)) } }
                 @if let Some(obstacle) = self.obstacle() { p.notice { strong { (escaped(obstacle)) } } }
                 @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
                 @if let Some(cause) = self.cause_of_stop() { p.soft { (parts::prose(&cause)) } }
@@ -184,9 +185,9 @@ impl Card {
         let mut warnings = self.warnings.clone();
         warnings.add(Concern::NotInEffect, self.obstacle().cloned());
         warnings.add(Concern::Consequence, self.aftermath.clone());
+        let are_boxed = emphasis == Emphasis::Box && !warnings.must_be_read();
         let warnings = ranked(&warnings, emphasis);
         let objections = self.objections();
-        let are_boxed = emphasis == Emphasis::Box && warnings.0.is_empty();
 
         html! {
             (warnings)
@@ -267,8 +268,8 @@ impl Card {
 
     /// The warnings that must be read, and what keeps running if the proposal has failed.
     fn consequences(&self) -> impl Iterator<Item = &String> {
-        let warnings = self.warnings.important().map(|warning| &warning.text);
-        warnings.chain(&self.aftermath)
+        let warnings = self.warnings.iter().filter(|it| it.must_be_read());
+        warnings.map(|it| &it.text).chain(&self.aftermath)
     }
 
     /// Whether the description is one short paragraph, which reads the same without Markdown.

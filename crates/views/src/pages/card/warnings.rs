@@ -1,9 +1,9 @@
-//! A ballot's warnings. The most important one is shown, and the rest are collapsed.
+//! A ballot's warnings. All that must be read are shown, the first in a box. Only the precedents are collapsed.
 
 use maud::{Markup, html};
 
 use crate::pages::LinkStyle;
-use crate::text::{escaped, plural};
+use crate::text::escaped;
 use crate::wording::warnings::{Concern, Warning, Warnings};
 
 /// How a part of a ballot stands out. Only one part may be a box.
@@ -14,32 +14,43 @@ pub(crate) enum Emphasis {
 }
 
 pub(crate) fn ranked(warnings: &Warnings, emphasis: Emphasis) -> Markup {
-    let all = Vec::from_iter(warnings.iter());
-    let Some((first, others)) = all.split_first() else {
-        return Markup::default();
-    };
+    let mut boxed = None;
+    let mut important = Vec::new();
+    let mut plain = Vec::new();
+    let mut precedents = Vec::new();
+    for warning in warnings.iter() {
+        if warning.concern == Concern::Precedent {
+            precedents.push(warning);
+        } else if !warning.must_be_read() {
+            plain.push(warning);
+        } else if emphasis == Emphasis::Box && boxed.is_none() {
+            boxed = Some(warning);
+        } else {
+            important.push(warning);
+        }
+    }
 
     html! {
-        div.warnings {
-            @match emphasis {
-                Emphasis::Box => p class={ "notice" @if let Some(tone) = tone(first.concern) { " " (tone) } } { (words(first)) },
-                Emphasis::Plain => p { (words(first)) },
-            }
-            @if !others.is_empty() {
-                details.more {
-                    summary { (plural(others.len(), "more warning")) }
-                    ul.plain { @for warning in others { li { (words(warning)) } } }
+        @if warnings.iter().next().is_some() {
+            div.warnings {
+                @if let Some(first) = boxed { p class={ "notice " (tone(first.concern)) } { (words(first)) } }
+                @for warning in important { p { (words(warning)) } }
+                @for warning in plain { p.soft { (words(warning)) } }
+                @if !precedents.is_empty() {
+                    details.more {
+                        summary { "Earlier decisions" }
+                        ul.plain { @for warning in precedents { li { (words(warning)) } } }
+                    }
                 }
             }
         }
     }
 }
 
-const fn tone(concern: Concern) -> Option<&'static str> {
+const fn tone(concern: Concern) -> &'static str {
     match concern {
-        Concern::Refusal | Concern::NotInEffect => Some("bad"),
-        Concern::AlreadyStopped => None,
-        _ => Some("open"),
+        Concern::Refusal | Concern::NotInEffect => "bad",
+        _ => "open",
     }
 }
 

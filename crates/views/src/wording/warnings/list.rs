@@ -42,6 +42,8 @@ pub enum Concern {
     History,
     /// Software can't tell the proposed use from another use.
     Overlap,
+    /// A release retires an old version that no member reports using.
+    Routine,
     /// The system is frozen or blocked already.
     AlreadyStopped,
     /// The group has stopped the system before, but that does not speak against this proposal.
@@ -56,14 +58,14 @@ pub struct Warning {
     pub text: String,
     /// The other vote that it is about.
     pub vote: Option<ProposalId>,
-    /// The grant whose work stops.
+    /// The grant whose work stops, or is down.
     pub(crate) grant: Option<GrantId>,
 }
 
 impl Warning {
-    /// Whether it is a reason not to approve unread. Lists show only these.
+    /// Whether it is a reason not to approve unread.
     pub fn must_be_read(&self) -> bool {
-        self.concern < Concern::AlreadyStopped
+        self.concern < Concern::Routine
     }
 }
 
@@ -110,6 +112,8 @@ impl Warnings {
         let mut list = Self::of_terms(state, names, terms, found, state.at);
         list.add_context(state, names, terms);
         list.add_conflicts(state, names, vote);
+        let rule = super::freeze_rule(state, names, terms.action, state.at);
+        list.add(Concern::Background, rule);
 
         if names.is_cancelled(terms.action) {
             let text = "Its invitation was cancelled, so this key may be lost or someone else's. Reject it.";
@@ -139,6 +143,8 @@ impl Warnings {
 
         let mut list = Self::of_terms(state, names, terms, &found, state.at);
         list.add_context(state, names, terms);
+        let rule = super::freeze_rule(state, names, &draft.action, state.at);
+        list.add(Concern::Background, rule);
         if draft.action.grants().is_some() {
             let similar = super::similar_name(state, names, &draft.action);
             list.add(Concern::Mistake, similar);
@@ -146,7 +152,7 @@ impl Warnings {
         list
     }
 
-    /// What follows from the terms themselves. A plan adds the planner's cautions to this.
+    /// What follows from the terms themselves. A plan adds the planner's cautions, and the rule for freezes, to this.
     pub(crate) fn of_terms(
         state: &State,
         names: &Names<'_>,
@@ -159,7 +165,9 @@ impl Warnings {
         } = terms;
         let mut list = Self::default();
 
-        list.add(Concern::NotInEffect, renewals::expired(names, found));
+        if let Some((grant, text)) = renewals::expired(names, found) {
+            list.add_for_grant(Concern::NotInEffect, grant, text);
+        }
         changes::add_interruptions(&mut list, names, found);
         changes::add_revoked_version(&mut list, names, action, found);
         list.add(Concern::Reach, super::reach(state, names, action, now));
@@ -182,7 +190,7 @@ impl Warnings {
 
         list.add_overlaps(state, names, terms);
         list.add(Concern::Background, state.standing_notes(action));
-        let rules = super::background(state, names, action, now);
+        let rules = super::background(state, names, action);
         list.add(Concern::Background, rules);
         list
     }
@@ -316,8 +324,12 @@ impl Warnings {
     }
 
     pub(crate) fn add_outage(&mut self, grant: GrantId, text: String) {
+        self.add_for_grant(Concern::Outage, grant, text);
+    }
+
+    pub(crate) fn add_for_grant(&mut self, concern: Concern, grant: GrantId, text: String) {
         self.insert(Warning {
-            concern: Concern::Outage,
+            concern,
             text,
             vote: None,
             grant: Some(grant),
@@ -356,14 +368,15 @@ impl Warnings {
         self.0.iter()
     }
 
-    /// Those that [must be read](Warning::must_be_read).
+    /// Those that a list of votes shows: the ones that [must be read](Warning::must_be_read), and the routine ends.
     pub fn important(&self) -> impl Iterator<Item = &Warning> {
-        self.iter().filter(|warning| warning.must_be_read())
+        self.iter()
+            .filter(|warning| warning.concern <= Concern::Routine)
     }
 
     /// Whether nobody should approve without reading them.
     pub fn must_be_read(&self) -> bool {
-        self.important().next().is_some()
+        self.iter().any(Warning::must_be_read)
     }
 
     pub fn texts(&self) -> Vec<String> {

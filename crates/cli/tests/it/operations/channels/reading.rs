@@ -59,7 +59,6 @@ fn kind_under(heading: &str) -> Option<Kind> {
         }
         "Still open after a lift" => Some(Kind::Leftover),
         "Expiring soon" | "Expired" | "To prepare" => Some(Kind::End),
-        "Other versions" => Some(Kind::SpareEnd),
         "Needs attention"
         | "Frozen"
         | "Revoked"
@@ -168,7 +167,17 @@ impl Reader {
     pub fn terminal(&self) -> Reading {
         let screen = run_now(&self.place, "status --as member-0").exits(0).stdout;
         let mut found = Reading::default();
-        for list in screen.split("\n\n").skip(1) {
+        let (counts, lists): (Vec<_>, Vec<_>) = screen
+            .lines()
+            .partition(|line| line.contains("other version"));
+        for line in counts {
+            self.add_counted(line, &mut found);
+        }
+        let lists = lists.join("\n");
+        for list in lists.split("\n\n").skip(1).map(str::trim) {
+            if list.is_empty() {
+                continue;
+            }
             let (heading, body) = list.split_once('\n').unwrap();
             let Some(kind) = kind_under(heading) else {
                 continue;
@@ -197,6 +206,23 @@ impl Reader {
             }
         }
         found
+    }
+
+    /// Adds the spare ends that a line only counts, if the command that it suggests shows them.
+    fn add_counted(&self, line: &str, found: &mut Reading) {
+        let (counts, command) = line.split_once(": althing ").unwrap();
+        let shown = run_now(&self.place, command).exits(0).stdout;
+        let status = run_now(&self.place, "status --json").exits(0).json();
+        let notices = status["notices"].as_array().unwrap().iter();
+        let spare = notices.filter(|notice| notice["is_spare"] == true);
+        let ids = spare.map(|notice| &notice["proposal_id"].as_str().unwrap()[..8]);
+        let ids = Vec::from_iter(ids.filter(|id| shown.contains(id)));
+
+        let numbers = counts.split(' ').filter_map(|it| it.parse::<usize>().ok());
+        assert_eq!(numbers.sum::<usize>(), ids.len(), "{line}\n{shown}");
+        for id in ids {
+            found.add(id, Kind::SpareEnd, Vec::new());
+        }
     }
 
     pub fn today(&self) -> Reading {
