@@ -26,6 +26,8 @@ caConfigMap: ""
 
 # The address at which the other members reach this server. It makes the server a peer.
 url: ""
+# Tell the other members which grants are in use here, so that voters see what they would stop.
+shareUse: false
 # Further options of `althing serve`, such as --max-staleness=4h.
 extraArgs: []
 extraEnv: []

@@ -198,3 +198,9 @@ def test_wrong_values_are_refused_by_name(changes, message):
     result = template(VALUES | JOIN | changes)
     assert result.returncode != 0
     assert message in result.stderr
+
+
+@pytest.mark.parametrize(("changes", "is_shared"), [({}, False), ({"shareUse": True}, True)])
+def test_the_server_shares_its_use_only_if_a_value_says_so(changes, is_shared):
+    pod = render(VALUES | JOIN | changes)["StatefulSet"]["spec"]["template"]["spec"]
+    assert ("--share-use" in pod["containers"][0]["args"]) == is_shared

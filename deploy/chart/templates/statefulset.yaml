@@ -63,6 +63,9 @@ spec:
             {{- with .Values.url }}
             - {{ printf "--url=%s" . | quote }}
             {{- end }}
+            {{- if .Values.shareUse }}
+            - --share-use
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
