@@ -136,7 +136,7 @@ impl Estate {
 }
 
 /// The mean time by which `work` advances `clock`.
-fn cpu_seconds(
+pub fn cpu_seconds(
     clock: impl Fn() -> Outcome<Duration>,
     mut work: impl FnMut() -> Outcome,
 ) -> Outcome<f64> {
@@ -153,7 +153,7 @@ fn cpu_seconds(
 }
 
 /// The CPU time of the commands that this process has waited for.
-fn ended_children() -> Outcome<Duration> {
+pub fn ended_children() -> Outcome<Duration> {
     let stat = fs::read_to_string("/proc/self/stat")?;
     let (_, fields) = stat.rsplit_once(')').ok_or("no process status")?;
     let user_and_system = fields.split_whitespace().skip(13).take(2);

@@ -76,6 +76,11 @@ fn measure(members: usize) -> Outcome {
 
 /// Starts a proxy for `server`, and returns its address.
 pub fn proxy(server: SocketAddr) -> io::Result<SocketAddr> {
+    counting_proxy(server, &BYTES)
+}
+
+/// As [`proxy`], but it counts into `bytes`.
+pub fn counting_proxy(server: SocketAddr, bytes: &'static AtomicUsize) -> io::Result<SocketAddr> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
     thread::spawn(move || {
@@ -84,8 +89,8 @@ pub fn proxy(server: SocketAddr) -> io::Result<SocketAddr> {
                 let server = TcpStream::connect(server).ok()?;
                 CONNECTIONS.fetch_add(1, Relaxed);
                 thread::scope(|scope| {
-                    scope.spawn(|| relay(&client, &server));
-                    relay(&server, &client);
+                    scope.spawn(|| relay(&client, &server, bytes));
+                    relay(&server, &client, bytes);
                 });
                 Some(CONNECTIONS.fetch_sub(1, Relaxed))
             });
@@ -94,12 +99,12 @@ pub fn proxy(server: SocketAddr) -> io::Result<SocketAddr> {
     Ok(address)
 }
 
-fn relay(mut from: &TcpStream, mut to: &TcpStream) {
+fn relay(mut from: &TcpStream, mut to: &TcpStream, bytes: &AtomicUsize) {
     let mut buffer = [0; 16_384];
     while let Ok(read @ 1..) = from.read(&mut buffer)
         && to.write_all(&buffer[..read]).is_ok()
     {
-        BYTES.fetch_add(read, Relaxed);
+        bytes.fetch_add(read, Relaxed);
     }
     // The other direction ends too.
     let _ = to.shutdown(Shutdown::Both);

@@ -28,6 +28,7 @@ mod plans;
 mod program;
 mod records;
 mod replicas;
+mod sharing;
 mod side_by_side;
 mod slow_link;
 mod start_up;
@@ -61,8 +62,8 @@ How long Althing takes beside programs that do a part of its work, as a table.
 Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, footprint, growth, aging, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
-pages, plans, formats, records, assessments or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers`, `stops`, `urgent`, `estates`, `fan-out`, `inventory` and `assessments` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+pages, plans, formats, records, assessments, sharing, sharing-traffic or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+`ledgers`, `stops`, `urgent`, `estates`, `fan-out`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -116,6 +117,8 @@ fn run() -> Outcome {
         ("fan-out", fan_out::cost),
         ("cluster", cluster::measure),
         ("idle", idle::traffic),
+        ("sharing", sharing::measure),
+        ("sharing-traffic", sharing::traffic),
         ("pages", pages::show),
         ("plans", plans::show),
         ("inventory", inventory::show),

@@ -79,6 +79,7 @@ pub struct Server {
 
 impl Server {
     /// Starts a member of a [`group`] in `dir`, as a replica of `host` if given. It announces `url` to its peers.
+    /// A member of this build shares its use, which another build may be too old for.
     pub fn start(
         build: Option<&Path>,
         member: usize,
@@ -92,7 +93,11 @@ impl Server {
             output(&mut command_of(build, dir, &join)?)?;
         }
         let access = if host.is_some() { "open" } else { "tokens" };
-        Self::serve_with(build, dir, access, address, url)
+        let options = match build {
+            None => format!("--access {access} --share-use"),
+            Some(_) => format!("--access {access}"),
+        };
+        Self::launch(build, dir, &options, address, url)
     }
 
     /// Serves the ledger in `dir`, and returns once the server listens.
@@ -113,10 +118,20 @@ impl Server {
         address: SocketAddr,
         url: Option<SocketAddr>,
     ) -> Outcome<Self> {
+        Self::launch(build, dir, &format!("--access {access}"), address, url)
+    }
+
+    fn launch(
+        build: Option<&Path>,
+        dir: &Path,
+        options: &str,
+        address: SocketAddr,
+        url: Option<SocketAddr>,
+    ) -> Outcome<Self> {
         let mut serve = command_of(
             build,
             dir,
-            &format!("serve --listen {address} --access {access} --json"),
+            &format!("serve --listen {address} {options} --json"),
         )?;
         serve.args(url.map(|url| format!("--url=http://{url}")));
         let process = serve.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;

@@ -148,6 +148,18 @@ fn from_enter() -> Outcome {
     )
 }
 
+/// The time from Enter to SIGTERM alone, in a group of this size.
+pub fn among(members: usize) -> Outcome {
+    // The times are short, and overlap between builds.
+    const STOPS: usize = 3 * ROUNDS;
+    report(
+        [&format!("ms from Enter to SIGTERM among {members} members")],
+        STOPS,
+        |build| Scene::start(build, members, STOPS),
+        |scene, _| Ok([scene.time_to_sigterm(|_| Ok(()))?]),
+    )
+}
+
 fn old_confirmations() -> Outcome {
     let rows = [
         "fsyncs before the ballot, after 20 missed stops among 10 members, with a slow host",
