@@ -9,6 +9,7 @@ use super::naming;
 use super::restores::Restores;
 use super::settings::Settings;
 use super::verifying::{ReviewOptions, verify_chain};
+use crate::codes;
 use crate::records::import::spelling;
 use crate::records::privacy::erasures;
 use crate::records::privacy::persons::PersonKeys;
@@ -44,7 +45,7 @@ impl VerifyLogError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Records(error) => error.code(),
-            Self::Anchor(_) => "records.other",
+            Self::Anchor(_) => codes::RECORDS_OTHER,
         }
     }
 }

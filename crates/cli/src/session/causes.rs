@@ -54,7 +54,7 @@ impl CliSession {
         }
 
         // An operator's way out would have the auditor change the evidence.
-        if failure.code == "records.other" && self.is_copy().unwrap_or(false) {
+        if failure.code == codes::RECORDS_OTHER && self.is_copy().unwrap_or(false) {
             return failure.hint(ASK_AGAIN);
         }
 

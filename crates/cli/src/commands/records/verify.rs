@@ -11,6 +11,7 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, warning};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
+use althing::codes;
 use althing::records::{
     Completeness, Finding, RecordAudit, RecordLog, RecordsError, ReviewOptions, UseCounts,
     VerifyLogError,
@@ -234,7 +235,7 @@ fn explain(
             if account.missing > 0 && account.records() == 0 =>
         {
             let message = "this member has anchored records, but none of them are here";
-            CliError::new(ExitReason::Mismatch, "records.other", message).hint(
+            CliError::new(ExitReason::Mismatch, codes::RECORDS_OTHER, message).hint(
                 "records are not replicated, so an auditor has to ask the member for them. On the machine that made them, restore them from a backup, or accept the loss with `althing restore --in-place`",
             )
         }
