@@ -119,6 +119,30 @@ class Sharing(unittest.TestCase):
         # No later version would stay.
         self.assertFalse(self.check_vote(release(self.grants[2]), [VERSION_2], [UNREPORTED]))
 
+    def test_the_voters_are_mailed_again_if_the_clinic_rolls_back_during_the_vote(self):
+        self.share("reported by lab and clinic")
+        self.host.run("propose", *release(self.grants[0]), "--title=Release", "--approve", "--as=chair")
+        self.assertRegex(self.mail_about("Release"), UNREPORTED)
+
+        self.clinic.start(VERSION_1)
+        self.share("in use at clinic")
+        # A server that has just started looks for news at once.
+        for _ in range(2):
+            self.host.serve("--share-use", *self.mail_options)
+            mails = wait_until(lambda: [it for it in self.mails() if "work at clinic" in it["subject"]], "the mail")
+        self.assertEqual(len(mails), 1)
+        self.assertRegex(" ".join(mails[0].get_content().split()), IN_USE)
+
+    def test_the_mail_on_a_revocation_names_the_version_that_stays_in_use(self):
+        self.clinic.start(VERSION_1)
+        self.share("in use at clinic")
+        self.host.run("vote", self.group.propose(*revocation(self.grants[2])), "approve", "--as=lab")
+
+        def results():
+            return [it for it in self.mails() if "loses its approval" in it.get_content()]
+
+        self.assertRegex(" ".join(wait_until(results, "the result")[0].get_content().split()), SURVIVES)
+
     def test_nothing_is_routine_while_no_list_names_any_version(self):
         self.share("reported by lab and clinic")
         self.assertFalse(self.check_vote(release(self.grants[0]), [], [UNREPORTED]))

@@ -415,7 +415,7 @@ pub fn with_grants(
     {
         let name = layout::argument(state, &first.grant.terms.subject);
         details.indented(Text::of(format!(
-            "To see which one runs here: althing status {name}"
+            "To see which one is in use: althing status {name}"
         )));
     }
     details.hint(hint);

@@ -7,13 +7,13 @@ use uuid::Uuid;
 
 use super::agenda::has_token;
 use super::overdue::has_lasted;
-use super::{Agenda, ExpiringToken, Interruption, OverdueStop, PendingStop, Status};
+use super::{Agenda, Cause, ExpiringToken, Interruption, OverdueStop, PendingStop, Status};
 use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::records::{Finding, RefusedBatches};
-use althing::{NodeId, Subject, Timestamp};
+use althing::{NodeId, ProposalId, Subject, Timestamp};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{
     AbandonedDatabase, ConfirmedStop, HostAbsence, OtherMachine, WaitingWrapper,
@@ -223,6 +223,17 @@ impl<'a> Alert<'a> {
         match self {
             Self::Unconfirmed(overdue) => Some(&overdue.stop),
             Self::StillRunning(stop) if has_lasted(stop.decided_at, now) => Some(stop),
+            _ => None,
+        }
+    }
+
+    /// The open vote that the alert blames for the end of some work.
+    pub const fn causing_vote(self) -> Option<ProposalId> {
+        match self {
+            Self::WorkEnding(Interruption {
+                cause: Cause::Vote(vote),
+                ..
+            }) => Some(*vote),
             _ => None,
         }
     }

@@ -10,7 +10,7 @@ use crate::situation::Situation;
 use althing::plan::{Consequences, Plan};
 use althing::receipts::confirmation::GroupOutcome;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, Grant, GrantId, GrantKind, NodeId, ProposalKind};
+use althing::{Action, Decision, Grant, GrantId, GrantKind, NodeId, ProposalId, ProposalKind};
 use althing_hosting::internal::{OpenLease, Usage, Work};
 use althing_views::model::standing::covers;
 use althing_views::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor};
@@ -114,16 +114,43 @@ impl Situation<'_> {
         outcome: &GroupOutcome,
         access: Access,
     ) -> Vec<String> {
-        let action = &revocation.content.action;
-        if revoked_version(&self.state, action).is_none() {
-            return Vec::new();
-        }
-        let rows = self.rows_beside(action, access);
-        let in_use = Vec::from_iter(rows.iter().filter_map(survivor));
+        let rows = self.other_versions(revocation, access);
+        let in_use = self.name_survivors(&rows);
         if in_use.is_empty() && !rows.is_empty() && !met_running_work(outcome) {
             return vec!["Other versions may be running.".to_owned()];
         }
+        in_use
+    }
+
+    /// As [`other_versions_after`](Self::other_versions_after), before any member has confirmed the stop.
+    pub fn versions_left_in_use(&self, revocation: &ProposalState, access: Access) -> Vec<String> {
+        self.name_survivors(&self.other_versions(revocation, access))
+    }
+
+    fn other_versions(&self, revocation: &ProposalState, access: Access) -> Vec<Row<'_>> {
+        let action = &revocation.content.action;
+        match revoked_version(&self.state, action) {
+            Some(_) => self.rows_beside(action, access),
+            None => Vec::new(),
+        }
+    }
+
+    fn name_survivors(&self, rows: &[Row<'_>]) -> Vec<String> {
+        let in_use = Vec::from_iter(rows.iter().filter_map(survivor));
         stopped_work::survivors(&self.names, &in_use)
+    }
+
+    /// The open votes that are no stops, but would stop work that members report, each with those members.
+    pub fn votes_against_reported_work(&self) -> BTreeMap<ProposalId, BTreeSet<NodeId>> {
+        let mut votes = BTreeMap::<_, BTreeSet<_>>::new();
+        let open = self.state.proposals.open();
+        for vote in open.filter(|vote| !vote.content.action.is_stop()) {
+            for lost in self.stopped_by(vote, Access::Member).work.grants {
+                let members = lost.members.iter().map(|claim| claim.member);
+                votes.entry(vote.id).or_default().extend(members);
+            }
+        }
+        votes
     }
 
     fn stopped_with(&self, action: &Action, found: &Consequences, access: Access) -> Stopped {

@@ -168,6 +168,7 @@ impl MailSettings {
             decisions: status.timeline.decision_notices(names).collect(),
             unenforced: status.not_switched_off.clone(),
             drafts: or_none(drafts.list()),
+            harmful_votes: situation.votes_against_reported_work(),
         };
         or_none(drafts.mark_untold(names, &mut news.unenforced));
 

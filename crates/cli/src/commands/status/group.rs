@@ -180,7 +180,11 @@ impl StatusReport<'_> {
         let votes = lists::shown_votes(lists);
         let mut interruptions = 0;
         for item in list.iter().flat_map(|list| &list.items) {
-            if items::causing_vote(item.alert).is_some_and(|vote| votes.contains(&vote)) {
+            if item
+                .alert
+                .causing_vote()
+                .is_some_and(|vote| votes.contains(&vote))
+            {
                 continue;
             }
             if matches!(

@@ -10,9 +10,7 @@ use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalId, Seconds, State, Timestamp};
 use althing_app::Access;
 use althing_app::situation::Situation;
-use althing_app::status::{
-    Alert, Cause, Interruption, PendingStop, RefusalView, Status, has_ended,
-};
+use althing_app::status::{Alert, PendingStop, RefusalView, Status, has_ended};
 use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
@@ -124,17 +122,6 @@ pub(super) fn alert(
         text.indented(Text::of(escaped(&advice.to_string())));
     }
     text
-}
-
-/// The open vote that an alert blames for the end of some work.
-pub(super) const fn causing_vote(alert: Alert<'_>) -> Option<ProposalId> {
-    match alert {
-        Alert::WorkEnding(Interruption {
-            cause: Cause::Vote(vote),
-            ..
-        }) => Some(*vote),
-        _ => None,
-    }
 }
 
 /// An open vote, with the work that it would stop.

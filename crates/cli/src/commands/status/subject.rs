@@ -97,8 +97,10 @@ impl CommandReport for SubjectReport<'_> {
             .into_iter()
             .flat_map(|list| list.items)
         {
-            let is_under_vote =
-                items::causing_vote(item.alert).is_some_and(|vote| open.contains(&vote));
+            let is_under_vote = item
+                .alert
+                .causing_vote()
+                .is_some_and(|vote| open.contains(&vote));
             if !is_in_lists(item.alert) && !is_under_vote {
                 text.append(items::alert(item.alert, state, names, None));
             }

@@ -1,18 +1,20 @@
 //! Lays out the part of the agenda that one recipient has not been mailed yet.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::letter::{Letter, Rank};
 use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
-use althing::{NodeId, ProposalKind};
+use althing::rules::state::ProposalState;
+use althing::{NodeId, ProposalId, ProposalKind};
 use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_app::status::{Agenda, Alert};
 use althing_views::SettledState;
 use althing_views::feeds;
 use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
+use althing_views::model::outcome::Outcome;
 use althing_views::model::sections::{Section, Urgency};
 use althing_views::model::switch_off::{Ending, StoppedUse};
 use althing_views::pages::LinkStyle;
@@ -23,7 +25,7 @@ use althing_views::text::escaped;
 use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
 use althing_views::wording::words::{day, moment};
-use althing_views::wording::{mail_subjects, owners};
+use althing_views::wording::{mail_subjects, owners, shared_use};
 
 /// All current news, before it is chosen for a recipient.
 pub(super) struct News<'a> {
@@ -35,6 +37,8 @@ pub(super) struct News<'a> {
     pub(super) decisions: Vec<Notice>,
     pub(super) drafts: Vec<Draft>,
     pub(super) unenforced: Vec<StoppedUse>,
+    /// The open votes that would stop work at these members.
+    pub(super) harmful_votes: BTreeMap<ProposalId, BTreeSet<NodeId>>,
 }
 
 #[derive(Clone, Copy)]
@@ -87,6 +91,8 @@ impl News<'_> {
             }
         }
 
+        let shown = BTreeSet::from_iter(shown.into_iter().map(|(_, vote)| vote));
+        self.add_harmful_votes(&mut letter, &shown, recipient);
         self.add_unenforced(&mut letter);
         if recipient.gets_drafts {
             self.add_drafts(&mut letter);
@@ -108,6 +114,42 @@ impl News<'_> {
         let rank = Rank::of(is_urgent, notice.topic == Topic::ReviewDue);
         let heading = notice.section(recipient.member).heading();
         letter.add(rank, heading, headline, self.describe(notice));
+    }
+
+    /// Tells of each member whose work an open vote would stop, because the vote's own mail may have said that nobody
+    /// reports any. The letter already has the votes in `shown`.
+    fn add_harmful_votes(
+        &self,
+        letter: &mut Letter,
+        shown: &BTreeSet<ProposalId>,
+        recipient: Recipient,
+    ) {
+        for (id, members) in &self.harmful_votes {
+            let mut new = Vec::new();
+            for member in members {
+                if letter.note(format!("stops-work:{id} {member}")) {
+                    new.push(*member);
+                }
+            }
+            let Some(vote) = self.state.proposals.get(*id) else {
+                continue;
+            };
+            let has_alert = recipient.gets_alerts && self.stops_work_here(*id);
+            if new.is_empty() || shown.contains(id) || has_alert {
+                continue;
+            }
+
+            let name = self.names.vote(vote);
+            let members = shared_use::members(self.names, &new);
+            let headline = format!("A vote on {name} would stop work at {members}");
+            let text = self.card(vote) + &self.link("", &LinkStyle::Paths.proposal(*id));
+            letter.add(Rank::Ordinary, Section::Attention.heading(), headline, text);
+        }
+    }
+
+    fn stops_work_here(&self, vote: ProposalId) -> bool {
+        let mut alerts = self.agenda.attention().map(|item| item.alert);
+        alerts.any(|alert| alert.causing_vote() == Some(vote))
     }
 
     fn add_unenforced(&self, letter: &mut Letter) {
@@ -313,15 +355,25 @@ impl News<'_> {
         if !notice.topic.is_about_grant()
             && let Some(proposal) = self.state.proposals.get(notice.proposal_id)
         {
-            // A vote's mail is the same for every member, so it has only what the lists say.
-            let warnings = self.situation.work_warnings(proposal, Access::Member);
-            let card = Card::of(self.state, self.names, proposal).with_warnings(warnings);
-            text += &card.text();
+            text += &self.card(proposal);
         }
 
         text += &self.link("", &notice.link());
         for remedy in &notice.remedies {
             text += &self.link(&format!("{}: ", remedy.label), &remedy.link);
+        }
+        text
+    }
+
+    /// A vote's mail is the same for every member, so of the work in use it has only what the lists say.
+    fn card(&self, vote: &ProposalState) -> String {
+        let warnings = self.situation.work_warnings(vote, Access::Member);
+        let card = Card::of(self.state, self.names, vote).with_warnings(warnings);
+        let mut text = card.text();
+        if Outcome::of(vote) == Outcome::Passed {
+            for sentence in self.situation.versions_left_in_use(vote, Access::Member) {
+                text += &(escaped(&sentence) + "\n");
+            }
         }
         text
     }

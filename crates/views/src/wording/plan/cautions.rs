@@ -12,6 +12,7 @@ use crate::wording::{model_files, reversals};
 use althing::authorization::VoteBrief;
 use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown::has_other_members;
+use althing::plan::stale::is_for_one_grant;
 use althing::plan::{Caution, Plan, Prospect};
 use althing::rules::state::ProposalState;
 use althing::{Command, NodeId, ProposalId, ProposalKind, State};
@@ -180,6 +181,10 @@ impl WordedPlan {
             }
             Caution::OpenStop(_) => {
                 self.suggest_before_lift(other, state, names);
+                // The revocation of one grant does not reach a new one.
+                if has_entry && is_for_one_grant(action) {
+                    return Some("That vote stays open.".to_owned());
+                }
                 if has_entry {
                     return Some("That vote stays open, and can still stop it.".to_owned());
                 }
