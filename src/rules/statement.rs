@@ -27,7 +27,9 @@ pub trait StatementContent: Serialize + DeserializeOwned + PartialEq {
 pub struct Statement<T> {
     /// The canonical text, which all clones share.
     raw: Arc<str>,
-    content: T,
+    /// Boxed, because every elector of every proposal has room for two ballots. An `Arc` would not do, because
+    /// [`content`](Self::content) is `const`.
+    content: Box<T>,
 }
 
 /// The reason why bytes are not a statement of the expected kind.
@@ -68,7 +70,7 @@ impl<T: StatementContent> Statement<T> {
             message,
         })?;
         let read = Self::parse_canonical(raw.get())?;
-        if read.content != content {
+        if *read.content != content {
             // Free-form numbers are the only thing that canonical JSON can change.
             return Err(StatementError::Content {
                 domain: T::DOMAIN,
@@ -105,8 +107,10 @@ impl<T: StatementContent> Statement<T> {
         if !is_written_so && canonical::canonicalize(&content).map_err(wrong)?.get() != text {
             return Err(wrong("a value is not in canonical form".to_owned()));
         }
-        let raw = text.into();
-        Ok(Self { raw, content })
+        Ok(Self {
+            raw: text.into(),
+            content: Box::new(content),
+        })
     }
 
     fn check_length(text: &str) -> Result<(), StatementError> {

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use indexmap::IndexMap;
+
 use super::decide::expense;
 use crate::rules::action::MemberChange;
 use crate::rules::event::{Consensus, Event};
@@ -169,16 +171,19 @@ impl State {
         self.spend(content.proposer, expense(&content.action));
 
         let hash = hash_of(&signed.statement);
-        let (rules, deadline) = self.terms_of_vote(&content, self.now);
-        let electorate = self.members.iter().map(|(node, member)| {
+        // A proposal is kept for good, so its lists get no spare capacity.
+        let (mut rules, deadline) = self.terms_of_vote(&content, self.now);
+        rules.shrink_to_fit();
+        let mut electorate = IndexMap::with_capacity(self.members.iter().count());
+        for (node, member) in self.members.iter() {
             let elector = Elector {
                 weight: member.weight,
                 roles: member.roles.clone(),
                 vote: None,
                 late_vote: None,
             };
-            (node, elector)
-        });
+            electorate.insert(node, elector);
+        }
 
         let proposal = ProposalState {
             id: id_of(&hash),
@@ -188,7 +193,7 @@ impl State {
             opened_at: self.now,
             deadline,
             rules,
-            electorate: electorate.collect(),
+            electorate,
             status: ProposalStatus::Open,
             ended: None,
         };
