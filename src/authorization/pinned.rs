@@ -291,15 +291,17 @@ impl PinnedHeads {
         self.dir.join("snapshots").join(name.to_string())
     }
 
-    /// Removes the snapshots whose ledgers are gone. Their pinned heads stay, so that an older ledger in the same place
-    /// is still detected.
+    /// Removes the snapshots whose ledgers are gone, and those that a killed process left unfinished. The pinned heads
+    /// stay, so that an older ledger in the same place is still detected.
     #[doc(hidden)]
     pub fn remove_abandoned_snapshots(&self) {
         let dir = self.dir.join("snapshots");
         for name in files::list(&dir).unwrap_or_default() {
             if name.parse::<Digest>().is_ok() {
-                // A snapshot that can't be removed only wastes space.
-                let _ = SnapshotDir(dir.join(name)).remove_if_abandoned();
+                let snapshot = SnapshotDir(dir.join(name));
+                // A file that can't be removed only wastes space.
+                let _ = snapshot.remove_if_abandoned();
+                let _ = snapshot.remove_abandoned_draft();
             }
         }
     }

@@ -24,9 +24,10 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use super::LedgerError;
+use super::pager::Pager;
 use crate::chain::line::Head;
 use crate::chain::verify::DatedHead;
-use crate::replay::{Replay, ReplayResult, replay};
+use crate::replay::{Replay, ReplayResult};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 
 /// How many signatures a worker takes at a time, and also how many such bundles may be queued.
@@ -44,10 +45,22 @@ pub fn replay_on_all_cores<R: Read>(
     verifier: &(dyn SignatureVerifier + Sync),
     checked: Option<Head>,
 ) -> Result<ReplayResult, LedgerError> {
-    if let Some(replayed) = replay_if_good(Start::Founding, open()?, verifier, checked) {
+    replay_with_pager(open, verifier, checked, &mut Pager::in_memory())
+}
+
+/// As [`replay_on_all_cores`], and lets `pager` move the state out of memory.
+pub(super) fn replay_with_pager<R: Read>(
+    open: impl Fn() -> io::Result<R>,
+    verifier: &(dyn SignatureVerifier + Sync),
+    checked: Option<Head>,
+    pager: &mut Pager<'_>,
+) -> Result<ReplayResult, LedgerError> {
+    if let Some(replayed) = replay_if_good(Start::Founding, open()?, verifier, checked, pager) {
         return Ok(replayed);
     }
-    Ok(replay(open()?, verifier)?)
+    // This replay pages out too, or a damaged ledger could exhaust the memory before the damage is reported.
+    let replay = Replay::new(verifier);
+    Ok(replay.finish_calling(open()?, &mut |replay| pager.after_entry(replay))?)
 }
 
 /// A signature that is assumed to be valid until a worker thread has verified it.
@@ -101,6 +114,7 @@ pub(super) fn replay_if_good(
     source: impl Read,
     verifier: &(dyn SignatureVerifier + Sync),
     checked: Option<Head>,
+    pager: &mut Pager<'_>,
 ) -> Option<ReplayResult> {
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let (sender, claims) = sync_channel(BUNDLE);
@@ -118,7 +132,7 @@ pub(super) fn replay_if_good(
             bundle: RefCell::default(),
             is_checked: Cell::new(checked.is_some()),
         };
-        let replayed = replay_deferred(start, source, &deferred, checked, threads);
+        let replayed = replay_deferred(start, source, &deferred, checked, pager, threads);
         deferred.hand_over();
         replayed
     });
@@ -131,6 +145,7 @@ fn replay_deferred(
     source: impl Read,
     deferred: &Deferred<'_>,
     checked: Option<Head>,
+    pager: &mut Pager<'_>,
     threads: usize,
 ) -> Option<ReplayResult> {
     let mut replay = match start {
@@ -148,6 +163,7 @@ fn replay_deferred(
         replay.trust_records(deferred.is_checked.get());
         deferred.is_evidence.set(line.is_evidence());
         replay.decoded(line)?;
+        pager.after_entry(&mut replay);
         if Some(replay.head()) == checked {
             deferred.is_checked.set(false);
         }

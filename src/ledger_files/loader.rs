@@ -10,9 +10,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::history::{Start, replay_if_good, replay_on_all_cores};
+use super::history::{Start, replay_if_good, replay_with_pager};
+use super::pager::{Pager, Pages, WINDOW};
 use super::progress::{OnProgress, Progress, Watched, Watcher};
-use super::snapshot::{BackgroundWrite, Manifest, Rebuild, SnapshotDir, measure, reading_pages};
+use super::snapshot::{
+    BackgroundWrite, Draft, Manifest, Rebuild, SnapshotDir, measure, reading_pages,
+};
 use super::{LedgerError, LedgerView, SharedVerifier};
 use crate::chain::line::Head;
 use crate::replay::ReplayResult;
@@ -37,6 +40,8 @@ pub struct ViewLoader {
     background: Arc<BackgroundWrite>,
     is_read_only: bool,
     on_progress: Option<OnProgress>,
+    /// How many entries a full replay keeps in memory. Only tests change it.
+    pub(super) window: u64,
 }
 
 impl ViewLoader {
@@ -50,6 +55,7 @@ impl ViewLoader {
             background: Arc::default(),
             is_read_only: false,
             on_progress: None,
+            window: WINDOW,
         }
     }
 
@@ -94,20 +100,72 @@ impl ViewLoader {
         }
     }
 
-    /// Replays every entry, and replaces the snapshot. A large snapshot is written in the background.
+    /// Replays every entry, and replaces the snapshot.
     pub fn replay(&self, checked: Option<Head>) -> Result<LedgerView, LedgerError> {
-        let stamps = self.writable().and_then(|_| Stamps::of(&self.files()).ok());
-        let verifier = self.verifier.as_ref();
-        let view = self
-            .watching(|watcher| LedgerView::open_watched(&self.dir, verifier, checked, watcher));
-        match (&view, stamps) {
-            (Ok(view), Some(stamps)) if is_small(view) => self.create(view, stamps),
-            (Ok(view), Some(stamps)) => self.create_in_background(view, stamps),
+        let view = self.replay_into_snapshot(checked);
+        if let Err(LedgerError::Replay(_) | LedgerError::Open(_)) = view {
             // Bit rot changes no stamp, so the snapshot would hide it from other commands.
-            (Err(LedgerError::Replay(_) | LedgerError::Open(_)), _) => self.discard(),
-            _ => {}
+            self.discard();
         }
         view
+    }
+
+    fn replay_into_snapshot(&self, checked: Option<Head>) -> Result<LedgerView, LedgerError> {
+        let verifier = self.verifier.as_ref();
+        let open = |pager: &mut Pager<'_>| {
+            self.watching(|watcher| {
+                LedgerView::open_watched(&self.dir, verifier, checked, watcher, pager)
+            })
+        };
+        let Some(stamps) = self.writable().and_then(|_| Stamps::of(&self.files()).ok()) else {
+            return open(&mut Pager::in_memory());
+        };
+
+        let (view, pages) = self.paging_out(open)?;
+        let published = match pages {
+            Pages::InMemory if is_small(&view) => {
+                self.create(&view, stamps);
+                return Ok(view);
+            }
+            Pages::InMemory => {
+                self.create_in_background(&view, stamps);
+                return Ok(view);
+            }
+            Pages::InDraft(draft) => self.publish(draft, &view, stamps),
+            Pages::InRemovedDraft => None,
+        };
+        if let Some(published) = published {
+            return Ok(published);
+        }
+
+        // The disk has failed. This view would keep a useless file open, whose space the ledger may need.
+        drop(view);
+        open(&mut Pager::in_memory())
+    }
+
+    /// Runs a full replay that pages out. If a page can't be read back, it runs the replay again in memory.
+    fn paging_out<T>(
+        &self,
+        replay: impl Fn(&mut Pager<'_>) -> Result<T, LedgerError>,
+    ) -> Result<(T, Pages), LedgerError> {
+        let begin_draft = || {
+            let ledger_bytes = UnreadLedger::list(&self.dir)?.bytes();
+            Draft::begin(self.writable()?, self.files(), ledger_bytes).ok()
+        };
+        let mut pager = Pager::new(self.window, &begin_draft);
+        if let Ok(outcome) = reading_pages(|| replay(&mut pager)) {
+            return Ok((outcome?, pager.into_pages()));
+        }
+        drop(pager);
+        Ok((replay(&mut Pager::in_memory())?, Pages::InMemory))
+    }
+
+    /// Makes `draft` the snapshot, and returns a view that equals `view` and can rebuild a damaged page.
+    fn publish(&self, mut draft: Draft, view: &LedgerView, stamps: Stamps) -> Option<LedgerView> {
+        let manifest = draft.publish_paged(view, stamps).ok()?;
+        let pages = draft.open_pages(self.rebuild(&manifest)).ok()?;
+        let replayed = manifest.replayed(&pages)?;
+        Some(LedgerView::new(replayed, view.bookmark().clone()))
     }
 
     /// Replays only the entries after the snapshot; `None` if that can't be done.
@@ -134,7 +192,8 @@ impl ViewLoader {
             let tail = Watched::new(reader.reader_after(offset), tail_bytes, watcher);
             let checked = checked.filter(|checked| checked.seq > manifest.head.seq);
             let start = Start::After(replayed, offset);
-            let replay = || replay_if_good(start, tail, self.verifier.as_ref(), checked);
+            let verifier = self.verifier.as_ref();
+            let replay = || replay_if_good(start, tail, verifier, checked, &mut Pager::in_memory());
             replayed = reading_pages(replay).ok()??;
         }
         let bookmark = reader.bookmark(&self.dir).ok()?;
@@ -190,26 +249,47 @@ impl ViewLoader {
             true => Err(io::Error::other("cancelled")),
             false => Ok(()),
         };
-        let (files, replayed) =
-            self.replay_up_to(view.head, view.bookmark().offset(), None, &watcher)?;
+        let offset = view.bookmark().offset();
+        let ((files, replayed), pages) =
+            self.paging_out(|pager| self.replay_up_to(view.head, offset, None, &watcher, pager))?;
         if !files.seals_hold() {
             return Err(io::Error::other("a segment does not match its seal").into());
         }
 
-        let (hash, bytes) = measure(&replayed.state);
+        let (hash, bytes_in_memory) = measure(&replayed.state);
         if hash != measure(&view.state).0 || replayed.merkle != view.merkle {
             let problem =
                 "the snapshot that this process started from is not the state of its entries";
             return Err(io::Error::other(problem).into());
         }
 
-        // The file of pages only grows, so it is rewritten once more than half of it is obsolete.
-        let stored = self.snapshot().and_then(|it| it.bytes().ok());
-        let is_mostly_unused = stored.is_some_and(|stored| stored / 2 > bytes);
-        if is_mostly_unused || !self.try_advance_to(view) {
-            self.create(&LedgerView::new(replayed, view.bookmark().clone()), stamps);
+        let replayed = LedgerView::new(replayed, view.bookmark().clone());
+        // As everywhere, a snapshot that can't be written is no error.
+        match pages {
+            Pages::InMemory => {
+                if self.needs_rewrite(view, bytes_in_memory) {
+                    self.create(&replayed, stamps);
+                }
+            }
+            Pages::InDraft(mut draft) => {
+                let bytes = draft.bytes().map(|bytes| bytes + bytes_in_memory);
+                if bytes.is_ok_and(|bytes| self.needs_rewrite(view, bytes)) {
+                    let _ = draft.publish_paged(&replayed, stamps);
+                }
+            }
+            Pages::InRemovedDraft => {}
         }
         Ok(())
+    }
+
+    /// Returns whether the snapshot is unusable, or more than twice as large as a new one, which has `new_bytes`. The
+    /// file of pages only grows until it is rewritten.
+    fn needs_rewrite(&self, view: &LedgerView, new_bytes: u64) -> bool {
+        let stored = self.snapshot().and_then(|it| it.bytes().ok());
+        if stored.is_some_and(|stored| stored / 2 > new_bytes) {
+            return true;
+        }
+        !self.try_advance_to(view)
     }
 
     /// Removes the snapshot, so that the next opening replays every entry.
@@ -223,7 +303,7 @@ impl ViewLoader {
         if view.head.seq < INTERVAL {
             self.discard();
         } else if let Some(snapshot) = self.writable() {
-            let _ = reading_pages(|| snapshot.create(view, &self.files(), stamps));
+            let _ = reading_pages(|| snapshot.create(view, self.files(), stamps));
         }
     }
 
@@ -244,8 +324,9 @@ impl ViewLoader {
         let bytes = manifest.prefix().place.offset();
         Box::new(move || {
             loader.discard();
-            let replayed =
-                loader.watching(|watcher| loader.replay_up_to(head, bytes, Some(head), watcher));
+            let replayed = loader.watching(|watcher| {
+                loader.replay_up_to(head, bytes, Some(head), watcher, &mut Pager::in_memory())
+            });
             Some(replayed.ok()?.1.state)
         })
     }
@@ -257,11 +338,12 @@ impl ViewLoader {
         bytes: u64,
         checked: Option<Head>,
         watcher: Watcher<'_>,
+        pager: &mut Pager<'_>,
     ) -> Result<(UnreadLedger, ReplayResult), LedgerError> {
         let files = UnreadLedger::list(&self.dir);
         let files = files.ok_or_else(|| io::Error::other("its segments can't be listed"))?;
         let open = || Ok(Watched::new(files.reader(), bytes, watcher));
-        let replayed = replay_on_all_cores(open, self.verifier.as_ref(), checked)?;
+        let replayed = replay_with_pager(open, self.verifier.as_ref(), checked, pager)?;
         if replayed.head != head {
             return Err(LedgerError::OtherHistory(head));
         }

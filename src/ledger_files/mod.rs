@@ -9,6 +9,7 @@ pub(crate) mod dating;
 mod error;
 pub(crate) mod history;
 mod loader;
+mod pager;
 pub(crate) mod progress;
 pub mod proofs;
 pub(crate) mod snapshot;

@@ -3,6 +3,7 @@
 //! ```text
 //! manifest   its SHA-256, then JSON: the version, the entry, the first page, and the segments' stamps
 //! pages      the state; a later snapshot appends the pages that have changed
+//! pages.tmp  the pages of a new snapshot, until they are complete
 //! origin     the path of the ledger directory, to tell when that is gone
 //! lock       held while any of them is written
 //! ```
@@ -11,12 +12,12 @@
 //! or none. Nothing is synced, because anything that a power loss damages fails its hash check.
 
 mod background;
+mod draft;
 mod lost;
 mod pages;
 
 use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,8 +30,7 @@ use crate::chain::line::Head;
 use crate::chain::place::{CheckedPrefix, FilePosition};
 use crate::chain::verify::DatedHead;
 use crate::replay::ReplayResult;
-use crate::rules::State;
-use crate::rules::paging::paged::{PageRef, PageSource, read_page};
+use crate::rules::paging::paged::PageRef;
 use crate::storage::stalls::Receiving;
 use crate::storage::stamps::Stamps;
 use crate::storage::{LedgerFiles, files, ownership};
@@ -38,8 +38,10 @@ use crate::values::digest::Digest;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
 pub(super) use background::BackgroundWrite;
+pub(super) use draft::Draft;
 pub use lost::reading_pages;
-pub(super) use pages::{PageFile, Rebuild, measure};
+pub(crate) use pages::measure;
+pub(super) use pages::{PageFile, Rebuild};
 
 /// Raise the number when anything in the state or its encoding changes between two releases.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/2");
@@ -49,6 +51,7 @@ const MAX_MANIFEST_BYTES: u64 = 256 << 20;
 
 const MANIFEST: &str = "manifest";
 const PAGES: &str = "pages";
+const DRAFT: &str = "pages.tmp";
 const ORIGIN: &str = "origin";
 const LOCK: &str = "lock";
 
@@ -96,8 +99,7 @@ impl Manifest {
 
     /// Returns the result of replaying that prefix. Only the root page is read now, and the others on demand.
     pub(super) fn replayed(&self, pages: &Arc<PageFile>) -> Option<ReplayResult> {
-        let source = Arc::clone(pages) as Arc<dyn PageSource>;
-        let state: State = read_page(&pages.read(&self.state)?, &source)?;
+        let state = pages.read_state(&self.state)?;
         let merkle = MerkleAccumulator::from_peaks(self.peaks.iter().copied());
         Some(ReplayResult {
             state: Arc::new(state),
@@ -143,17 +145,12 @@ impl SnapshotDir {
     pub(super) fn create(
         &self,
         view: &LedgerView,
-        ledger: &LedgerFiles,
+        ledger: LedgerFiles,
         stamps: Stamps,
     ) -> io::Result<()> {
-        let _untimed = Receiving::suspend();
-        let place = place_of(view, ledger)?;
-        let _lock = self.lock()?;
-        self.check_room(place.offset())?;
-        let origin = std::path::absolute(files::resolve(ledger.dir()))?;
-        self.replace(ORIGIN, |file| file.write_all(origin.as_os_str().as_bytes()))?;
-        let state = self.replace(PAGES, |file| pages::write_all(file, &view.state))?;
-        self.write_manifest(&Manifest::new(view, place, state, stamps))
+        let mut draft = Draft::begin(self, ledger, view.bookmark().offset())?;
+        draft.publish_whole(view, stamps)?;
+        Ok(())
     }
 
     /// Advances the snapshot to `view`, whose state continues the one in `earlier`.
@@ -190,6 +187,16 @@ impl SnapshotDir {
     pub(crate) fn discard(&self) -> io::Result<()> {
         files::remove_if_there(&self.0.join(MANIFEST))?;
         files::remove_if_there(&self.0.join(PAGES))
+    }
+
+    /// Removes the draft of a process that was killed. A draft that is still being written is protected by the lock.
+    pub(crate) fn remove_abandoned_draft(&self) -> io::Result<()> {
+        let draft = self.0.join(DRAFT);
+        if !files::exists(&draft)? {
+            return Ok(());
+        }
+        let _lock = self.lock()?;
+        files::remove_if_there(&draft)
     }
 
     /// Removes this directory if its ledger is gone.
@@ -241,18 +248,14 @@ impl SnapshotDir {
         let json = serde_json::to_string(manifest)?;
         let text = format!("{}\n{json}", Digest::of(json.as_bytes()));
         manifest.stamps.wait_for_tick();
-        self.replace(MANIFEST, |file| file.write_all(text.as_bytes()))
+        self.replace(MANIFEST, text.as_bytes())
     }
 
-    fn replace<T>(
-        &self,
-        name: &str,
-        write: impl FnOnce(&mut File) -> io::Result<T>,
-    ) -> io::Result<T> {
+    fn replace(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let path = self.0.join(name);
         let temporary = path.with_extension("tmp");
         files::remove_if_there(&temporary)?;
-        let written = write_new(&temporary, &path, write);
+        let written = write_new(&temporary, &path, content);
         if written.is_err() {
             files::remove_if_there(&temporary)?;
         }
@@ -260,14 +263,9 @@ impl SnapshotDir {
     }
 }
 
-fn write_new<T>(
-    temporary: &Path,
-    path: &Path,
-    write: impl FnOnce(&mut File) -> io::Result<T>,
-) -> io::Result<T> {
-    let written = write(&mut files::create_new(temporary, 0o600)?)?;
-    files::rename(temporary, path)?;
-    Ok(written)
+fn write_new(temporary: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
+    files::create_new(temporary, 0o600)?.write_all(content)?;
+    files::rename(temporary, path)
 }
 
 fn place_of(view: &LedgerView, ledger: &LedgerFiles) -> io::Result<FilePosition> {

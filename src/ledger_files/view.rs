@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::history::{Start, replay_if_good, replay_on_all_cores};
+use super::history::{Start, replay_if_good, replay_with_pager};
+use super::pager::Pager;
 use super::progress::{Watched, Watcher};
 use super::{LedgerError, LedgerWriter, SharedVerifier};
 use crate::chain::line::Head;
@@ -56,7 +57,7 @@ impl LedgerView {
         verifier: &(dyn SignatureVerifier + Sync),
         checked: Option<Head>,
     ) -> Result<Self, LedgerError> {
-        Self::open_watched(dir, verifier, checked, &|_| Ok(()))
+        Self::open_watched(dir, verifier, checked, &|_| Ok(()), &mut Pager::in_memory())
     }
 
     pub(super) fn open_watched(
@@ -64,8 +65,9 @@ impl LedgerView {
         verifier: &(dyn SignatureVerifier + Sync),
         checked: Option<Head>,
         watcher: Watcher<'_>,
+        pager: &mut Pager<'_>,
     ) -> Result<Self, LedgerError> {
-        if let Some(view) = Self::read_once(dir, verifier, checked, watcher) {
+        if let Some(view) = Self::read_once(dir, verifier, checked, watcher, pager) {
             return Ok(view);
         }
 
@@ -73,7 +75,7 @@ impl LedgerView {
         let reader = LedgerReader::open(dir)?;
         let bookmark = reader.bookmark(dir)?;
         let open = || Ok(Watched::new(reader.reader(), reader.bytes(), watcher));
-        let replayed = replay_on_all_cores(open, verifier, checked)?;
+        let replayed = replay_with_pager(open, verifier, checked, pager)?;
         Ok(Self::new(replayed, bookmark))
     }
 
@@ -83,10 +85,11 @@ impl LedgerView {
         verifier: &(dyn SignatureVerifier + Sync),
         checked: Option<Head>,
         watcher: Watcher<'_>,
+        pager: &mut Pager<'_>,
     ) -> Option<Self> {
         let files = UnreadLedger::list(dir)?;
         let source = Watched::new(files.reader(), files.bytes(), watcher);
-        let replayed = replay_if_good(Start::Founding, source, verifier, checked)?;
+        let replayed = replay_if_good(Start::Founding, source, verifier, checked, pager)?;
         let tip = DatedHead {
             head: replayed.head,
             timestamp: Some(replayed.state.now),

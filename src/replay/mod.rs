@@ -131,11 +131,28 @@ impl<'v> Replay<'v> {
         self.trusts_records = trusts;
     }
 
+    /// Continues from `state`, which must equal the current state, and lets go of the memory that the latter holds.
+    pub(crate) fn replace_state(&mut self, state: State) {
+        self.state = Some(Arc::new(state));
+        if let Some(records) = &mut self.records {
+            records.shrink();
+        }
+    }
+
     /// Replays the remaining lines, then finishes.
     ///
     /// # Errors
     /// The same as [`replay`].
-    pub fn finish_with(mut self, rest: impl Read) -> Result<ReplayResult, ReplayError> {
+    pub fn finish_with(self, rest: impl Read) -> Result<ReplayResult, ReplayError> {
+        self.finish_calling(rest, &mut |_| {})
+    }
+
+    /// As [`finish_with`](Self::finish_with), and calls `after_entry` after each entry.
+    pub(crate) fn finish_calling(
+        mut self,
+        rest: impl Read,
+        after_entry: &mut dyn FnMut(&mut Self),
+    ) -> Result<ReplayResult, ReplayError> {
         let mut lines = LineReader::new(rest).starting_at(self.offset);
         loop {
             let (seq, offset) = (self.head().seq + 1, self.offset);
@@ -143,7 +160,10 @@ impl<'v> Replay<'v> {
             let line = line.map_err(|error| ReplayError::new(seq, offset, error.into()))?;
             match line {
                 None => return self.finish(),
-                Some(line) if line.ending == LineEnding::LineFeed => drop(self.entry(line.bytes)?),
+                Some(line) if line.ending == LineEnding::LineFeed => {
+                    self.entry(line.bytes)?;
+                    after_entry(&mut self);
+                }
                 Some(_) => return Err(ReplayError::new(seq, offset, ReplayProblem::Incomplete)),
             }
         }

@@ -1,6 +1,6 @@
 //! Computes the state records of one replay without hashing every grant for each of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::rules::State;
@@ -40,6 +40,13 @@ impl RecordCache {
             grants_count: self.tree.size(),
             group: self.group_hash(state.group_summary()),
         }
+    }
+
+    /// Lets go of the last state's grants, and of the leaves of the grants that have ended.
+    pub(super) fn shrink(&mut self) {
+        self.grants = None;
+        let held = BTreeSet::from_iter(&self.ids);
+        self.leaves.retain(|id, _| held.contains(id));
     }
 
     fn group_hash(&mut self, group: GroupSummary) -> Digest {

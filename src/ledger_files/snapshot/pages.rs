@@ -17,7 +17,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 use crate::rules::State;
-use crate::rules::paging::paged::{Location, Page, PageRef, PageSink, PageSource, write_page};
+use crate::rules::paging::paged::{
+    Location, Page, PageRef, PageSink, PageSource, read_page, write_page,
+};
 use crate::storage::hard_links::is_same_file;
 use crate::values::digest::Digest;
 
@@ -49,8 +51,14 @@ impl PageFile {
         })
     }
 
+    /// Reads a state's root page. The state reads its other pages from this file on demand.
+    pub(super) fn read_state(self: &Arc<Self>, root: &PageRef) -> Option<State> {
+        let source = Arc::clone(self) as Arc<dyn PageSource>;
+        read_page(&self.read(root)?, &source)
+    }
+
     /// Returns `None` unless the file has a page with the wanted hash at that location.
-    pub(super) fn read(&self, wanted: &PageRef) -> Option<Page> {
+    fn read(&self, wanted: &PageRef) -> Option<Page> {
         let Location { offset, length } = wanted.location;
         if length > self.length.min(MAX_PAGE_BYTES) {
             return None;
