@@ -176,6 +176,12 @@ impl Ledger {
         Ok(())
     }
 
+    /// Continues from `state`, and frees the memory of the current state. It does nothing unless the two are equal.
+    #[doc(hidden)]
+    pub fn replace_state(&self, state: Arc<State>) {
+        self.0.live.replace_state(state);
+    }
+
     /// Makes every read fail with `damage`, so that every answer is unavailable. `None` clears the damage.
     #[doc(hidden)]
     pub fn set_damage(&self, damage: Option<Arc<LedgerError>>) {

@@ -23,6 +23,7 @@ use super::trouble::WriteTrouble;
 use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter, reading_pages};
 use crate::authorization::Monitor;
 use crate::chain::line::Head;
+use crate::ledger_files::snapshot::measure;
 use crate::rules::State;
 use crate::storage::backend::Storage;
 use crate::storage::stalls::{self, Receiving};
@@ -49,6 +50,8 @@ pub(super) struct LiveView<S: Storage> {
     is_closed: AtomicBool,
     /// True while this process holds the write lock and has published all earlier writes, so the view must be current.
     holds_write_lock: AtomicBool,
+    /// True from [`replace_state`](Self::replace_state) until the writer thread has noticed that.
+    has_new_state: AtomicBool,
     /// When the view was last known to be current.
     as_of: Mutex<Instant>,
     /// Held by the thread that is reading new entries. It stores the last failed read's start time and error.
@@ -78,6 +81,7 @@ impl<S: Storage> LiveView<S> {
             changed: Condvar::new(),
             is_closed: AtomicBool::new(false),
             holds_write_lock: AtomicBool::new(false),
+            has_new_state: AtomicBool::new(false),
             as_of: Mutex::new(Instant::now()),
             reading: Mutex::default(),
             trouble: Mutex::default(),
@@ -159,6 +163,32 @@ impl<S: Storage> LiveView<S> {
         // Called under the lock, so that observers see the views in order.
         self.options.observer.view_changed(&next);
         self.changed.notify_all();
+    }
+
+    /// Replaces the view's state with `state`, if the two are equal.
+    pub(super) fn replace_state(&self, state: Arc<State>) {
+        // Hashing and freeing a large state take time, so neither happens under a lock that readers wait for.
+        let Some(last) = self.last() else {
+            return;
+        };
+        if measure(&last.state).0 != measure(&state).0 {
+            return;
+        }
+        let mut next = LedgerView::clone(&last);
+        next.state = state;
+
+        let mut view = lock(&self.view);
+        if view.as_ref().is_some_and(|view| Arc::ptr_eq(view, &last)) {
+            *view = Some(Arc::new(next));
+        }
+        drop(view);
+        *lock(&self.settled) = None;
+        self.has_new_state.store(true, SeqCst);
+    }
+
+    /// Returns whether the state was replaced since the last call.
+    pub(super) fn take_new_state(&self) -> bool {
+        self.has_new_state.swap(false, SeqCst)
     }
 
     /// Reads and publishes the entries that other processes have appended.

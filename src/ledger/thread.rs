@@ -109,8 +109,11 @@ impl<S: Storage + Clone> WriterThread<S> {
         let ledger = self.writer.store();
         // A database's write lock is shared with other machines, so a cache's writer catches up only when it writes.
         let may_have_grown = || !ledger.is_copy() && ledger.may_have_grown();
-        let is_due = (self.failures.is_due(Instant::now()))
-            .unwrap_or_else(|| may_have_grown() || self.is_something_due() || is_clock_wrong);
+        // The writer has to catch up before it can share a new state, and let go of its own.
+        let has_new_state = self.live.take_new_state();
+        let is_due = (self.failures.is_due(Instant::now())).unwrap_or_else(|| {
+            may_have_grown() || self.is_something_due() || is_clock_wrong || has_new_state
+        });
 
         if is_due {
             match self.reacquire(LockTimeout::No, None) {
@@ -159,6 +162,9 @@ impl<S: Storage + Clone> WriterThread<S> {
         match &taken {
             Ok(()) => {
                 self.live.lock_acquired(&self.writer);
+                if let Some(view) = self.live.last() {
+                    self.writer.share_state(view.head, &view.state);
+                }
                 self.failures.lock_acquired();
             }
             Err(error) => self.note(error, begun),

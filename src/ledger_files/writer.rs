@@ -437,6 +437,13 @@ impl<L: EntryStore> LedgerWriter<L> {
         Ok(())
     }
 
+    /// Continues from `state` if that is the state at this writer's head, so that memory holds only one of the two.
+    pub(crate) fn share_state(&mut self, head: Head, state: &Arc<State>) {
+        if head == *self.head() {
+            self.state = Arc::clone(state);
+        }
+    }
+
     fn take(&mut self, replayed: ReplayResult) {
         self.state = replayed.state;
         self.merkle = replayed.merkle;

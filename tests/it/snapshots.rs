@@ -21,7 +21,7 @@ use althing::storage::{self, FileStore, LedgerFiles};
 use althing::testing::strategies::stories;
 use althing::testing::{StandInVerifier, TestGroup, actions};
 use althing::values::merkle::{ConsistencyProver, WholeTree};
-use althing::{Action, Command, Digest, ProposalId, ProposalKind, ProposalStatus, State};
+use althing::{Action, Command, Digest, Ledger, ProposalId, ProposalKind, ProposalStatus, State};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
@@ -431,6 +431,21 @@ fn a_full_replay_finds_what_a_snapshot_hides() {
 
     flip(&segments(long.path())[1], 700);
     assert!(loader(long.path()).verify(&view, &|| false).is_err());
+}
+
+#[test]
+fn an_open_ledger_continues_only_from_a_state_that_equals_its_own() {
+    let long = Long::new(10);
+    let view = replayed(long.path()).unwrap();
+    let ledger = Ledger::from_view(long.path().join("group"), view, Default::default());
+    let equal = loader(long.path()).resume(None).unwrap().state;
+    let mut other = Arc::clone(&equal);
+    Arc::make_mut(&mut other).grants = Arc::default();
+
+    for (state, is_taken) in [(other, false), (equal, true)] {
+        ledger.replace_state(Arc::clone(&state));
+        assert_eq!(Arc::ptr_eq(&ledger.view().unwrap().state, &state), is_taken);
+    }
 }
 
 #[test]

@@ -40,7 +40,7 @@ use althing::{Command, Context, Decision, Digest, Head, Seconds, Subscription, T
 use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::testing::TestNode;
 use althing_hosting::{Node, NodeError};
-use support::waiting::wait_for;
+use support::waiting::{wait_for, wait_until};
 
 const SEGMENT: &str = "ledger/00000000000000000001.jsonl";
 
@@ -206,6 +206,27 @@ fn a_background_replay_that_fails_makes_the_node_unavailable_and_discards_the_sn
     assert!(!ended.recv().unwrap());
     assert_eq!(is_allowed(host.node()), None);
     assert!(!manifest.exists());
+}
+
+#[test]
+fn a_background_replay_frees_the_pages_that_the_node_has_read() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    for model in ["a", "b", "c", "d", "e", "f", "triage"] {
+        group.pass(&[0, 1], actions::authorize(model));
+    }
+    let host = TestNode::of(&group);
+    let node = host.node();
+    // This starts the writer thread, which has the state too.
+    node.ledger().submit_all(Vec::new(), None).unwrap();
+    let view = node.ledger().view().unwrap();
+    let hash = view.state.hash();
+    let old_state = Arc::downgrade(&view.state);
+    drop(view);
+
+    let _replay = BackgroundReplay::start(node, |_| {}).unwrap();
+    wait_until("the old state is freed", || old_state.strong_count() == 0);
+    assert_eq!(node.ledger().view().unwrap().state.hash(), hash);
+    assert_eq!(is_allowed(node), Some(true));
 }
 
 /// A host in `root` with enough entries for a snapshot.

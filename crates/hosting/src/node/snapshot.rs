@@ -55,11 +55,26 @@ impl Node {
             self.settings.loader.refresh(&view);
         }
     }
+
+    /// Continues from the snapshot. A state keeps every page that was ever read or changed, and only this frees them.
+    fn free_pages(&self, checked: Head) {
+        let Some(view) = self.settings.loader.resume(Some(checked)) else {
+            return;
+        };
+        self.ledger.replace_state(view.state);
+        for replica in [&self.follower, &self.sender, &self.receiver] {
+            // `with` hands the new state to the replica. If it fails, the next sync reports that.
+            let _ = self.with(&mut lock(replica), |replica| {
+                replica.copy.close_writer();
+                Ok(())
+            });
+        }
+    }
 }
 
 /// Replays a server's whole ledger soon after it has started, daily, and after a failover, until this is dropped.
 /// Nothing else detects corruption in the entries that the snapshot covers. The node is unavailable while that replay
-/// fails.
+/// fails. After a replay that succeeds, the node frees the pages of the snapshot that it has read.
 pub struct BackgroundReplay {
     _threads: Threads,
 }
@@ -103,6 +118,7 @@ fn run(node: &Node, signal: &StopSignal, on_end: &dyn Fn(Result<Head, &LedgerErr
                 last_success = Some((view.state.term, Instant::now()));
                 node.ledger.set_damage(None);
                 on_end(Ok(view.head));
+                node.free_pages(view.head);
             }
             Err(error) => {
                 let error = Arc::new(error);

@@ -91,6 +91,11 @@ impl LedgerCopy {
         }
     }
 
+    /// Drops the writer with its state. The next write opens one from the view.
+    pub(crate) fn close_writer(&mut self) {
+        self.writer = None;
+    }
+
     /// Verifies and stores the lines that follow `after`, unless another process was faster.
     pub(crate) fn store(&mut self, after: Head, lines: &[u8]) -> Result<(), LedgerError> {
         if after == Head::GENESIS {
