@@ -117,8 +117,23 @@ impl CliOutput {
     /// # Errors
     /// `output.io` if the text can't be written.
     pub fn text(&self, text: &str) -> Result<(), CliError> {
-        let mut stream = AutoStream::new(io::stdout(), self.color);
-        let written = stream.write_all(text.as_bytes());
+        // Removing colours also removes the character DEL, which JSON does not escape and a signature may cover.
+        if !text.contains('\x1b') {
+            return self.bytes(text.as_bytes());
+        }
+        self.write(AutoStream::new(io::stdout(), self.color), text.as_bytes())
+    }
+
+    /// Prints bytes that are themselves the command's result, unchanged.
+    ///
+    /// # Errors
+    /// `output.io` if they can't be written.
+    pub fn bytes(&self, bytes: &[u8]) -> Result<(), CliError> {
+        self.write(io::stdout(), bytes)
+    }
+
+    fn write(&self, mut stream: impl io::Write, bytes: &[u8]) -> Result<(), CliError> {
+        let written = stream.write_all(bytes);
         match written.and_then(|()| stream.flush()) {
             Ok(()) => Ok(()),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {

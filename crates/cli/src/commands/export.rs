@@ -4,13 +4,14 @@ mod html;
 mod records;
 mod segments;
 
-use std::io::Read as _;
+use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
+use crate::filling::entries_of;
 use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
 use althing::chain::entry::Entry;
@@ -62,6 +63,9 @@ enum Format {
     Segments,
 }
 
+/// How much of the ledger `--format jsonl` holds in memory.
+const BLOCK_BYTES: usize = 256 << 10;
+
 /// Runs `althing export`.
 pub fn run(
     export: &ExportLedgerArgs,
@@ -106,13 +110,19 @@ fn check(session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
 }
 
 fn jsonl(reader: &LedgerReader, output: &CliOutput) -> Result<u64, CliError> {
-    let mut text = String::new();
-    reader
-        .reader()
-        .read_to_string(&mut text)
-        .map_err(|error| CliError::new(ExitReason::Failure, "ledger.io", error.to_string()))?;
-    output.text(&text)?;
-    Ok(text.lines().count() as u64)
+    let mut source = BufReader::with_capacity(BLOCK_BYTES, reader.reader());
+    while !output.is_cut_off() {
+        let block = source
+            .fill_buf()
+            .map_err(|error| CliError::new(ExitReason::Failure, "ledger.io", error.to_string()))?;
+        if block.is_empty() {
+            break;
+        }
+        output.bytes(block)?;
+        let length = block.len();
+        source.consume(length);
+    }
+    Ok(entries_of(reader))
 }
 
 fn audit_json(reader: &LedgerReader, output: &CliOutput) -> Result<u64, CliError> {

@@ -85,13 +85,15 @@ pub fn run(
     }
 
     let mut entries = VecDeque::new();
+    let limit = log.limit.unwrap_or(usize::MAX);
     history.read(session, |text| {
         if log.reverse {
             entries.push_front(text);
-            entries.truncate(log.limit.unwrap_or(usize::MAX));
-        } else if log.limit.is_none_or(|limit| entries.len() < limit) {
+        } else {
             entries.push_back(text);
         }
+        entries.truncate(limit);
+        log.reverse || entries.len() < limit
     })?;
 
     if entries.is_empty() {
@@ -107,7 +109,10 @@ pub fn run(
     while log.follow && !output.is_cut_off() {
         session.wait_for_more(POLL)?;
         let mut news = String::new();
-        history.read(session, |text| news.push_str(&text))?;
+        history.read(session, |text| {
+            news.push_str(&text);
+            true
+        })?;
         output.text(&news)?;
     }
     Ok(ExitReason::Ok)
@@ -143,11 +148,12 @@ impl LoggedHistory {
         }
     }
 
-    /// Formats each matching entry after the last one that was read, and passes it to `print`.
+    /// Formats each matching entry after the last one that was read, and passes it to `print` until that returns false.
+    /// The hash chain is always checked to its end, before the first entry is formatted.
     fn read(
         &mut self,
         session: &CliSession,
-        mut print: impl FnMut(String),
+        mut print: impl FnMut(String) -> bool,
     ) -> Result<(), CliError> {
         let (reader, mut printed) = (session.reader()?, self.seen.len());
         loop {
@@ -162,7 +168,9 @@ impl LoggedHistory {
                     self.seen.push(line.entry_hash);
                     if let Some(said) = self.describe(&line).filter(|_| index >= printed) {
                         let own = || format!("{}\n", String::from_utf8_lossy(raw));
-                        print(if self.is_json { own() } else { said });
+                        if !print(if self.is_json { own() } else { said }) {
+                            return Ok(false);
+                        }
                     }
                 }
                 index += usize::from(!is_replaced);

@@ -175,3 +175,14 @@ fn a_ledger_that_a_text_tool_has_changed_is_refused_with_that_cause() {
         }
     }
 }
+
+#[test]
+fn a_delete_character_in_an_entry_is_exported_byte_for_byte() {
+    let place = Place::founded();
+    place.ok("propose authorize-model triage --title T --description a\u{7f}b --as ada");
+    let stored = std::fs::read_to_string(place.segment()).unwrap();
+    assert!(stored.contains('\u{7f}'));
+    for line in ["log --json", "export --format jsonl"] {
+        assert!(place.ok(line).stdout == stored, "{line}");
+    }
+}
