@@ -88,3 +88,28 @@ fn an_edited_or_rolled_back_ledger_is_refused_although_there_is_a_snapshot() {
         );
     }
 }
+
+#[test]
+fn a_command_that_only_looks_up_a_name_leaves_a_snapshot_for_the_next() {
+    let (place, options) = installed();
+    place.ok(&format!("block model-1 {options} --state state"));
+    assert!(has_snapshot(&place));
+}
+
+#[test]
+fn a_limited_log_shows_the_first_matches_and_still_finds_damage_at_the_end() {
+    let (place, options) = installed();
+    let log = format!("log --operation vote_cast {options} --state none");
+    let all = place.json_lines(&log);
+    for limit in [0, 1, 3, all.len(), all.len() + 1] {
+        let shown = place.json_lines(&format!("{log} --limit {limit}"));
+        assert_eq!(shown, all[..limit.min(all.len())]);
+    }
+    let last = place.json_lines(&format!("{log} --reverse --limit 1"));
+    assert_eq!(last, all[all.len() - 1..]);
+
+    let segment = place.path("ledger/ledger/00000000000000000001.jsonl");
+    let original = fs::read_to_string(&segment).unwrap();
+    fs::write(&segment, original.replacen("model-11", "model-XX", 1)).unwrap();
+    place.run(&format!("{log} --limit 1")).exits(10);
+}

@@ -383,11 +383,15 @@ impl NodeBuilder {
         self
     }
 
-    /// The ledger, if there is a snapshot to read it from. It is not verified against the pinned heads.
+    /// The ledger, read from its snapshot. A missing snapshot is written first if that is allowed, because opening the
+    /// node would have to replay the ledger anyway. The view is not verified against the pinned heads.
     #[must_use]
     pub fn view_from_snapshot(&self) -> Option<LedgerView> {
         let checked = self.replica().ok()?.copy.checked;
-        self.settings.loader.resume(checked)
+        if self.pinned_heads.is_none() || self.options.is_offline {
+            return self.settings.loader.resume(checked);
+        }
+        self.settings.loader.open(checked).ok()
     }
 
     /// Continues from a view of the directory that the caller has verified, instead of replaying the ledger again.
