@@ -243,8 +243,6 @@ pub fn run(
             output.show(&report).map_err(|failure| failure.hint(hint))?;
         }
         TokenCommand::List => {
-            // The directory may be read-only, and a file that can't be read is reported below.
-            let _ = file.drop_expired();
             let mut tokens = Vec::new();
             for (token, binding) in file.list_bound()? {
                 tokens.push(TokenView::of(token, &binding));

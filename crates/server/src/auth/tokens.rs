@@ -45,6 +45,10 @@ const MAX_BYTES: u64 = 4 << 20;
 /// How much of the file is read. Earlier releases could write a little more than [`MAX_BYTES`].
 const MAX_READ_BYTES: u64 = 2 * MAX_BYTES;
 
+/// Up to this many tokens, none is dropped. A clock that is too fast would drop valid ones, and only a token that is
+/// still in the file can be reported when a client goes on using it after its expiry.
+const KEPT_TOKENS: usize = 1_000;
+
 /// A stored token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -214,9 +218,13 @@ impl TokenFile {
         })
     }
 
-    /// Drops the tokens that have been expired and unused for 35 days, because every request reads the whole file.
+    /// If there are more than 1,000 tokens, drops those that have been expired and unused for 35 days, because every
+    /// request reads the whole file.
     #[doc(hidden)]
     pub fn drop_expired(&self) -> Result<(), TokenError> {
+        if self.list()?.len() <= KEPT_TOKENS {
+            return Ok(());
+        }
         self.drop_idle_for(MONTHLY)
     }
 
@@ -246,14 +254,11 @@ impl TokenFile {
     /// # Errors
     /// [`TokenError::Unknown`] if no token has this id.
     pub fn revoke(&self, id: &str) -> Result<ApiToken, TokenError> {
-        let revoked = self.change(|tokens| {
+        self.change(|tokens| {
             let index = tokens.iter().position(|token| token.id == id);
             let index = index.ok_or_else(|| TokenError::Unknown(id.to_owned()))?;
             Ok(tokens.remove(index))
-        })?;
-        // The token is revoked, whether or not the file can be tidied.
-        let _ = self.drop_expired();
-        Ok(revoked)
+        })
     }
 
     /// Changes the file as a whole, one process at a time.
@@ -373,24 +378,27 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_dropped_after_35_days_expired_and_unused() {
-        for (expired, used, is_kept) in [
-            (Some(34), None, true),
-            (Some(36), None, false),
-            (Some(300), Some(34), true),
-            (Some(300), Some(36), false),
-            (None, None, true),
+    fn a_new_token_drops_those_that_are_35_days_expired_and_unused_only_from_over_1000() {
+        for (count, expired, used, is_kept) in [
+            (1_001, Some(34), None, true),
+            (1_001, Some(36), None, false),
+            (1_001, Some(300), Some(34), true),
+            (1_001, Some(300), Some(36), false),
+            (1_001, None, None, true),
+            (1_000, Some(300), None, true),
         ] {
             let dir = tempfile::tempdir().unwrap();
             let file = TokenFile::of_ledger(dir.path());
-            let hash = fill(&file, 1, expired.map(days_ago))[0].sha256;
-            let uses = used.map(|days| (hash, days_ago(days)));
+            let first = fill(&file, count, expired.map(days_ago)).remove(0);
+            let uses = used.map(|days| (first.sha256, days_ago(days)));
             file.store_uses(uses.into_iter().collect()).unwrap();
 
-            file.drop_expired().unwrap();
-            let left = (file.list().unwrap().len(), file.last_uses().unwrap().len());
-            let expected = (is_kept.into(), (is_kept && used.is_some()).into());
-            assert_eq!(left, expected, "{expired:?} {used:?}");
+            file.create("a".parse().unwrap(), vec![TokenScope::Read], None)
+                .unwrap();
+            let case = format!("{count} {expired:?} {used:?}");
+            assert_eq!(file.list().unwrap().contains(&first), is_kept, "{case}");
+            let has_use = !file.last_uses().unwrap().is_empty();
+            assert_eq!(has_use, is_kept && used.is_some(), "{case}");
         }
     }
 

@@ -135,11 +135,6 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
         due = now + INTERVAL;
         announced.retain(|_, at| now - *at < REMINDER);
 
-        // Tokens that can't be read have an alert of their own.
-        if let Err(error) = service.tokens.drop_expired() {
-            tracing::debug!(%error, "the expired tokens were not dropped");
-        }
-
         let resources = Resources::of(&service);
         if let Err(error) = service.tokens.store_certificate(resources.certificate) {
             tracing::debug!(%error, "the certificate's dates were not stored");

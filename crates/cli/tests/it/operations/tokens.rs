@@ -89,36 +89,37 @@ fn an_expired_token_is_an_outage_for_a_client_but_not_for_a_login() {
 }
 
 #[test]
-fn long_expired_tokens_are_dropped_by_a_listing_a_revocation_or_the_server() {
+fn only_a_new_token_drops_long_expired_ones_so_their_clients_are_still_reported() {
     let place = recent_group();
-    token(&place, "--scope read");
+    let secret = token(&place, "--scope read");
     let path = place.path("althing-ledger/tokens.json");
     let stored = || serde_json::from_slice::<Value>(&fs::read(&path).unwrap()).unwrap();
     let count = || stored()["tokens"].as_array().unwrap().len();
-    let add_expired = || {
-        let mut file = stored();
-        let mut old = file["tokens"][0].clone();
-        old["id"] = json!("00000000");
-        old["name"] = json!("old");
-        old["sha256"] = json!(althing::Digest::ZERO);
-        old["created_at"] = json!("2020-01-01T00:00:00.000000Z");
-        old["expires_at"] = old["created_at"].clone();
-        file["tokens"].as_array_mut().unwrap().push(old);
-        fs::write(&path, file.to_string()).unwrap();
-    };
 
-    add_expired();
+    let mut file = stored();
+    let tokens = file["tokens"].as_array_mut().unwrap();
+    tokens[0]["created_at"] = json!("2020-01-01T00:00:00.000000Z");
+    tokens[0]["expires_at"] = tokens[0]["created_at"].clone();
+    for number in 0..1_001_u32 {
+        let mut unused = tokens[0].clone();
+        unused["id"] = json!(format!("{number:08}"));
+        unused["name"] = json!("unused");
+        unused["sha256"] = json!(althing::Digest::of(&number.to_be_bytes()));
+        tokens.push(unused);
+    }
+    fs::write(&path, file.to_string()).unwrap();
+
     run_now(&place, "token list").exits(0);
-    assert_eq!(count(), 1);
+    run_now(&place, "token revoke 00000000").exits(0);
+    let server = Server::start(&place, "--access tokens");
+    assert_eq!(server.request("GET /v1/status", &secret, "").0, 401);
+    wait_until("the refusal is an outage", || {
+        run_now(&place, "status --json").json()["attention"][0]["kind"] == "outage"
+    });
+    assert_eq!(count(), 1_001);
 
-    add_expired();
-    let server = Server::start(&place, "");
-    wait_until("the server has dropped the token", || count() == 1);
-    drop(server);
-
-    add_expired();
-    run_now(&place, "token revoke test").exits(0);
-    assert_eq!(count(), 0);
+    token(&place, "--scope read");
+    assert_eq!(count(), 2);
 }
 
 #[test]
