@@ -38,6 +38,7 @@ use expiry::await_expiry;
 use log::ResumeLog;
 use obstacle::Obstacle;
 use waiting::WaitReporter;
+use written_files::ModelFolder;
 
 /// A command that succeeds within this time and leaves a detached process behind is treated as a daemon's launcher.
 const STARTUP: Duration = Duration::from_secs(30);
@@ -140,6 +141,7 @@ enum Attempt {
 pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError> {
     let interrupts = Interrupts::listen().map_err(not_started)?;
     let starting = interrupts.allow();
+    let folder = args.artifact.as_deref().and_then(ModelFolder::find);
     let (context, artifact) = context_and_files(&args.context, args.artifact.as_deref())?;
     let mut log = ResumeLog::new(&args.subject, args.resume);
     if args.resume && server_url().is_none() {
@@ -159,6 +161,7 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
             interrupts: &interrupts,
             context,
             artifact,
+            folder,
             compared: None,
             log,
             reporter: WaitReporter::new(authority),
@@ -188,6 +191,8 @@ struct Wrapper<'a> {
     interrupts: &'a Interrupts,
     context: Context,
     artifact: Option<Artifact>,
+    /// Where `artifact` was read from.
+    folder: Option<ModelFolder>,
     /// The last comparison of denied files with the approved ones.
     compared: Option<Comparison>,
     log: ResumeLog,
@@ -219,10 +224,12 @@ impl Wrapper<'_> {
             if is_waiting && self.args.artifact.is_some() && needs_hash {
                 // The files may have been replaced during the wait. `next_hash` limits how much CPU time hashing takes.
                 let started = Instant::now();
+                let folder = self.args.artifact.as_deref().and_then(ModelFolder::find);
                 match context_and_files(&self.args.context, self.args.artifact.as_deref()) {
                     Ok((context, artifact)) => {
                         self.context = context;
                         self.artifact = artifact;
+                        self.folder = folder;
                     }
                     Err(error) if is_allowed(&asked) => return Err(error),
                     // The files may still be being written, so try again later.
@@ -414,8 +421,8 @@ impl Wrapper<'_> {
         let is_denied = matches!(ending, Ending::Denied(_));
         lease::end(self.authority, lease, &ending.cause(), is_denied);
 
-        if let (Some(folder), Some(artifact)) = (&args.artifact, &self.artifact) {
-            written_files::warn(folder, artifact);
+        if let (Some(folder), Some(artifact)) = (&self.folder, &self.artifact) {
+            folder.warn_of_added_files(artifact);
         }
         self.conclude(ending, is_terminated)
     }

@@ -161,6 +161,33 @@ fn a_command_that_writes_into_its_folder_is_warned_of_when_it_ends() {
 }
 
 #[test]
+fn a_release_that_takes_the_path_of_the_running_one_is_not_blamed_on_the_command() {
+    for (script, blamed) in [
+        ("ln -sfn next current", None),
+        ("mv model old && mv next model", None),
+        ("touch current/own.blob", Some(r#""current""#)),
+        (
+            "touch current/own.blob && ln -sfn next current",
+            Some(r#"/model""#),
+        ),
+    ] {
+        let group = approved(&MODEL);
+        write_folder(&group.0, "next", &[("next.blob", "2")]);
+        std::os::unix::fs::symlink("model", group.0.path("current")).unwrap();
+        group.0.file("deploy.sh", script);
+
+        let line = "run triage --artifact current -- sh deploy.sh";
+        let stderr = group.run(line).exits(0).stderr;
+        assert!(!stderr.contains("next.blob"), "{script}: {stderr}");
+        assert_eq!(stderr.contains("own.blob"), blamed.is_some(), "{script}");
+        assert!(
+            blamed.is_none_or(|folder| stderr.contains(folder)),
+            "{script}: {stderr}"
+        );
+    }
+}
+
+#[test]
 fn a_wrapper_says_that_its_grant_was_replaced_and_not_that_its_files_changed() {
     let group = approved(&MODEL);
     write_folder(&group.0, "next", &[("weights", "2")]);
