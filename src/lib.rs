@@ -6,7 +6,7 @@
 #[cfg(not(unix))]
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
 
-// The state machine. It is pure: no clock, randomness, I/O, floats or unordered maps. Start with `rules`.
+// The state machine. It is deterministic: no clock, randomness, floats or unordered maps. Start with `rules`.
 pub mod chain;
 #[doc(hidden)]
 pub mod codes;

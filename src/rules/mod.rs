@@ -11,9 +11,13 @@
 //! ```
 //!
 //! [`decide()`] turns a command into an event or refuses it. [`due()`] returns the next event that follows from the
-//! state and the time. [`State::apply`] applies an event, and nothing else changes the state. All three are pure: they
-//! use no clock, randomness, I/O, floats or unordered maps. Writing a ledger and [replaying](crate::replay) it run the
-//! same three functions, so every replay arrives at the writer's state.
+//! state and the time. [`State::apply`] applies an event, and nothing else changes the state. All three are
+//! deterministic: they use no clock, randomness, floats or unordered maps. Writing a ledger and
+//! [replaying](crate::replay) it run the same three functions, so every replay arrives at the writer's state.
+//!
+//! The only I/O is that a [`State`] from a snapshot reads its pages when they are first needed. Each page is verified
+//! against its hash, so it can't change a result. But any use of such a state may wait for the disk, and it panics if a
+//! page is damaged and the ledger can't be read to restore it.
 //!
 //! # The path of a vote
 //!
