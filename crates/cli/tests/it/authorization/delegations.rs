@@ -109,6 +109,9 @@ fn an_unreadable_ledger_allows_nothing_and_keeps_its_blocks() {
 fn a_running_wrapper_applies_its_own_limit_while_its_server_says_that_nothing_has_changed() {
     let host = agents();
     let upstream = host.serve("");
+    wait_until("the host has enrolled", || {
+        host.ok("leases --json").json()["this_machine"].is_string()
+    });
     let replica = host.replica(&upstream.url);
     let server = replica.serve("--max-staleness 1h");
     // Being ready within the server's own limit is not enough for the wrapper to start.

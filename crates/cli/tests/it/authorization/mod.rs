@@ -22,6 +22,8 @@ use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::Cosignature;
+use althing::side_files::CONFIRMING;
+use althing::storage::files;
 use althing::{Checkpoint, KeyStore};
 
 use crate::harness::{LEDGER, Place, Ran, copy_dir, ran};
@@ -91,6 +93,9 @@ impl Machine {
     fn replica(&self, url: &str) -> Self {
         let replica = Self(Place::empty());
         copy_dir(&self.dir(), &replica.dir());
+        // A host's server notes here that it has enrolled, soon after its start. With that note, the copy would count as
+        // a member's installation that has lost its machine key. `join` never copies this file.
+        files::remove_if_there(&CONFIRMING.path(&replica.dir())).unwrap();
         althing_hosting::set_followed_host(&replica.dir(), Some(url)).unwrap();
         replica
     }
