@@ -35,11 +35,13 @@ const INSIST_ON_DURABILITY: &str = "SET client_min_messages = warning;
 
 /// Has the server end the session about 20 s after this machine vanishes, which releases the write lock. Keepalives
 /// notice an idle session, and the timeout one with an unacknowledged reply. Stricter settings stay.
+///
+/// It does not read `pg_settings`, because a hardened server revokes access to that view.
 const NOTICE_A_VANISHED_CLIENT: &str = "SELECT set_config(name, most::text, false)
-    FROM pg_settings
-    JOIN (VALUES ('tcp_keepalives_idle', 10), ('tcp_keepalives_interval', 5), ('tcp_user_timeout', 20000))
-        AS wanted (name, most) USING (name)
-    WHERE CASE WHEN vartype = 'integer' THEN setting::bigint NOT BETWEEN 1 AND most END";
+    FROM (VALUES ('tcp_keepalives_idle', 10), ('tcp_keepalives_interval', 5), ('tcp_user_timeout', 20000))
+        AS wanted (name, most),
+        current_setting(name, true) AS setting
+    WHERE CASE WHEN setting ~ '^[0-9]+$' THEN setting::bigint NOT BETWEEN 1 AND most END";
 
 /// A session with a server that accepts writes.
 pub(super) struct Connection {

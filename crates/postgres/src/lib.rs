@@ -22,6 +22,7 @@ mod rows;
 mod schema;
 mod servers;
 mod table;
+mod write_lock;
 
 pub use address::{DatabaseAddress, DatabaseAddressError};
 #[doc(hidden)]

@@ -9,14 +9,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
-use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error, Statement};
 
 use super::address::DatabaseAddress;
 use super::connection::{Connection, begin};
 use super::failure::{Cause, ServerError, is_conflict};
-use super::{moves, rows, schema};
+use super::{moves, rows, schema, write_lock};
 use althing::chain::line::{EncodedBatch, Head};
 use althing::storage::closing::{self, ClosingStatements};
 use althing::storage::filling::FillError;
@@ -428,7 +427,7 @@ impl Upstream for PostgresTable {
         let began = Instant::now();
         loop {
             let slice = timeout.saturating_sub(began.elapsed()).min(LOCK_SLICE);
-            if self.ask(|it| it.driver.run(take_lock(&it.client, &key, slice)))? {
+            if self.ask(|it| it.driver.run(write_lock::take(&it.client, &key, slice)))? {
                 return Ok(());
             }
             if began.elapsed() >= timeout {
@@ -440,9 +439,8 @@ impl Upstream for PostgresTable {
 
     fn end_turn(&self) {
         let mut slot = self.lock();
-        let unlock = "SELECT pg_advisory_unlock_all()";
         if let Some(Connection { client, driver, .. }) = &slot.connection
-            && driver.run(client.batch_execute(unlock)).is_err()
+            && driver.run(write_lock::release(client)).is_err()
         {
             // Closing the connection releases the lock.
             slot.disconnect();
@@ -557,26 +555,5 @@ impl Upstream for PostgresTable {
 
     fn closing_statements(&self) -> Option<ClosingStatements> {
         Some(schema::closing_statements(&self.address.schema))
-    }
-}
-
-/// Takes the advisory lock, waiting in line for up to `time`. Returns whether it did.
-async fn take_lock(client: &Client, key: &str, time: Duration) -> Result<bool, Error> {
-    let attempt = "SELECT pg_try_advisory_lock(hashtextextended($1, 0))";
-    let is_free: bool = client.query_one(attempt, &[&key]).await?.get(0);
-    if is_free || time.is_zero() {
-        return Ok(is_free);
-    }
-
-    // PostgreSQL treats a `lock_timeout` of zero as no timeout.
-    let setting = format!("SET lock_timeout = {}", time.as_millis().max(1));
-    client.batch_execute(&setting).await?;
-    let lock = "SELECT pg_advisory_lock(hashtextextended($1, 0))";
-    let taken = client.execute(lock, &[&key]).await;
-    client.batch_execute("SET lock_timeout = 0").await?;
-    match taken {
-        Ok(_) => Ok(true),
-        Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => Ok(false),
-        Err(error) => Err(error),
     }
 }

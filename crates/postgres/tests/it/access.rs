@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::thread;
 
-use althing::storage::{EntryStore as _, Upstream as _};
+use althing::storage::{EntryStore as _, LockTimeout, Upstream as _};
 use althing::testing::stores::{batch, fill};
 use postgres::error::SqlState;
 
@@ -22,6 +22,20 @@ pub fn documented_roles() -> String {
     let (_, behind) = text.split_once("```sql\n").unwrap();
     let (roles, _) = behind.split_once("```").unwrap();
     format!("{roles} ALTER ROLE althing_writer LOGIN; ALTER ROLE althing_reader LOGIN")
+}
+
+#[test]
+fn a_role_that_may_not_read_pg_settings_still_reads_and_writes() {
+    let cluster = server::start();
+    let head = *copy(&cluster).head();
+    cluster.sql(&documented_roles());
+    cluster.sql("REVOKE ALL ON pg_settings FROM PUBLIC");
+    cluster.sql("REVOKE ALL ON FUNCTION pg_show_all_settings FROM PUBLIC");
+
+    let writer = table(&cluster.url().replace("//althing@", "//althing_writer@"));
+    writer.check().unwrap();
+    writer.take_turn(LockTimeout::default()).unwrap();
+    writer.append(&batch(&head, 1)).unwrap();
 }
 
 #[test]

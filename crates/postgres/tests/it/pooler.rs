@@ -11,6 +11,7 @@ use althing::testing::free_ports;
 use crate::server::{self, PostgresCluster};
 use crate::store::table;
 use crate::support::waiting::eventually;
+use crate::waiting::assert_idle_timeouts;
 
 struct Pooler {
     process: Child,
@@ -108,4 +109,12 @@ fn a_pooler_that_is_full_or_has_lost_its_server_is_an_outage() {
         let error = failure(&url);
         assert_eq!(error.kind(), ErrorKind::Other, "{error}");
     }
+}
+
+#[test]
+fn a_session_through_the_pooler_gets_an_idle_timeout_with_the_lock() {
+    let cluster = server::start();
+    let pooler = Pooler::start(&cluster, "pool_mode = session");
+    let url = pooler.url("althing:right", "postgres");
+    assert_idle_timeouts(&cluster, &url, "20s", "0");
 }

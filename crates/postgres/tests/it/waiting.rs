@@ -3,11 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
-use althing::storage::{EntryStore as _, LockTimeout, Upstream as _};
+use althing::storage::{AppendError, EntryStore as _, LockTimeout, Upstream as _};
 use althing::testing::stores::{batch, batches, contents, fill};
 use althing_postgres::PostgresTable;
 
-use crate::server;
+use crate::server::{self, PostgresCluster};
 use crate::store::{copy, stored, table};
 use crate::support::waiting::eventually;
 
@@ -188,6 +188,65 @@ fn a_writer_has_the_server_notice_if_it_vanishes() {
          ) NOT VALID",
     );
     table(&cluster.url()).append(&batch(&head, 1)).unwrap();
+}
+
+#[test]
+fn a_paused_writer_loses_the_lock_and_cannot_overwrite_its_successor() {
+    let cluster = server::start();
+    let head = *copy(&cluster).head();
+    let paused = table(&cluster.url());
+    paused.take_turn(LockTimeout::default()).unwrap();
+
+    let next = table(&cluster.url());
+    let refused = next.take_turn(LockTimeout::No).unwrap_err();
+    assert_eq!(refused.code(), "ledger.in-use");
+    next.take_turn(LockTimeout::For(Duration::from_secs(60)))
+        .unwrap();
+    next.append(&batch(&head, 1)).unwrap();
+    next.end_turn();
+
+    let late = paused.append(&batch(&head, 2)).unwrap_err();
+    assert!(matches!(late, AppendError::HeadMoved { .. }), "{late}");
+    assert_eq!(stored(&cluster, "althing"), batches(&[1]).concat());
+}
+
+/// Checks the `idle_session_timeout` of the session at `url`: with the lock, after it, and after a vain attempt.
+pub fn assert_idle_timeouts(
+    cluster: &PostgresCluster,
+    url: &str,
+    with_lock: &str,
+    without_lock: &str,
+) {
+    let mut head = *copy(cluster).head();
+    let table = table(url);
+    let mut assert_timeout = |expected: &str| {
+        cluster.sql(&format!(
+            "ALTER TABLE althing.batches DROP CONSTRAINT IF EXISTS timeout,
+             ADD CONSTRAINT timeout CHECK (current_setting('idle_session_timeout') = '{expected}') NOT VALID"
+        ));
+        let next = batch(&head, 1);
+        table.append(&next).expect(expected);
+        head = *next.head();
+    };
+
+    table.take_turn(LONG).unwrap();
+    assert_timeout(with_lock);
+    table.end_turn();
+    assert_timeout(without_lock);
+    let _held = cluster.hold_write_lock();
+    table.take_turn(LockTimeout::No).unwrap_err();
+    assert_timeout(without_lock);
+}
+
+#[test]
+fn only_a_session_with_the_lock_gets_an_idle_timeout_and_a_stricter_one_stays() {
+    let cluster = server::start();
+    for (configured, with_lock) in [("0", "20s"), ("1h", "20s"), ("19s", "19s")] {
+        cluster.sql(&format!(
+            "ALTER ROLE althing SET idle_session_timeout = '{configured}'"
+        ));
+        assert_idle_timeouts(&cluster, &cluster.url(), with_lock, configured);
+    }
 }
 
 #[test]
