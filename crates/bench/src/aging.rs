@@ -24,7 +24,7 @@ pub fn measure() -> Outcome {
     row(
         "a gate's check",
         "long-expired tokens",
-        3_650,
+        1_000,
         with_expired_tokens,
         gate,
     )?;

@@ -1,19 +1,15 @@
 //! A whole server's peak memory and disk space, at a usual size and at ten times that.
 
-use std::fs;
-use std::path::Path;
-use std::thread;
-use std::time::Duration;
-
 use crate::Outcome;
 use crate::members::{Server, free_address};
-use crate::program::peak_memory;
+use crate::program::{mebibytes, peak_memory};
 use crate::start_up::installation;
 
 /// The records in one request.
 const BATCH: u64 = 1_000;
 
-/// Starts a server on a long history, has it record calls, and lets it finish its full replay.
+/// Starts a server on a long history, has it record calls, and lets it finish its full replay. A second server is
+/// asked for the whole state.
 pub fn measure() -> Outcome {
     for entries in [10_000, 100_000] {
         let records = 10 * entries;
@@ -21,7 +17,7 @@ pub fn measure() -> Outcome {
         let dir = installation.path();
         let server = Server::serve(dir, "open", free_address(), None)?;
         record(&server, records)?;
-        wait_until_idle(&server);
+        server.wait_until_idle();
         server.shut_down()?;
 
         let size = format!("{entries} entries and {records} records");
@@ -29,8 +25,16 @@ pub fn measure() -> Outcome {
             println!("| peak memory of a server with {size} | | {memory} MiB |");
         }
         for part in ["ledger", "state", "records"] {
-            let used = bytes_in(&dir.join(part))? >> 20;
+            let used = mebibytes(&dir.join(part))?;
             println!("| disk space of `{part}` with {size} | | {used} MiB |");
+        }
+
+        let server = Server::serve(dir, "open", free_address(), None)?;
+        server.connect()?.ask("GET /v1/ledger")?;
+        server.wait_until_idle();
+        server.shut_down()?;
+        if let Some(memory) = peak_memory(dir) {
+            println!("| peak memory with `GET /v1/ledger` and {size} | | {memory} MiB |");
         }
     }
     Ok(())
@@ -50,26 +54,4 @@ fn record(server: &Server, count: u64) -> Outcome {
         }
     }
     Ok(())
-}
-
-/// Waits until the server uses less than a tenth of a core. Its replay begins within the first period.
-fn wait_until_idle(server: &Server) {
-    const PERIOD: Duration = Duration::from_secs(5);
-    loop {
-        let before = server.cpu_time();
-        thread::sleep(PERIOD);
-        if server.cpu_time() - before < PERIOD / 10 {
-            return;
-        }
-    }
-}
-
-fn bytes_in(path: &Path) -> Outcome<u64> {
-    let found = fs::symlink_metadata(path)?;
-    if !found.is_dir() {
-        return Ok(found.len());
-    }
-    fs::read_dir(path)?
-        .map(|entry| bytes_in(&entry?.path()))
-        .sum()
 }

@@ -9,7 +9,7 @@ use std::time::Instant;
 use althing::Ledger;
 use tempfile::TempDir;
 
-use crate::program::{command, peak_memory, with_build};
+use crate::program::{command, with_build};
 use crate::{OPENSSL, Outcome, Work, compare, filled, openssl, output, timed};
 
 const VOTES: usize = 10_000;
@@ -76,25 +76,6 @@ pub fn measure() -> Outcome {
             &mut [(&name("answers"), &mut answer), (&name("exits"), &mut exit)],
             &mut peers,
         )?;
-    }
-    Ok(())
-}
-
-/// Measures the time until `line` answers on the long history in `dir`, and its peak memory.
-pub fn of_history(dir: &Path, entries: u64, line: &str) -> Outcome {
-    for (signatures, cache) in [VERIFIED, UNVERIFIED] {
-        let name = format!("a full replay of {entries} entries, signatures {signatures}");
-        let mut answer = || time_to_answer(command_without(dir, cache, line)?);
-        compare(
-            &mut [(&name, &mut answer)],
-            &mut [
-                ("one second", &mut || Ok(1.0)),
-                (OPENSSL, &mut || openssl(dir)),
-            ],
-        )?;
-        if let Some(memory) = peak_memory(dir) {
-            println!("| peak memory of {name} | | {memory} MiB |");
-        }
     }
     Ok(())
 }

@@ -22,6 +22,7 @@ mod full_replay;
 mod growth;
 mod idle;
 mod inventory;
+mod long_replay;
 mod members;
 mod pages;
 mod plans;
@@ -61,9 +62,10 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, footprint, growth, aging, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
+PART is ledgers, start-up, long-replay, footprint, growth, aging, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
 pages, plans, formats, records, assessments, sharing, sharing-traffic or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 `ledgers`, `stops`, `urgent`, `estates`, `fan-out`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+`long-replay PROGRAM ENTRIES` compares with another build on a history of that length; both are optional.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -101,6 +103,7 @@ fn run() -> Outcome {
     let parts: &[Part] = &[
         ("ledgers", full_replay::measure),
         ("start-up", start_up::measure),
+        ("long-replay", long_replay::measure),
         ("footprint", footprint::measure),
         ("growth", growth::ledgers),
         ("aging", aging::measure),

@@ -171,6 +171,18 @@ impl Server {
         Duration::from_millis(10 * ticks.sum::<u64>())
     }
 
+    /// Waits until it uses less than a tenth of a core. A new server's replay begins within the first period.
+    pub fn wait_until_idle(&self) {
+        const PERIOD: Duration = Duration::from_secs(5);
+        loop {
+            let before = self.cpu_time();
+            std::thread::sleep(PERIOD);
+            if self.cpu_time() - before < PERIOD / 10 {
+                return;
+            }
+        }
+    }
+
     /// Opens a connection for any number of requests.
     pub fn connect(&self) -> Outcome<Client> {
         let stream = TcpStream::connect(self.address)?;

@@ -77,9 +77,29 @@ pub fn with_build(build: &Path, command: &Process) -> Process {
 
 /// The peak memory of the last command, in MiB. It is only available on Linux.
 pub fn peak_memory(dir: &Path) -> Option<u64> {
-    let status = fs::read_to_string(dir.join("status")).ok()?;
+    peak_memory_in(&dir.join("status"))
+}
+
+/// The peak memory in a process's status file, in MiB.
+pub fn peak_memory_in(status: &Path) -> Option<u64> {
+    let status = fs::read_to_string(status).ok()?;
     let kibibytes = status.split_once("VmHWM:")?.1.split_whitespace().next()?;
     Some(kibibytes.parse::<u64>().ok()? >> 10)
+}
+
+/// The size of the files below `path`, in MiB.
+pub fn mebibytes(path: &Path) -> Outcome<u64> {
+    Ok(bytes_in(path)? >> 20)
+}
+
+fn bytes_in(path: &Path) -> Outcome<u64> {
+    let found = fs::symlink_metadata(path)?;
+    if !found.is_dir() {
+        return Ok(found.len());
+    }
+    fs::read_dir(path)?
+        .map(|entry| bytes_in(&entry?.path()))
+        .sum()
 }
 
 /// A ledger that lets `did:example:x` run with `environment=prod`.

@@ -23,7 +23,7 @@ use tempfile::TempDir;
 
 use crate::members::{Server, free_address, import_key};
 use crate::program::{self, command, peak_memory, take_cpu_time};
-use crate::{Outcome, compare, full_replay, new_dir, output, timed};
+use crate::{Outcome, compare, new_dir, output, timed};
 
 /// If this environment variable is set, the benchmark only opens the directory that it names as a node, and exits.
 const OPEN_ONLY: &str = "ALTHING_BENCH_NODE";
@@ -87,8 +87,6 @@ pub fn measure() -> Outcome {
         }
     }
 
-    // This comes last, because it deletes the state directory.
-    full_replay::of_history(long.path(), entries, "check live-0")?;
     state_records()
 }
 
