@@ -210,7 +210,7 @@ fn a_forged_entry_is_reported_as_in_memory_by_a_replay_that_still_pages_out() {
 
 #[test]
 fn a_ledger_with_a_torn_write_is_paged_out_once() {
-    let group = group_with_models(6);
+    let group = bulky_group();
     let (_root, site) = Site::of(&group);
     site.loader(SMALL_WINDOW).replay(None).unwrap();
     let expected_size = size(&site.pages());
