@@ -132,7 +132,7 @@ impl ViewLoader {
                 return Ok(view);
             }
             Pages::InDraft(draft) => self.publish(draft, &view, stamps),
-            Pages::InRemovedDraft => None,
+            Pages::Orphaned => None,
         };
         if let Some(published) = published {
             return Ok(published);
@@ -277,7 +277,7 @@ impl ViewLoader {
                     let _ = draft.publish_paged(&replayed, stamps);
                 }
             }
-            Pages::InRemovedDraft => {}
+            Pages::Orphaned => {}
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ pub(super) enum Pages {
     InDraft(Draft),
     /// Partly in a draft that was removed because a write failed. The state is correct, but it keeps that file open, and
     /// with it the disk space.
-    InRemovedDraft,
+    Orphaned,
 }
 
 impl<'a> Pager<'a> {
@@ -62,7 +62,7 @@ impl<'a> Pager<'a> {
         {
             match draft.page_out(state) {
                 Ok(state) => replay.replace_state(state),
-                Err(_) => self.pages = Pages::InRemovedDraft,
+                Err(_) => self.pages = Pages::Orphaned,
             }
         }
     }
