@@ -240,16 +240,18 @@ impl Situation<'_> {
     }
 
     /// The grants whose work a changed grant allows. Ended ones are among them, because a list may predate a renewal.
-    fn grants_within(&self, found: &Consequences) -> BTreeMap<GrantId, &Grant> {
+    fn grants_within(&self, found: &Consequences) -> Vec<(GrantId, &Grant)> {
         let grants = &self.state.grants;
-        let mut within = BTreeMap::new();
+        let mut within = Vec::new();
+        let mut seen = BTreeSet::new();
         for change in found.changes.iter().filter(|it| it.grant.is_some()) {
             let kinds = GrantKind::ALL.iter();
             for id in kinds.flat_map(|kind| grants.of(*kind, &change.terms.subject)) {
                 if let Some(grant) = grants.get(*id)
                     && covers(&change.terms.scope, &grant.terms.scope)
+                    && seen.insert(*id)
                 {
-                    within.insert(*id, grant);
+                    within.push((*id, grant));
                 }
             }
         }

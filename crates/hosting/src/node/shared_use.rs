@@ -119,6 +119,8 @@ impl UseLists<'_> {
         if lists.is_empty() {
             return None;
         }
+        // People know the members in the order in which they joined.
+        lists.sort_by_cached_key(|list| state.members.iter().position(|it| it.0 == list.member));
 
         let servers = Replication::of(node).members_with_servers(state);
         let mut installations =

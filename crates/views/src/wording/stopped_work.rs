@@ -5,7 +5,7 @@ use super::shared_use::{self, is_frozen, places};
 use super::warnings::{Concern, Warnings};
 use crate::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor};
 use althing::plan::stale::is_for_one_grant;
-use althing::{Action, GrantId};
+use althing::{Action, GrantId, Subject};
 
 pub use super::changes::ending_grants;
 
@@ -155,7 +155,15 @@ impl Vote<'_> {
 
     fn stops_elsewhere(&self, lost: &LostGrant) -> String {
         let name = self.system_or(lost.id, self.name(lost.id));
-        let places = places(self.names, &lost.members).unwrap_or_default();
+        let mut members = Vec::new();
+        for other in self.work.grants.iter().filter(|it| it.here.is_none()) {
+            if other.id == lost.id || self.stops_together(other.id, lost.id) {
+                for claim in &other.members {
+                    claim.add_to(&mut members);
+                }
+            }
+        }
+        let places = places(self.names, &members).unwrap_or_default();
         let when = self.when();
         let gap = self.gap();
         if is_frozen(self.names, lost.id) {
@@ -170,12 +178,23 @@ impl Vote<'_> {
         format!("{name} is in use {places}, and {stops} {when}.{gap}")
     }
 
+    /// A grant's system, if the vote stops all of it.
+    fn whole_system(&self, id: GrantId) -> Option<&Subject> {
+        let is_whole = self.action.is_stop() && !is_for_one_grant(self.action);
+        let grant = self.names.state().grants.get(id).filter(|_| is_whole)?;
+        Some(&grant.terms.subject)
+    }
+
+    fn stops_together(&self, one: GrantId, other: GrantId) -> bool {
+        let system = self.whole_system(one);
+        system.is_some() && system == self.whole_system(other)
+    }
+
     /// The system's name if the vote stops all of it, and otherwise `version`.
     fn system_or(&self, id: GrantId, version: String) -> String {
-        let is_whole = self.action.is_stop() && !is_for_one_grant(self.action);
-        match self.names.state().grants.get(id) {
-            Some(grant) if is_whole => self.names.system(grant.terms.subject.as_str()),
-            _ => version,
+        match self.whole_system(id) {
+            Some(system) => self.names.system(system.as_str()),
+            None => version,
         }
     }
 
