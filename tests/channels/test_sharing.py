@@ -72,7 +72,8 @@ class Sharing(unittest.TestCase):
     def check_vote(self, action, work, expected):
         """Opens a vote, and checks that every channel has the `expected` sentences and no other."""
         title = f"Vote {len(self.mails())} at {datetime.now(timezone.utc):%M%S%f}"
-        vote = self.host.run("propose", *action, f"--title={title}", "--approve", "--as=chair")["proposal_id"]
+        vote = self.host.run("propose", *action, f"--title={title}", "--as=chair")["proposal_id"]
+        self.host.run("vote", vote, "approve", "--as=chair")
         review = self.host.page("/review")
         channels = {
             "ballot": main_text(self.host.page(f"/proposals/{vote}")),
@@ -254,7 +255,7 @@ class Sharing(unittest.TestCase):
 
         self.clinic.stop_serving()
         self.host.stop_serving()
-        self.host.run("export", "--records", "--out=copy")
+        self.host.run("export", "--records", "copy")
         self.assertEqual(list((self.group.directory / "copy").rglob("in-use*")), [])
 
         now = f"--now={datetime.now(timezone.utc) + timedelta(minutes=1):%Y-%m-%dT%H:%M:%SZ}"
@@ -273,6 +274,7 @@ class Sharing(unittest.TestCase):
         wait_until(lambda: "clinic" in self.host.run("status")["reach"]["reached"], "the clinic's address")
         self.clinic.stop_serving()
         self.host.run("vote", self.group.propose("revoke-model", "chat"), "approve", "--as=lab")
+        wait_until(lambda: "no known process at lab" in self.host.screen("status"), "the lab's confirmation")
         self.host.stop_serving()
 
         members = {it["name"]: it["id"] for it in self.host.run("members")["nodes"]}
