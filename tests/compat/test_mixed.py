@@ -473,6 +473,7 @@ def test_lists_travel_between_new_peers_past_an_old_host_whose_use_stays_unknown
         wait_until(lambda: cid.run("leases")["leases"], "the lease")
         with cid.serve("--share-use"):
             wait_until(lambda: any((cid.home / tour.LEDGER).glob("in-use-v1/*[0-9]")), "cid's list")
+            wait_until(lambda: not cid.run("status")["kept"], "the host to take cid's statements")
             assert_in_step(host, cid)
             assert "in use at" not in status_at_dan()
 

@@ -23,7 +23,11 @@ impl Situation<'_> {
         };
         // The open leases would only add the numbers of processes, and there may be thousands to read.
         for versions in self.versions_seen_here(&[]) {
-            for row in &versions.rows {
+            for row in versions
+                .rows
+                .iter()
+                .filter(|row| row.has_begun(self.state.at))
+            {
                 let down_since = row.activity.down_since;
                 if row.is_in_use() || (row.is_live() && row.is_down()) {
                     found.in_use.insert(row.id);

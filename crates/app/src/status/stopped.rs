@@ -311,7 +311,7 @@ impl Situation<'_> {
         !self.claims_on(&others, Access::Member).is_empty()
     }
 
-    /// The live rows that share some of the limits of the one grant that an action revokes. Work with other limits,
+    /// The rows in force that share some of the limits of the one grant that an action revokes. Work with other limits,
     /// such as another environment, says nothing about that grant.
     fn rows_beside(&self, action: &Action, access: Access) -> Vec<Row<'_>> {
         let Some((id, revoked)) = revoked_grant(&self.state, action) else {
@@ -323,7 +323,8 @@ impl Situation<'_> {
             .rows;
         rows.retain(|row| {
             let scope = &row.grant.terms.scope;
-            row.is_live() && row.id != id && scope.without_version().overlaps(&limits)
+            let is_in_force = row.is_live() && row.has_begun(self.state.at);
+            is_in_force && row.id != id && scope.without_version().overlaps(&limits)
         });
         rows
     }

@@ -77,6 +77,11 @@ impl<'a> Row<'a> {
         !self.standing.is_over()
     }
 
+    /// Whether its term has begun. Until then, work that it would allow runs under another grant.
+    pub fn has_begun(&self, now: Timestamp) -> bool {
+        self.grant.terms.not_before.is_none_or(|start| start <= now)
+    }
+
     pub fn status(&self) -> Status {
         Status::from(&self.standing)
     }

@@ -9,11 +9,11 @@ use crate::support::waiting::eventually;
 
 const STOP: &str = "stop urn:m:x --reason Incident";
 
-/// Whether the report says "stopped", which the exit code must agree with.
+/// Whether the report says "stopped" and "delivered", which the exit code must agree with.
 fn is_stopped(group: &Year, member: &str, stop: &str) -> bool {
     let ran = group.run(member, &format!("{stop} --json"));
     let report: Value = serde_json::from_str(&ran.stdout).unwrap();
-    let is_stopped = report["stopped"].as_bool().unwrap();
+    let is_stopped = report["stopped"] == true && report["delivered"] == true;
     ran.exits(if is_stopped { 0 } else { 3 });
     is_stopped
 }

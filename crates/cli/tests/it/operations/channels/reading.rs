@@ -208,21 +208,16 @@ impl Reader {
         found
     }
 
-    /// Adds the spare ends that a line only counts, if the command that it suggests shows them.
+    /// Adds the spare ends that a line only counts. They are those on *Today* that its command shows.
     fn add_counted(&self, line: &str, found: &mut Reading) {
         let (counts, command) = line.split_once(": althing ").unwrap();
         let shown = run_now(&self.place, command).exits(0).stdout;
-        let status = run_now(&self.place, "status --json").exits(0).json();
-        let notices = status["notices"].as_array().unwrap().iter();
-        let spare = notices.filter(|notice| notice["is_spare"] == true);
-        let ids = spare.map(|notice| &notice["proposal_id"].as_str().unwrap()[..8]);
-        let ids = Vec::from_iter(ids.filter(|id| shown.contains(id)));
+        let mut ids = self.today().items;
+        ids.retain(|id, kind| *kind == Kind::SpareEnd && shown.contains(id));
 
         let numbers = counts.split(' ').filter_map(|it| it.parse::<usize>().ok());
         assert_eq!(numbers.sum::<usize>(), ids.len(), "{line}\n{shown}");
-        for id in ids {
-            found.add(id, Kind::SpareEnd, Vec::new());
-        }
+        found.items.extend(ids);
     }
 
     pub fn today(&self) -> Reading {
