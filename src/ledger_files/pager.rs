@@ -73,5 +73,4 @@ impl<'a> Pager<'a> {
 }
 
 #[cfg(test)]
-#[path = "pager_tests.rs"]
 mod tests;

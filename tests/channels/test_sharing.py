@@ -1,8 +1,8 @@
 """No voter ends another member's work unwarned.
 
-The clinic runs production, and the lab hosts. The oracle is `althing check` with the clinic's context, in a copy where the
-vote has passed. If it denies work that is in use there, each of the lab's channels has to name the clinic, as a user or as
-unknown.
+The clinic runs production, and the lab hosts. The oracle is `althing check` with the clinic's context, in a copy
+where the vote has passed. If it denies work that is in use there, each of the lab's channels has to name the clinic, as
+a user or as unknown.
 """
 
 import email
@@ -14,10 +14,11 @@ import unittest
 import urllib.request
 from datetime import datetime, timedelta, timezone
 
-from group import LATE, SOON, Group, Work, terms
 from support.program import Runner
 from support.waiting import wait_until
 from test_channels import main_text
+
+from group import LATE, SOON, Group, Work, terms
 
 IN_USE = r"(is|was) in use at clinic( \(as of [^)]*\))?, and (stops|loses its \w+) at the deciding vote"
 UNKNOWN = r"Use at clinic is unknown"
@@ -251,7 +252,8 @@ class Sharing(unittest.TestCase):
         for path in [*paths, "/metrics", "/feed.atom", "/report"]:
             request = urllib.request.Request(self.host.url + path, headers={"Authorization": f"Bearer {token}"})
             with self.subTest(path), opener.open(request) as response:
-                self.assertNotRegex(response.read().decode(), r"(use|down)( </?\w+>|</span> <small>)?[^.]{0,30}at clinic")
+                text = response.read().decode()
+                self.assertNotRegex(text, r"(use|down)( </?\w+>|</span> <small>)?[^.]{0,30}at clinic")
 
         self.clinic.stop_serving()
         self.host.stop_serving()

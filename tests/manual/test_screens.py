@@ -27,7 +27,7 @@ class Screens(unittest.TestCase):
         for story in STORIES:
             for plan in plans(story):
                 prose = re.sub(r"althing .*", "", plan)
-                for vote in set(re.findall(r"(?:^  |[Vv]ote,?\s+)([0-9a-f]{8})\b", prose, re.M)):
+                for vote in set(re.findall(r"(?:^  (?=\w+  )|[Vv]ote,?\s+)([0-9a-f]{8})\b", prose, re.M)):
                     counts[plan, vote] = prose.count(vote)
         self.assertGreater(len(counts), 10)
         self.assertEqual([key for key, count in counts.items() if count > 1], [])
