@@ -100,7 +100,7 @@ class Evidence(Event):
     """The members that it shows as stopped, other than on an operator's word."""
     is_complete: bool = False
     idle: frozenset[str] = frozenset()
-    """The members at which, by a receipt, nothing was seen running."""
+    """The members at which, by a receipt, there was no process to end."""
 
     def __str__(self) -> str:
         stop = "in the ledger" if self.is_recorded else "not in the ledger"

@@ -93,7 +93,9 @@ pub fn run(
 
     check(session, output)?;
     let entries = write(&session.reader()?, output)?;
-    output.note(&format!("exported {entries} entries"));
+    if !output.is_cut_off() {
+        output.note(&format!("exported {entries} entries"));
+    }
     Ok(ExitReason::Ok)
 }
 

@@ -78,7 +78,7 @@ impl ModelFolder {
         warnings::warn(
             &format!("{folder} is no longer the version that was started"),
             &format!(
-                "{change}. Remove what the command wrote there before the next start, and have it write elsewhere."
+                "{change}. If the command wrote there, remove what it wrote before the next start, and have it write elsewhere."
             ),
         );
     }
