@@ -181,7 +181,7 @@ fn full_lists(group: &TestGroup, grants: &[GrantId]) -> Outcome {
         let headers = servers.operator()?;
         servers.hold(0, &headers, grants, GRANTS)?;
         for member in 1..MEMBERS {
-            servers.hold(member, "", grants, GRANTS)?;
+            servers.hold(member, "content-type: application/json\r\n", grants, GRANTS)?;
         }
         servers.await_full_lists()?;
         // Their requests would add to the host's CPU time.
