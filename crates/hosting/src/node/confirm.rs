@@ -3,52 +3,48 @@
 //! The work is done in rounds, under a lock on the directory. Each round counts the leases that the recent stops apply
 //! to, signs a confirmation for each count that has changed, appends to the records, and prunes old leases.
 
+mod counting;
 mod database;
+mod events;
 mod forwarding;
 mod identity;
 mod listing;
 mod machines;
+mod progress;
 mod pruning;
 mod python;
 mod recorded;
 mod reinstalled;
 mod returning;
+mod signer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::iter::once;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
-use crate::protocol::leases::{
-    FirstSeen, ListedReplica, Reportable, SILENT_REPLICA, Searched, Start, Stop, Stored,
-};
-use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
-use crate::store::leases::{self, MAX_LEASES};
-use crate::store::place::Lock;
+use crate::protocol::leases::{Reportable, Stop};
+use crate::store::confirmations::Holdings;
+use crate::store::leases;
 use crate::threads;
 use crate::time::Stamp;
-use althing::authorization::{Authorizer, Fault, PinnedHeads, Role};
-use althing::receipts::confirmation::{Confirmation, PointCount};
-use althing::records::{EventKind, RecordEvent};
-use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
-use althing::storage::files;
-use althing::{Digest, NodeId, ProposalId, PublicKey, Records, State, Timestamp};
+use althing::authorization::{PinnedHeads, Role};
+use althing::receipts::confirmation::Confirmation;
+use althing::side_files::LEASES;
+use althing::{Digest, NodeId, ProposalId, PublicKey, Timestamp};
 pub use database::note_move_to_database;
+use events::queue_events;
 use identity::Identity;
 pub use identity::{Original, set_original};
 pub use machines::OtherMachine;
+use progress::{ConfirmationProgress, LOCK_TIMEOUT};
 pub use python::PythonHoldup;
 use recorded::add_recorded_calls;
-
-/// How long a command waits for another process's round.
-const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+use signer::Signer;
 
 /// The holdings, with the directory's stamp and the stops for which they were listed.
 type CachedHoldings = (Stamp, Vec<ProposalId>, Arc<Holdings>);
@@ -78,315 +74,6 @@ pub(super) struct Confirming {
     pub(super) holdings: Mutex<Option<CachedHoldings>>,
     /// Every key with which a member has signed heads, by member and current key.
     pub(super) head_keys: Mutex<BTreeMap<(NodeId, Digest), Vec<PublicKey>>>,
-}
-
-/// The stored state of the confirmation rounds. It is changed only under [`CONFIRMING_LOCK`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct ConfirmationProgress {
-    seed: Uuid,
-    /// The identity under which this installation last signed.
-    #[serde(default)]
-    identity: Option<Identity>,
-    /// After a restore: what the operator said about the installation from which the backup was made.
-    #[serde(default)]
-    original: Original,
-    /// The installations whose backups this one was restored from, and of which the operator said nothing at the time.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    restored_from: BTreeSet<Uuid>,
-    /// The ids under which this installation was retired before it returned.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    retired_as: BTreeSet<Uuid>,
-    /// True from a return until a start has made sure that the group has the new enrolment.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_returning: bool,
-    /// When this directory was set up, unless an earlier release did that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    created_at: Option<Timestamp>,
-    /// The last entry when this installation began to keep leases. It can't confirm earlier stops.
-    since: u64,
-    /// The last entry when this installation moved into a database. No machine on it ran a model before that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    database_since: Option<u64>,
-    is_off: bool,
-    /// The member for whom this installation last signed.
-    member: Option<NodeId>,
-    /// The fingerprint of the key that signed its confirmations.
-    key: Option<Digest>,
-    last_signed_at: Option<Timestamp>,
-    /// The local time of each stop's decision, if it was measured or corrected, with the time of its entry. A failover
-    /// can record a stop again at another time.
-    starts: BTreeMap<ProposalId, (Timestamp, Start)>,
-    #[serde(default)]
-    first_seen: FirstSeen,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    searched: Option<Searched>,
-    /// The recent stops that it has reported on.
-    #[serde(default)]
-    reported: BTreeSet<ProposalId>,
-    /// The leases whose start is recorded, and whether their end is too.
-    recorded: BTreeMap<Uuid, bool>,
-    /// On a replica with a token: the ended leases that it has sent to its server.
-    forwarded: BTreeSet<Uuid>,
-    /// The lost leases that it has sent. Sending one again would reopen it if the server's operator has cleared it.
-    #[serde(default)]
-    forwarded_lost: BTreeSet<Uuid>,
-    /// The expired leases that it has sent, with the time of the expiry. A renewal or a real end has to follow them.
-    #[serde(default)]
-    forwarded_expired: BTreeMap<Uuid, Timestamp>,
-    /// When sending last failed, unless the server has replied since. It knows no lease that started later.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    cut_off_at: Option<Timestamp>,
-    unrecorded: Vec<RecordEvent>,
-}
-
-impl ConfirmationProgress {
-    /// Those of `stops` that this installation can confirm.
-    fn confirmable(&self, stops: &[Stop]) -> Vec<Stop> {
-        let mut stops = stops.to_vec();
-        stops.retain(|stop| !self.is_off && stop.entry.is_none_or(|entry| entry > self.since));
-        stops
-    }
-}
-
-/// Signs one member's confirmations during one round.
-struct Signer<'a> {
-    node: &'a Node,
-    state: &'a State,
-    member: NodeId,
-    installation: Uuid,
-    store: ConfirmationStore,
-}
-
-impl Signer<'_> {
-    /// The member's latest valid statements on a stop, by installation.
-    fn statements(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
-        let names = self.store.names_by(self.member, stop);
-        let mut own = self.node.verified(&self.store, names, self.state);
-        own.retain(|statement| statement.member == self.member);
-        own.into_iter().map(|it| (it.installation, it)).collect()
-    }
-
-    /// As [`statements`](Self::statements), with those under the member's earlier keys. They were verified on arrival,
-    /// and an installation that has not signed again since a rotation may still be running.
-    fn ever_signed(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
-        let names = self.store.names_by(self.member, stop);
-        let own = names.filter_map(|name| {
-            // Those under the current key are cached.
-            let mut current = self.node.verified(&self.store, once(name), self.state);
-            current
-                .pop()
-                .or_else(|| Some(self.store.read(name)?.content().clone()))
-        });
-        own.map(|it| (it.installation, it)).collect()
-    }
-
-    fn blank(&self) -> Confirmation {
-        Confirmation {
-            at: Timestamp::EARLIEST,
-            installation: self.installation,
-            ledger: self.state.ledger,
-            member: self.member,
-            since: None,
-            stop: None,
-        }
-    }
-
-    /// Signs and stores a confirmation, and queues its record. On entry, `content.at` is the date of the statement that
-    /// it replaces.
-    fn sign(
-        &mut self,
-        mut content: Confirmation,
-        progress: &mut ConfirmationProgress,
-    ) -> io::Result<()> {
-        content.at = content.at.next().max(self.node.ledger.now());
-        let signed = self.node.sign(self.member, self.state, content.clone());
-        let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
-        if !self
-            .store
-            .admit(&signed, self.state, None, |_| Vec::new())?
-        {
-            return Ok(());
-        }
-
-        self.store.sync()?;
-        self.node.confirming.has_news.store(true, Relaxed);
-        // An installation without records must not start a second log under its member's name.
-        let has_records = self.node.dir().join("records/ledger").exists();
-        if let Some(count) = content
-            .stop
-            .filter(|count| count.running > 0 || has_records)
-        {
-            let hash = Digest::of(signed.statement.as_str().as_bytes());
-            let basis = if count.is_declared() {
-                ", by an operator's word"
-            } else {
-                ""
-            };
-            let detail = format!(
-                "{} of {} points have ended{basis}; {hash}",
-                count.stopped, count.running
-            );
-            let event = RecordEvent::new(EventKind::Confirmed, content.at).with_detail(detail);
-            progress
-                .unrecorded
-                .push(event.with_decision(count.proposal));
-            progress.last_signed_at = Some(content.at);
-        }
-        Ok(())
-    }
-
-    /// Signs this installation's statements again after a key rotation, because only the current key counts.
-    fn follow_rotation(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
-        let member = self.state.members.get(self.member);
-        let key = member.and_then(|member| Some(member.head_key()?.fingerprint()));
-        if progress.key.is_some() && progress.key != key {
-            // A retired installation can't sign again itself, so do it here, or its reports would vanish.
-            let mut retired = self.ever_signed(ENROLMENTS);
-            retired.retain(|_, enrolment| enrolment.since.is_none());
-            for installation in retired.into_keys().chain([self.installation]) {
-                self.sign_again(installation, progress)?;
-            }
-        }
-        (progress.key, progress.member) = (key, Some(self.member));
-        Ok(())
-    }
-
-    /// Signs an installation's statements that are still under an earlier key.
-    fn sign_again(
-        &mut self,
-        installation: Uuid,
-        progress: &mut ConfirmationProgress,
-    ) -> io::Result<()> {
-        let stops = self.state.proposals.passed_stops();
-        let slot = format!("{}.{installation}", self.member.digest());
-        let names = stops
-            .chain([ENROLMENTS])
-            .flat_map(|stop| self.store.names_of(stop));
-        let own = names.filter(|name| name.contains(&slot));
-        let mut own: Vec<_> = own.filter_map(|name| self.store.read(name)).collect();
-        own.retain(|signed| !is_valid(signed, self.state));
-        (own.iter()).try_for_each(|signed| self.sign(signed.content().clone(), progress))
-    }
-
-    fn enrol(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
-        self.leave_retired_id(progress);
-        let known = self.statements(ENROLMENTS).remove(&self.installation);
-        let known = known.unwrap_or_else(|| self.blank());
-        if known.since.is_some() {
-            return Ok(());
-        }
-        let since = Some(self.state.entries);
-        self.supersede_reports(Confirmation { since, ..known }, progress)
-    }
-
-    /// Withdraws the installation's reports on pending stops by enrolling again (CONF-2).
-    fn withdraw(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
-        match self.ever_signed(ENROLMENTS).remove(&self.installation) {
-            Some(enrolment) => self.supersede_reports(enrolment, progress),
-            // Its first lease will enrol it, which has the same effect.
-            None => Ok(()),
-        }
-    }
-
-    /// Replaces this installation's report on a stop with one that names no decision, and so confirms nothing (CONF-1).
-    fn void(&mut self, stop: ProposalId, progress: &mut ConfirmationProgress) -> io::Result<()> {
-        let Some(mut known) = self.ever_signed(stop).remove(&self.installation) else {
-            return Ok(());
-        };
-        known.stop = known.stop.map(|count| PointCount {
-            decided_at: Timestamp::EARLIEST,
-            last_stopped_at: None,
-            lost: 0,
-            outlasted: 0,
-            running: 0,
-            stopped: 0,
-            within_ms: None,
-            ..count
-        });
-        self.sign(known, progress)
-    }
-
-    /// Signs an enrolment that is dated after all of this installation's recent reports, even if the clock has been set
-    /// back.
-    fn supersede_reports(
-        &mut self,
-        mut enrolment: Confirmation,
-        progress: &mut ConfirmationProgress,
-    ) -> io::Result<()> {
-        let reports = progress.reported.iter();
-        let reports = reports.filter_map(|stop| self.ever_signed(*stop).remove(&self.installation));
-        enrolment.at = reports.fold(enrolment.at, |at, report| at.max(report.at));
-        self.sign(enrolment, progress)
-    }
-
-    /// Brings this installation's identity, key and enrolment up to date, and then signs its count for each stop.
-    fn report_all(
-        &mut self,
-        stops: &[Stop],
-        counts: Vec<PointCount>,
-        must_enrol: bool,
-        authorizer: &Authorizer,
-        progress: &mut ConfirmationProgress,
-    ) -> io::Result<()> {
-        self.succeed_original(authorizer, progress)?;
-        self.follow_rotation(progress)?;
-
-        let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
-        // A reported stop that no longer exists was ended by a changed vote or by `unblock --dropped`. Its points may
-        // run again, so the report has to be withdrawn.
-        let has_lapsed = |id: &ProposalId| Stop::ids(authorizer).all(|stop| stop != *id);
-        if (&progress.reported - &recent).iter().any(has_lapsed) {
-            self.withdraw(progress)?;
-        }
-        if must_enrol {
-            self.enrol(progress)?;
-        }
-
-        progress.reported = recent;
-        for (stop, count) in stops.iter().zip(counts) {
-            for installation in self.reporting_ids(stop, progress) {
-                self.report(installation, stop, count.clone(), progress)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Signs this installation's count for a stop, unless its last report already says the same.
-    fn report(
-        &mut self,
-        installation: Uuid,
-        stop: &Stop,
-        mut count: PointCount,
-        progress: &mut ConfirmationProgress,
-    ) -> io::Result<()> {
-        let mut others = self.ever_signed(ENROLMENTS);
-        let enrolment = others.remove(&installation);
-        // A retired installation stays named if it has a report, so that a receipt can't leave that report out.
-        let reports = self.ever_signed(stop.proposal);
-        others.retain(|id, other| {
-            other.enrols_for(stop.entry) || other.since.is_none() && reports.contains_key(id)
-        });
-        count.others.extend(others.into_keys());
-
-        let count = Some(count);
-        let known = self.statements(stop.proposal).remove(&installation);
-        let mut known = known.unwrap_or(Confirmation {
-            installation,
-            ..self.blank()
-        });
-        let enrolled_at = enrolment.filter(|_| stop.entry.is_none()).map(|it| it.at);
-        if known.stop == count && enrolled_at < Some(known.at) {
-            return Ok(());
-        }
-        known.at = known.at.max(enrolled_at.unwrap_or(known.at));
-
-        if stop.entry.is_none() {
-            // A pending stop denies from the moment at which its marker has a name, which a crash could still undo.
-            files::sync_dir(self.node.dir())?;
-        }
-        let stop = count;
-        self.sign(Confirmation { stop, ..known }, progress)
-    }
 }
 
 impl EnforcementPoints<'_> {
@@ -466,13 +153,6 @@ impl EnforcementPoints<'_> {
 }
 
 impl Node {
-    /// Makes this installation confirm the stops that are decided from now on. A failure only makes it start later.
-    pub(super) fn begin_confirming(&self) {
-        if !self.options.is_offline && !CONFIRMING.exists(self.dir()) {
-            let _ = self.change_progress(|_| Ok(()));
-        }
-    }
-
     /// Runs one confirmation round. Returns `None` if another process held the lock.
     pub(crate) fn confirmation_round(
         &self,
@@ -533,238 +213,4 @@ impl Node {
             })
         })
     }
-
-    /// Counts the leases for each stop, and signs the confirmations. Adds the counted leases to `kept`, and
-    /// returns whether any of them is still running.
-    fn confirm_stops(
-        &self,
-        authorizer: &Authorizer,
-        stops: &[Stop],
-        leases: &[Stored],
-        replicas: &[ListedReplica],
-        progress: &mut ConfirmationProgress,
-        kept: &mut BTreeSet<Uuid>,
-    ) -> Result<bool, NodeError> {
-        if progress.is_off {
-            return Ok(false);
-        }
-        if self.is_cache {
-            self.enrol_database(&authorizer.view().state, progress)?;
-        }
-
-        // If the directory has passed to another member, skip the earlier stops, or one process would count for both
-        // members.
-        if let Some(former) = progress.member
-            && self
-                .own_member(authorizer.state())
-                .is_some_and(|member| member != former)
-        {
-            progress.since = authorizer.state().entries;
-        }
-
-        let stops = progress.confirmable(stops);
-        let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
-        let mut counts = Vec::new();
-        let mut is_unfinished = false;
-        for stop in &stops {
-            let counted = |start| -> Vec<&Stored> {
-                let applies = |stored: &&Stored| stop.applies_to(&stored.lease, start, authorizer);
-                leases.iter().filter(applies).collect()
-            };
-            let measured = known.get(&stop.proposal).filter(|(at, _)| *at == stop.at);
-            let start = measured.map(|(_, start)| *start).unwrap_or_else(|| {
-                let needs_clock = stop.entry.is_some() && !counted(stop.start(None)).is_empty();
-                let measure = || *offset.get_or_insert_with(|| self.clock_offset());
-                stop.start(needs_clock.then(measure).flatten())
-                    .seen_at(self.now())
-            });
-
-            if start.is_measured || start.is_misdated {
-                progress.starts.insert(stop.proposal, (stop.at, start));
-            }
-            let counted = counted(start);
-            kept.extend(counted.iter().map(|stored| stored.lease.id));
-            is_unfinished |= counted.iter().any(|stored| stored.lease.end.is_none());
-
-            let mut count = stop.count(&counted, start, authorizer);
-            count_replicas(&mut count, stop, start, replicas, authorizer.state());
-            counts.push(count);
-        }
-
-        // A server may get its first lease while it is cut off from its peers, so it enrols in advance.
-        let must_enrol =
-            self.server.is_some() || leases.iter().any(|stored| stored.lease.end.is_none());
-        let has_work = must_enrol
-            || progress.key.is_some()
-            || progress.original == Original::Gone
-            || !stops.is_empty()
-            || !leases.is_empty();
-        // At the limit, some leases may have been refused, so a count could be too low.
-        let signer = (has_work && leases.len() < MAX_LEASES)
-            .then(|| self.signer(&authorizer.view().state, progress));
-        let Some(mut signer) = signer.flatten() else {
-            return Ok(false);
-        };
-        signer.report_all(&stops, counts, must_enrol, authorizer, progress)?;
-        Ok(is_unfinished)
-    }
-
-    /// Returns `None` if this installation must not confirm: it is a copy or one of a database's machines, and so does not
-    /// know what the member's other machines run, or it is waiting after a restore, or it has moved.
-    fn signer<'a>(
-        &'a self,
-        state: &'a State,
-        progress: &ConfirmationProgress,
-    ) -> Option<Signer<'a>> {
-        if self.is_on_database() || self.role() == Role::Copy {
-            return None;
-        }
-        if self.local().has(Fault::Restored) || self.local().has(Fault::Moved) {
-            return None;
-        }
-        Some(Signer {
-            node: self,
-            state,
-            member: self.own_member(state)?,
-            installation: Identity::of(self.dir(), progress)?.id,
-            store: ConfirmationStore::open(self.dir()),
-        })
-    }
-
-    fn record_events(&self, progress: &mut ConfirmationProgress) -> Result<(), NodeError> {
-        if !progress.unrecorded.is_empty() {
-            let failed = |error: &dyn ToString| io::Error::other(error.to_string());
-            let records = Records::open(&self.ledger).map_err(|error| failed(&error))?;
-            let appended = records.append_events(progress.unrecorded.clone());
-            appended.map_err(|error| failed(&error))?;
-            progress.unrecorded.clear();
-        }
-        Ok(())
-    }
-
-    /// On a host, the last entry before it began to confirm stops. `None` on a replica, where that would only say when
-    /// the replica joined.
-    pub(super) fn confirms_since(&self) -> Option<u64> {
-        let progress: ConfirmationProgress = CONFIRMING.load(self.dir()).ok()??;
-        (self.role() == Role::Host).then_some(progress.since)
-    }
-
-    fn progress(&self) -> Result<ConfirmationProgress, NodeError> {
-        Ok(match CONFIRMING.load(self.dir())? {
-            Some(progress) => progress,
-            None => ConfirmationProgress {
-                seed: Uuid::new_v4(),
-                identity: None,
-                original: Original::Unknown,
-                restored_from: BTreeSet::new(),
-                retired_as: BTreeSet::new(),
-                is_returning: false,
-                created_at: Some(self.ledger.now()),
-                since: self.ledger.view()?.head.seq,
-                database_since: None,
-                is_off: false,
-                member: None,
-                key: None,
-                last_signed_at: None,
-                starts: BTreeMap::new(),
-                first_seen: FirstSeen::default(),
-                searched: None,
-                reported: BTreeSet::new(),
-                recorded: BTreeMap::new(),
-                forwarded: BTreeSet::new(),
-                forwarded_lost: BTreeSet::new(),
-                forwarded_expired: BTreeMap::new(),
-                cut_off_at: None,
-                unrecorded: Vec::new(),
-            },
-        })
-    }
-
-    fn busy_error(&self) -> io::Error {
-        let path = CONFIRMING_LOCK.path(self.dir());
-        let message = format!("another process holds {}", path.display());
-        io::Error::new(io::ErrorKind::WouldBlock, message)
-    }
-
-    fn change_progress(
-        &self,
-        change: impl FnOnce(&mut ConfirmationProgress) -> Result<(), NodeError>,
-    ) -> Result<(), NodeError> {
-        let changed = self.change_progress_within(LOCK_TIMEOUT, change)?;
-        changed.ok_or_else(|| self.busy_error().into())
-    }
-
-    /// Runs `change` on the stored progress under the lock. Its changes are stored even if it then fails. Returns
-    /// `None` if the lock was not free within `timeout`.
-    fn change_progress_within<T>(
-        &self,
-        timeout: Duration,
-        change: impl FnOnce(&mut ConfirmationProgress) -> Result<T, NodeError>,
-    ) -> Result<Option<T>, NodeError> {
-        let attempt = || Lock::attempt(self.dir(), CONFIRMING_LOCK).transpose();
-        let Some(_lock) =
-            threads::retry(timeout, Duration::from_millis(20), attempt).transpose()?
-        else {
-            return Ok(None);
-        };
-
-        let before = self.progress()?;
-        if !CONFIRMING.exists(self.dir()) {
-            CONFIRMING.store(self.dir(), &before)?;
-        }
-
-        let mut progress = before.clone();
-        // A restore can retire its original only if the backup names it, and the original may enrol after the backup.
-        if progress.identity.is_none() {
-            progress.identity = Identity::of(self.dir(), &progress);
-        }
-        let outcome = change(&mut progress);
-        if progress != before {
-            CONFIRMING.store(self.dir(), &progress)?;
-        }
-        outcome.map(Some)
-    }
-}
-
-/// Adds the replicas that have not reported on a stop to its count. It is unknown what a retired replica was running,
-/// so it counts as one point.
-fn count_replicas(
-    count: &mut PointCount,
-    stop: &Stop,
-    start: Start,
-    replicas: &[ListedReplica],
-    state: &State,
-) {
-    let decided_at = if start.is_misdated { start.at } else { stop.at };
-    for replica in replicas
-        .iter()
-        .filter(|replica| replica.has_missed(stop, decided_at))
-    {
-        if let Some(at) = replica.retired_at {
-            count.running += 1;
-            stop.count_retired(count, 1, at, state);
-        } else {
-            count.others.insert(SILENT_REPLICA);
-        }
-    }
-}
-
-/// Queues the starts and ends that are new, and returns the ids of their leases.
-fn queue_events(
-    leases: &[Stored],
-    state: &State,
-    progress: &mut ConfirmationProgress,
-) -> Vec<Uuid> {
-    let mut queued = Vec::new();
-    for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
-        let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
-        if had_ended.is_none() {
-            progress.unrecorded.extend(lease.start_event(Some(state)));
-        }
-        if had_ended != Some(true) {
-            progress.unrecorded.extend(lease.stop_event());
-            queued.push(lease.id);
-        }
-    }
-    queued
 }

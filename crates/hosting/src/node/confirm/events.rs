@@ -1,0 +1,47 @@
+//! Puts the starts and ends of leases, and the signed confirmations, into the records.
+
+use std::io;
+
+use uuid::Uuid;
+
+use super::ConfirmationProgress;
+use crate::node::{Node, NodeError};
+use crate::protocol::leases::Stored;
+use althing::{Records, State};
+
+/// Queues the starts and ends that are new, and returns the ids of their leases.
+pub(super) fn queue_events(
+    leases: &[Stored],
+    state: &State,
+    progress: &mut ConfirmationProgress,
+) -> Vec<Uuid> {
+    let mut queued = Vec::new();
+    for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
+        let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
+        if had_ended.is_none() {
+            progress.unrecorded.extend(lease.start_event(Some(state)));
+        }
+        if had_ended != Some(true) {
+            progress.unrecorded.extend(lease.stop_event());
+            queued.push(lease.id);
+        }
+    }
+    queued
+}
+
+impl Node {
+    /// Appends the queued events.
+    pub(super) fn record_events(
+        &self,
+        progress: &mut ConfirmationProgress,
+    ) -> Result<(), NodeError> {
+        if !progress.unrecorded.is_empty() {
+            let failed = |error: &dyn ToString| io::Error::other(error.to_string());
+            let records = Records::open(&self.ledger).map_err(|error| failed(&error))?;
+            let appended = records.append_events(progress.unrecorded.clone());
+            appended.map_err(|error| failed(&error))?;
+            progress.unrecorded.clear();
+        }
+        Ok(())
+    }
+}
