@@ -7,7 +7,7 @@ use crate::model::timeline::system_of;
 use crate::text::date;
 use crate::text::shortened;
 use crate::wording::names::Names;
-use crate::wording::use_titles;
+use crate::wording::suggested_titles;
 use althing::authorization::Standings;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
@@ -25,7 +25,7 @@ impl Conclusion {
         state.grants.get(id).filter(|grant| grant.ended.is_none())?;
 
         let reviewed = names.use_of_grant(id)?;
-        let title = use_titles::review(reviewed.name(), self);
+        let title = suggested_titles::review(reviewed.name(), self);
         let next_review = date(now.saturating_add(INTERVAL));
         let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
 
@@ -82,7 +82,7 @@ pub(crate) fn revocation_of_use(
 
     let grants = revocations.iter().filter_map(|it| it.revokes()?.1.grant_id);
     let grants = Vec::from_iter(grants.map(|id| id.to_string())).join(" ");
-    let title = use_titles::revocation(revoked.name());
+    let title = suggested_titles::revocation(revoked.name());
     Some(form.and("grant", grants).and("title", title))
 }
 

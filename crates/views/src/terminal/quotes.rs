@@ -8,14 +8,17 @@ use crate::model::facts::{Citation, SystemFacts, member_name};
 use crate::wording::consequences::{past_heading, prevailing_reason};
 use crate::wording::names::{Names, with_token};
 use crate::wording::reasons::REASON_CHARS;
-use crate::wording::words::{shortened, suggested_title};
+use crate::wording::suggested_titles::is_suggested;
+use crate::wording::words::shortened;
 use althing::authorization::{VoteBrief, VoterComment};
 use althing::{Action, Decision, Proposal, ProposalStatus};
 
 /// A title, unless it is merely the one that Althing suggests, which repeats the effect.
 pub fn own_title(subject: Option<String>, title: &str) -> Option<&str> {
-    let suggested = suggested_title(&subject.unwrap_or_default(), title);
-    suggested.is_none().then_some(title)
+    if is_suggested(title, subject.as_slice()) {
+        return None;
+    }
+    Some(title)
 }
 
 /// Quotes one member's reason, shortened to one line for a brief listing.

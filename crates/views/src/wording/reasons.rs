@@ -1,7 +1,8 @@
 //! Who asked for a vote, and why.
 
 use super::names::Names;
-use super::words::{is_suggested_title, shortened};
+use super::suggested_titles::{is_suggested, names_on_pages};
+use super::words::shortened;
 use althing::Decision;
 use althing::authorization::{VoteBrief, VoterComment};
 
@@ -43,7 +44,7 @@ pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String
 
     let mut reasons = vec![vote.description.as_str()];
     reasons.extend(own.map(|comment| comment.reason.as_str()));
-    if !is_suggested_title(names, subject, vote.title.as_str()) {
+    if !is_suggested(vote.title.as_str(), &names_on_pages(names, subject)) {
         reasons.push(vote.title.as_str());
     }
 

@@ -2,7 +2,7 @@
 
 use super::changes::allows;
 use super::names::Names;
-use super::words::suggested_title;
+use super::suggested_titles::is_suggested;
 use crate::layout;
 use crate::model::standing::{covers, end_of};
 use althing::plan::renewal::Renewal;
@@ -16,7 +16,7 @@ const PREFIX: &str = "Renewal: ";
 /// subject's grants apart.
 pub fn default_title(state: &State, renewal: &Renewal, old: GrantId) -> String {
     let title = state.proposals.get(old).map(|it| it.content.title.as_str());
-    let own = title.filter(|title| suggested_title(renewal.subject.as_str(), title).is_none());
+    let own = title.filter(|title| !is_suggested(title, &[renewal.subject.as_str()]));
 
     let keeps_scope = state.grants.get(old).is_some_and(|grant| {
         let mut changes = renewal.changes.dimensions();
@@ -26,9 +26,7 @@ pub fn default_title(state: &State, renewal: &Renewal, old: GrantId) -> String {
         return title_of_change(state, renewal);
     }
 
-    // Earlier releases gave every renewal the title "Renewal".
-    own.filter(|own| *own != "Renewal")
-        .map(|own| format!("{PREFIX}{}", own.trim_start_matches(PREFIX)))
+    own.map(|own| format!("{PREFIX}{}", own.trim_start_matches(PREFIX)))
         .filter(|title| title.parse::<Title>().is_ok())
         .unwrap_or_else(|| format!("Renew {:.240}", renewal.subject.as_str()))
 }

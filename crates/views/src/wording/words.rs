@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::members;
 use super::names::Names;
 use super::version_label::VersionLabel;
-use super::{policy, shared_model, use_titles};
+use super::{policy, shared_model, suggested_titles};
 use crate::layout::{self, duration};
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::member_name;
@@ -102,26 +102,10 @@ fn join(mut names: Vec<String>, joint: &str) -> Option<String> {
     Some(format!("{} {joint} {last}", names.join(", ")))
 }
 
-/// The beginnings of the titles that Althing suggests. The subject's identifier follows.
-const SUGGESTED_TITLES: [&str; 4] = ["Freeze", "Lift the freeze of", "Renew", "Revoke"];
-
-/// How a title begins, if it is merely the one that Althing suggests for this subject.
-pub(crate) fn suggested_title(subject: &str, title: &str) -> Option<&'static str> {
-    let (start, end) = title.rsplit_once(' ')?;
-    if end != subject {
-        return None;
-    }
-    // The titles that the library's builders generate begin with the name of the proposal's kind.
-    let kinds = ProposalKind::ALL.iter().map(|kind| kind.name());
-    kinds
-        .chain(SUGGESTED_TITLES)
-        .find(|suggested| *suggested == start)
-}
-
 /// A title as its proposer wrote it. In a suggested title, the system's name replaces the identifier.
 pub fn title(names: &Names<'_>, subject: Option<&str>, title: &str) -> String {
     let subject = subject.unwrap_or_default();
-    match suggested_title(subject, title) {
+    match suggested_titles::start_before(subject, title) {
         Some(start) => format!("{start} {}", names.system(subject)),
         None => title.to_owned(),
     }
@@ -136,30 +120,11 @@ pub fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
     )
 }
 
-/// Whether a proposal's title [explains nothing](is_suggested_title).
+/// Whether a proposal's title is a suggested one, and so explains nothing on a page.
 pub(crate) fn has_suggested_title(names: &Names<'_>, proposal: &Proposal) -> bool {
     let subject = proposal.action.subject().unwrap_or_default();
-    is_suggested_title(names, &subject, proposal.title.as_str())
-}
-
-/// Whether a whole title is one that Althing or its board suggests for this subject, and so explains nothing.
-pub(super) fn is_suggested_title(names: &Names<'_>, subject: &str, written: &str) -> bool {
-    if ProposalKind::ALL.iter().any(|kind| kind.name() == written) {
-        return true;
-    }
-    if let Ok(subject) = subject.parse() {
-        for kind in [GrantKind::Model, GrantKind::Agent] {
-            let uses = names.uses(kind, &subject);
-            let mut known = uses.all().iter().map(Use::name);
-            if known.any(|name| use_titles::is_suggested(name, written)) {
-                return true;
-            }
-        }
-    }
-
-    title(names, Some(subject), written)
-        .strip_suffix(&names.system(subject))
-        .is_some_and(|start| suggested_title(subject, &format!("{start}{subject}")).is_some())
+    let known_as = suggested_titles::names_on_pages(names, &subject);
+    suggested_titles::is_suggested(proposal.title.as_str(), &known_as)
 }
 
 /// The effect of a proposal if it passes.

@@ -16,7 +16,7 @@ use crate::pages::{LinkStyle, table};
 use crate::text::{distance, escaped, shortened, time_between};
 use crate::wording::consequences::prevailing_reason;
 use crate::wording::names::Names;
-use crate::wording::use_titles::REVOKE_ONE_VERSION;
+use crate::wording::suggested_titles::REVOKE_ONE_VERSION;
 use crate::wording::versions::still_allowed;
 use crate::wording::{progress, shared_use, words};
 use althing::authorization::VoteBrief;
