@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Semaphore, oneshot, watch};
 use tokio::time::timeout;
+use uuid::Uuid;
 
 use crate::api::metrics::Metrics;
 use crate::api::records::RecordDesk;
@@ -440,11 +441,18 @@ impl Asker {
     /// The open leases of the enforcement points. They name machines, so other members get an empty list. This blocks
     /// on disk I/O.
     pub(crate) fn leases(&self) -> Result<Vec<OpenLease>, HttpError> {
-        let leases = self
-            .client
-            .is_own
-            .then(|| EnforcementPoints::of(&self.service.node).leases());
-        Ok(leases.transpose()?.unwrap_or_default())
+        self.leases_where(|_| true)
+    }
+
+    /// Those of the [`leases`](Self::leases) whose whole ids `is_meant` accepts.
+    pub(crate) fn leases_where(
+        &self,
+        is_meant: impl Fn(Uuid) -> bool,
+    ) -> Result<Vec<OpenLease>, HttpError> {
+        if !self.client.is_own {
+            return Ok(Vec::new());
+        }
+        Ok(EnforcementPoints::of(&self.service.node).leases_where(is_meant)?)
     }
 
     pub(crate) const fn access(&self) -> Access {

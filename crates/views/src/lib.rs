@@ -65,8 +65,8 @@ pub fn plan_text(plan: &Plan, state: &State) -> String {
     state.now = state.now.max(plan.at);
 
     let names = wording::names::Names::of(&state).for_terminal();
-    let local = wording::warnings::Warnings::default();
-    terminal::plan(plan, &state, &names, terminal::Needs::Shown, local).plain()
+    let work = model::stopped_work::LedgerOnly;
+    terminal::plan(plan, &state, &names, terminal::Needs::Shown, &work).plain()
 }
 
 /// A view with a versioned JSON format.

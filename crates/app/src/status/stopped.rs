@@ -3,35 +3,34 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use uuid::Uuid;
+
 use super::forecast::Need;
 use super::work::Evidence;
 use crate::Access;
 use crate::situation::Situation;
-use althing::plan::{Consequences, Plan};
+use althing::plan::Consequences;
 use althing::receipts::confirmation::GroupOutcome;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, Grant, GrantId, GrantKind, NodeId, ProposalId, ProposalKind};
-use althing_hosting::internal::{OpenLease, Usage, Work};
+use althing::{Action, Grant, GrantId, GrantKind, NodeId, ProposalId, ProposalKind};
+use althing_hosting::internal::{Usage, Work};
 use althing_views::model::standing::covers;
-use althing_views::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor};
+use althing_views::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor, WorkInUse};
 use althing_views::model::switch_off::met_running_work;
 use althing_views::model::versions::Row;
 use althing_views::wording::stopped_work;
 use althing_views::wording::versions::{revoked_grant, revoked_version};
-use althing_views::wording::warnings::Warnings;
 
 #[derive(Default)]
 pub struct Stopped {
     pub work: StoppedWork,
     /// The whole ids of the open leases that passing would deny.
-    leases: BTreeSet<String>,
+    leases: BTreeSet<Uuid>,
 }
 
 impl Stopped {
-    pub fn includes(&self, lease: &OpenLease) -> bool {
-        // An open lease has only the start of its id.
-        let next = self.leases.range(lease.id.clone()..).next();
-        next.is_some_and(|id| id.starts_with(&lease.id))
+    pub fn includes(&self, lease: Uuid) -> bool {
+        self.leases.contains(&lease)
     }
 
     /// Leaves out the work here, for a page that shows it in another way.
@@ -58,6 +57,21 @@ impl Stopped {
     }
 }
 
+struct VisibleWork<'a> {
+    situation: &'a Situation<'a>,
+    access: Access,
+}
+
+impl WorkInUse for VisibleWork<'_> {
+    fn if_passed(&self, vote: &ProposalState) -> StoppedWork {
+        self.situation.stopped_by(vote, self.access).work
+    }
+
+    fn if_decided(&self, action: &Action, found: &Consequences) -> StoppedWork {
+        self.situation.stopped_with(action, found, self.access).work
+    }
+}
+
 impl Situation<'_> {
     /// The work that would be denied or restored if an open vote passed, including that of delegates.
     pub fn stopped_by(&self, vote: &ProposalState, access: Access) -> Stopped {
@@ -76,35 +90,12 @@ impl Situation<'_> {
         self.stopped_with(action, &found, access)
     }
 
-    /// The warnings about [that work](Self::stopped_by), to add to the vote's own.
-    pub fn work_warnings(&self, vote: &ProposalState, access: Access) -> Warnings {
-        let stopped = self.stopped_by(vote, access);
-        stopped_work::warnings(&self.names, &vote.content.action, &stopped.work)
-    }
-
-    /// As [`work_warnings`](Self::work_warnings), for a decision whose consequences are known.
-    pub fn forecast_warnings(
-        &self,
-        action: &Action,
-        found: &Consequences,
-        access: Access,
-    ) -> Warnings {
-        let stopped = self.stopped_with(action, found, access);
-        stopped_work::warnings(&self.names, action, &stopped.work)
-    }
-
-    /// As [`work_warnings`](Self::work_warnings), for a plan, whose proposals the ledger may not have yet.
-    pub fn plan_warnings(&self, plan: &Plan, access: Access) -> Warnings {
-        let mut warnings = Warnings::default();
-        for step in &plan.steps {
-            let step = plan.effective(step);
-            let is_objection =
-                matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
-            if let (Some(found), false) = (&step.consequences, is_objection) {
-                warnings.append(self.forecast_warnings(&step.action, found, access));
-            }
+    /// The work in use, as far as a reader with this access may know it.
+    pub fn work_in_use(&self, access: Access) -> impl WorkInUse {
+        VisibleWork {
+            situation: self,
+            access,
         }
-        warnings
     }
 
     /// What the result of a revoked version has to add, so that nobody takes the whole system for stopped.
@@ -199,7 +190,7 @@ impl Situation<'_> {
                 continue;
             };
             if let (Some(work), true) = (work, is_open) {
-                stopped.leases.insert(work.lease.id.to_string());
+                stopped.leases.insert(work.lease.id);
             }
             if evidence.usage == Usage::InUse {
                 let run = LocalRun {

@@ -14,6 +14,7 @@ use althing_app::invitations::Invitations;
 use althing_hosting::internal::{Plans, SyncOptions};
 use althing_hosting::{OtherStop, StopState};
 use althing_views::layout::{self, Text, bold, escaped};
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::terminal::{self, Needs};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::{deed, introduction};
@@ -108,12 +109,13 @@ impl<'a> Offers<'a> {
             "Not stopped yet."
         };
         let mut text = Text::of(format!("{} {}", bold(headline), self.introduce(other)?));
+        // The offer is of an urgent stop, which must not wait for the leases and the records to be read.
         text.append(terminal::plan(
             &plan,
             &state,
             &names,
             Needs::Shown,
-            Warnings::default(),
+            &LedgerOnly,
         ));
         if !self
             .session

@@ -23,11 +23,11 @@ use althing_hosting::Committed;
 use althing_hosting::internal::Plans;
 use althing_hosting::internal::codes;
 use althing_views::layout::{self, Text, escaped};
+use althing_views::model::stopped_work::{LedgerOnly, WorkInUse};
 use althing_views::terminal::{self, Needs};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::deed;
 use althing_views::wording::plan::WordedPlan;
-use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 
 /// The options of a command that can show its plan without signing.
@@ -60,32 +60,29 @@ impl ShownPlan {
     fn of(plan: &Plan, session: &CliSession, needs: Needs) -> Result<Self, CliError> {
         let state = present_state(session)?;
         let names = Invitations::new(session.ledger_dir(), &state, plan.at).names();
-        let mut local = Warnings::default();
-        if needs == Needs::Shown || session.has_shown() {
-            local = work_warnings(plan, session)?;
-        }
-        Ok(Self {
-            plan: WordedPlan::of(plan, &state, &names),
-            text: terminal::plan(plan, &state, &names.for_terminal(), needs, local),
-        })
+        let worded = WordedPlan::of(plan, &state, &names, &LedgerOnly);
+        let names = names.for_terminal();
+        let text = |work: &dyn WorkInUse| terminal::plan(plan, &state, &names, needs, work);
+
+        // Finding the work in use reads the leases and the records, and an urgent stop must not wait for that.
+        let is_read = needs == Needs::Shown || session.has_shown();
+        let text = if is_read && !is_urgent(plan) {
+            let node = session.node()?;
+            let authorizer = node.authorizer()?;
+            let situation = Situation::now(node, &authorizer)
+                .for_terminal()
+                .with_shared_use();
+            text(&situation.work_in_use(Access::Own))
+        } else {
+            text(&LedgerOnly)
+        };
+        Ok(Self { plan: worded, text })
     }
 }
 
-/// Says what a plan would do to the work in use.
-fn work_warnings(plan: &Plan, session: &CliSession) -> Result<Warnings, CliError> {
-    // This reads the leases and the records, and an urgent stop must not wait for that.
-    let has_freeze = plan
-        .steps
-        .iter()
-        .any(|step| step.action.kind() == ProposalKind::EmergencyFreeze);
-    if plan.intent.is_stop() || has_freeze {
-        return Ok(Warnings::default());
-    }
-
-    let node = session.node()?;
-    let authorizer = node.authorizer()?;
-    let situation = Situation::now(node, &authorizer).for_terminal();
-    Ok(situation.with_shared_use().plan_warnings(plan, Access::Own))
+fn is_urgent(plan: &Plan) -> bool {
+    let mut kinds = plan.steps.iter().map(|step| step.action.kind());
+    plan.intent.is_stop() || kinds.any(|kind| kind == ProposalKind::EmergencyFreeze)
 }
 
 /// The state in which names are looked up.

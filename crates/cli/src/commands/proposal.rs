@@ -23,6 +23,7 @@ use althing_views::SettledState;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim};
 use althing_views::model::outcome::Outcome;
+use althing_views::model::stopped_work::{StoppedWork, WorkInUse as _};
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalList, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
@@ -180,14 +181,16 @@ pub fn run(
             let is_open = proposal.ended.is_none();
             let forecast =
                 is_open.then(|| Consequences::of_vote(&state, proposal, local, state.at));
-            let mut here = Warnings::default();
+            let mut work = StoppedWork::default();
             if !show.past.is_given()
                 && !output.is_json()
                 && let (Some(authorizer), Some(found)) = (local, &forecast)
             {
                 let situation = Situation::now(session.node()?, authorizer).for_terminal();
                 let situation = situation.with_shared_use();
-                here = situation.forecast_warnings(&proposal.content.action, found, Access::Own);
+                work = situation
+                    .work_in_use(Access::Own)
+                    .if_decided(&proposal.content.action, found);
             }
 
             let invitations = Invitations::new(session.ledger_dir(), &state, state.at);
@@ -205,7 +208,7 @@ pub fn run(
                     &view,
                     &files,
                     forecast.as_ref(),
-                    here,
+                    &work,
                 ),
                 next_step: progress::next_step(&state, &names, proposal),
                 view,

@@ -163,8 +163,16 @@ impl EnforcementPoints<'_> {
 
     /// The points that have not ended: the lost ones first, then by subject and age.
     pub fn leases(&self) -> Result<Vec<OpenLease>, NodeError> {
+        self.leases_where(|_| true)
+    }
+
+    /// Those of the [`leases`](Self::leases) whose whole ids `is_meant` accepts. Their short ids need not be unique.
+    pub fn leases_where(
+        &self,
+        is_meant: impl Fn(Uuid) -> bool,
+    ) -> Result<Vec<OpenLease>, NodeError> {
         let stored = leases::load(self.node.dir(), self.node.ledger.now())?.into_iter();
-        let open = stored.filter(|stored| stored.lease.end.is_none());
+        let open = stored.filter(|stored| stored.lease.end.is_none() && is_meant(stored.lease.id));
         let mut open: Vec<_> = open.map(OpenLease::of).collect();
         open.sort_by_cached_key(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
         Ok(open)

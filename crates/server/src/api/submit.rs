@@ -22,6 +22,7 @@ use althing::{Command, Decision, Entry, NodeId, ProposalId, State, Timestamp};
 use althing_app::invitations::Invitations;
 use althing_hosting::internal::ClusterRole;
 use althing_hosting::{AlsoSigned, OtherStop};
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -238,7 +239,10 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
             return Err(not_recorded(node, error, &committed.statements));
         }
         let names = Invitations::new(&service.dir, &state, plan.at).names();
-        Ok((WordedPlan::of(&plan, &state, &names), committed))
+        Ok((
+            WordedPlan::of(&plan, &state, &names, &LedgerOnly),
+            committed,
+        ))
     })?;
 
     let now = Moment::of(service.authorizer_or_last().await?);

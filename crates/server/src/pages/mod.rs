@@ -50,6 +50,7 @@ use althing::{Digest, NodeId, ProposalId};
 use althing_app::Access;
 use althing_app::situation::Situation;
 use althing_app::status::PendingStop;
+use althing_views::model::stopped_work::WorkInUse;
 use althing_views::pages::signing::{ServerSigner, Signing};
 use althing_views::pages::{
     self, ICON, LedgerHeading, Markup, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
@@ -99,6 +100,10 @@ impl PageSource<'_> {
             Access::Foreign if self.asker.client.person.member.is_some() => Access::Member,
             access => access,
         }
+    }
+
+    fn visible_work(&self) -> impl WorkInUse {
+        self.work_in_use(self.access())
     }
 
     /// Whether the reader is a member, the secretary or an operator.

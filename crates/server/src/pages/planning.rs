@@ -21,6 +21,7 @@ use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_hosting::NodeError;
 use althing_hosting::internal::Plans;
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::model::system_uses::UseIndex;
 use althing_views::pages::Markup;
 use althing_views::pages::board::plan as markup;
@@ -156,7 +157,8 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         let names = Invitations::new(&service.dir, &state, now).names();
         let describe = |plan: Result<Plan, NodeError>| {
             let plan = plan?;
-            let worded = WordedPlan::of(&plan, &state, &names);
+            // The page that asks has shown the work in use.
+            let worded = WordedPlan::of(&plan, &state, &names, &LedgerOnly);
             let draft = |step| BrowserDraft::of(step, member, &state);
             // As text, because a script would round the large numbers in a statement.
             let kept = Vec::from_iter(plan.kept.iter().map(|kept| json!(kept).to_string()));
@@ -231,7 +233,8 @@ impl PageSource<'_> {
         }
         match self.plan(&Intent::vote(vote.id, Decision::Approve, Prose::default())) {
             Some(Ok(plan)) => {
-                let plan = WordedPlan::of(&plan, &self.state, &self.names);
+                // The card shows the work in use.
+                let plan = WordedPlan::of(&plan, &self.state, &self.names, &LedgerOnly);
                 IfApproved {
                     warnings: markup::warnings(&plan),
                     changes: markup::changes(&self.names, &plan),

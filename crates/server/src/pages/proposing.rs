@@ -95,7 +95,7 @@ pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent 
         form,
         source.signing(),
         |draft| source.plan_draft(draft),
-        |plan| source.plan_warnings(plan, source.access()),
+        &source.visible_work(),
     ));
     PageContent::titled(form.heading(), NavItem::Proposals, body)
 }

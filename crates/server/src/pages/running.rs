@@ -42,9 +42,8 @@ pub(super) fn of(
         });
     }
 
-    let mut leases = source.asker.leases()?;
     let Some(end) = &vote.ended else {
-        leases.retain(|lease| stopped.includes(lease));
+        let leases = source.asker.leases_where(|id| stopped.includes(id))?;
         return Ok(StopParts {
             running: parts::join([state_of(&leases), versions(source, vote)]),
             proof: Markup::default(),
@@ -52,6 +51,7 @@ pub(super) fn of(
         });
     };
 
+    let mut leases = source.asker.leases()?;
     leases.retain(|lease| was_meant(source, &vote.content.action, lease));
     if vote.status != ProposalStatus::Passed {
         return Ok(StopParts {

@@ -26,6 +26,7 @@ use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
 use althing_views::model::standing::has_block;
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::plan::{changes, if_approved};
@@ -93,7 +94,8 @@ pub(super) fn pending_vote(source: &PageSource<'_>, id: &str) -> Content {
     let with_pending = source.asker.service.node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
     let vote = find_proposal(state, id)?;
-    let card = Card::of(state, &source.names, vote).with_status(source.unrecorded(vote.id));
+    let card = Card::of(state, &source.names, vote, &source.visible_work())
+        .with_status(source.unrecorded(vote.id));
 
     let form = BallotForm::until_deadline(state, &card.view, source.signer);
     let form = match form {
@@ -159,7 +161,9 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         None => open_stop(state, &draft.action, None),
     };
     let card = open.map(|open| {
-        let card = Card::of(state, &source.names, open).with_status(source.unrecorded(open.id));
+        // Stopping the work is what the reader has come for, and it is urgent.
+        let card = Card::of(state, &source.names, open, &LedgerOnly)
+            .with_status(source.unrecorded(open.id));
         match source.state.proposals.get(open.id) {
             Some(_) => card,
             None => card.linking_to(link("/authorizations", &subject)),
@@ -184,7 +188,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         open,
         card,
         plan: plan
-            .map(|plan| WordedPlan::of(&plan, state, &source.names))
+            .map(|plan| WordedPlan::of(&plan, state, &source.names, &LedgerOnly))
             .map(|plan| parts::join([if_approved(&plan), changes(&source.names, &plan)]))
             .unwrap_or_default(),
         is_blocked: is_blocked(source, &subject),

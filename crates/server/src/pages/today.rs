@@ -55,6 +55,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
 
     let mut not_switched_off = status.not_switched_off.clone();
     switch_off::mark_untold(source, &mut not_switched_off);
+    let work = source.visible_work();
     let today = Today {
         state,
         names,
@@ -72,7 +73,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         may_record: asker.require_preparer().is_ok(),
         drafts,
         unrecorded: &|proposal| source.unrecorded(proposal),
-        work_warnings: &|vote| source.work_warnings(vote, source.access()),
+        work: &work,
     };
     let body = parts::join([
         today.page(),

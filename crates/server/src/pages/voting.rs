@@ -27,6 +27,7 @@ use althing_app::status::{Alert, Status};
 use althing_hosting::internal::ClusterRole;
 use althing_views::model::abstention::addressed_to_owner;
 use althing_views::model::sections::Section;
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::model::timeline::system_of;
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
@@ -59,14 +60,9 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     if proposal.content.action.kind() == ProposalKind::EmergencyFreeze {
         stopped.forget_local_work();
     }
-    let card = Card::of(state, &source.names, proposal)
+    let card = Card::of(state, &source.names, proposal, &stopped.work)
         .with_status(source.unrecorded(proposal.id))
         .with_warnings(local_warnings(source, proposal))
-        .with_warnings(stopped_work::warnings(
-            &source.names,
-            &proposal.content.action,
-            &stopped.work,
-        ))
         .with_warnings(if_approved.warnings)
         .read_by(source.member);
 
@@ -142,7 +138,6 @@ fn local_warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings
 /// The warnings that the review page adds to a card.
 fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings {
     let mut warnings = local_warnings(source, proposal);
-    warnings.append(source.work_warnings(proposal, source.access()));
 
     // Planning an approval for every card would be too slow. Only a revocation makes the plan depend on the reader.
     let subject = proposal.content.action.subject().unwrap_or_default();
@@ -224,7 +219,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
 
     let (mut cards, mut bytes, mut has_bulk) = (Vec::new(), 0, false);
     for proposal in waiting.iter().skip(from).take(REVIEWED) {
-        let card = Card::of(state, &source.names, proposal)
+        let card = Card::of(state, &source.names, proposal, &source.visible_work())
             .with_status(source.unrecorded(proposal.id))
             .with_warnings(warnings_in_list(source, proposal))
             .read_by(Some(member));
@@ -353,7 +348,8 @@ pub(super) fn withdrawal(source: &PageSource<'_>, parameters: &mut Parameters) -
         .and_then(Result::err)
         .map(|error| super::planning::with_hint(&error));
 
-    let card = Card::of(&source.state, &source.names, proposal);
+    // A withdrawal stops no work.
+    let card = Card::of(&source.state, &source.names, proposal, &LedgerOnly);
     let body = markup::withdrawal(&source.signing(), &card, refusal.as_deref());
     Ok(PageContent::titled(
         format!("Withdraw “{}”", card.heading),

@@ -1,7 +1,43 @@
 //! What a vote would do to the work at this installation, and to the work that other members report.
 
 use super::shared_use::{Claim, Coverage};
-use althing::{GrantId, NodeId, Timestamp};
+use althing::plan::Consequences;
+use althing::rules::state::ProposalState;
+use althing::{Action, GrantId, NodeId, Timestamp};
+
+/// What a reader may know of the work in use. The warnings about a vote or a plan can't be worded without one, so no
+/// screen loses them by an oversight.
+pub trait WorkInUse {
+    /// What passing an open vote would do to the work.
+    fn if_passed(&self, vote: &ProposalState) -> StoppedWork;
+
+    /// The same for a decision whose consequences are known, and which the ledger may not have yet.
+    fn if_decided(&self, action: &Action, found: &Consequences) -> StoppedWork;
+}
+
+/// For a reader who has only the ledger, or for text that programs and outsiders get too.
+pub struct LedgerOnly;
+
+impl WorkInUse for LedgerOnly {
+    fn if_passed(&self, _: &ProposalState) -> StoppedWork {
+        StoppedWork::default()
+    }
+
+    fn if_decided(&self, _: &Action, _: &Consequences) -> StoppedWork {
+        StoppedWork::default()
+    }
+}
+
+/// For a page about one vote, which has worked out the answer already.
+impl WorkInUse for StoppedWork {
+    fn if_passed(&self, _: &ProposalState) -> StoppedWork {
+        self.clone()
+    }
+
+    fn if_decided(&self, _: &Action, _: &Consequences) -> StoppedWork {
+        self.clone()
+    }
+}
 
 /// The default is for a vote that affects no known work, and for a reader who may not know.
 #[derive(Debug, Clone, Default)]

@@ -13,6 +13,7 @@ use crate::model::inventory::MAY_BE_RUNNING;
 use crate::model::notices::{Notice, Remedy, Topic};
 use crate::model::refusals::Refusal;
 use crate::model::sections::{List, Section, Urgency, lists};
+use crate::model::stopped_work::{LedgerOnly, WorkInUse};
 use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
 use crate::pages::{LinkStyle, effect, links, parts, uses};
@@ -61,8 +62,7 @@ pub struct Today<'a> {
     pub drafts: Vec<Markup>,
     /// Describes a stop's progress, including approvals that the ledger does not show.
     pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
-    /// The warnings about the work that a vote would stop at this installation.
-    pub work_warnings: &'a dyn Fn(&ProposalState) -> Warnings,
+    pub work: &'a dyn WorkInUse,
 }
 
 impl Today<'_> {
@@ -130,8 +130,7 @@ impl Today<'_> {
 
     fn card(&self, id: ProposalId) -> Option<Card> {
         let proposal = self.state.proposals.get(id)?;
-        let card = Card::of(self.state, self.names, proposal)
-            .with_warnings((self.work_warnings)(proposal));
+        let card = Card::of(self.state, self.names, proposal, self.work);
         Some(card.with_status((self.unrecorded)(id)).read_by(self.reader))
     }
 
@@ -354,7 +353,7 @@ fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
     let card = state
         .proposals
         .get(notice.proposal_id)
-        .map(|proposal| Card::of(state, names, proposal));
+        .map(|proposal| Card::of(state, names, proposal, &LedgerOnly));
     let reason = card.and_then(|card| match notice.topic {
         Topic::ReviewFailed | Topic::Returning => card.objection(),
         Topic::RevocationUnopposed => None,

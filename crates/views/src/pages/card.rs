@@ -10,6 +10,7 @@ use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, FactChange};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
+use crate::model::stopped_work::WorkInUse;
 use crate::model::vote_state::VoteState;
 use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
@@ -79,7 +80,12 @@ pub struct Card {
 }
 
 impl Card {
-    pub fn of(state: &SettledState<'_>, names: &Names<'_>, proposal: &ProposalState) -> Self {
+    pub fn of(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        proposal: &ProposalState,
+        work: &dyn WorkInUse,
+    ) -> Self {
         let (mut view, action) = (ProposalView::of(state, proposal), &proposal.content.action);
         for vote in &mut view.votes {
             vote.voter.name = names.voter(proposal.id, vote.voter.id);
@@ -138,7 +144,7 @@ impl Card {
             if_rejected,
             progress: progress::next_step(state, names, proposal),
             is_held_up: is_freeze || !VoteState::of(state, proposal).is_waiting(),
-            warnings: Warnings::of_vote(state, names, proposal),
+            warnings: Warnings::of_vote(state, names, proposal, work),
             model_files,
             file_changes,
             needed,

@@ -9,6 +9,7 @@ use crate::SettledState;
 use crate::forms::{NARROWS, ProposalForm, invitation};
 use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
+use crate::model::stopped_work::WorkInUse;
 use crate::model::system_uses::UseIndex;
 use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
@@ -105,7 +106,6 @@ impl<'a> ProposalDesk<'a> {
     }
 
     /// Like [`of`](Self::of), but checked by an installation: `plan` returns the draft's plan, or why it is refused.
-    /// `work_warnings` says what that plan would do to the work in use.
     #[doc(hidden)]
     #[must_use]
     pub fn planned(
@@ -114,7 +114,7 @@ impl<'a> ProposalDesk<'a> {
         form: &'a ProposalForm,
         signing: Signing,
         plan: impl FnOnce(&ProposalDraft) -> Result<Plan, String>,
-        work_warnings: impl FnOnce(&Plan) -> Warnings,
+        work: &dyn WorkInUse,
     ) -> Self {
         Self::new(state, names, form, |draft| {
             let mut plan = plan(draft)?;
@@ -123,9 +123,8 @@ impl<'a> ProposalDesk<'a> {
                 .retain(|caution| !matches!(caution, Caution::Repeat(_)));
 
             let described = describe_with(state, names, draft, |names| {
-                let mut warnings = WordedPlan::of(&plan, state, names).warnings;
+                let mut warnings = WordedPlan::of(&plan, state, names, work).warnings;
                 warnings.add_history(state, names, &draft.action, &draft.parameters);
-                warnings.append(work_warnings(&plan));
                 warnings
             });
             Ok(CheckedDraft::of(state, draft, described, signing))

@@ -15,6 +15,7 @@ use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
 use crate::model::standing::ending_decision;
+use crate::model::stopped_work::LedgerOnly;
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE, icons};
@@ -155,7 +156,7 @@ impl Report<'_> {
                 h3 { "Decisions" }
                 @if decided.is_empty() { p { "None in this period." } } @else {
                     p.quiet { (NOT_ENFORCED) }
-                    div.cards.decided { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
+                    div.cards.decided { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal, &LedgerOnly).complete()) } } }
                 }
 
                 h3 { "Stops and other endings" }

@@ -3,6 +3,7 @@
 use crate::SettledState;
 use crate::links::LinkStyle;
 use crate::model::notices::{Notice, Topic};
+use crate::model::stopped_work::LedgerOnly;
 use crate::status::{StatusItem, StatusSubject};
 use crate::wording::names::Names;
 use crate::wording::warnings::Warnings;
@@ -31,7 +32,7 @@ impl Notice {
             _ => false,
         };
         if is_about_vote && let Some(vote) = state.proposals.get(self.proposal_id) {
-            for warning in Warnings::of_vote(state, names, vote).important() {
+            for warning in Warnings::of_vote(state, names, vote, &LedgerOnly).important() {
                 notice.detail += &format!(" Warning: {}", warning.text);
             }
         }

@@ -7,6 +7,7 @@ use textwrap::core::display_width;
 use super::files::first_files;
 use super::{Detail, changes, named_effect, named_effect_of, quotes};
 use crate::layout::{self, Column, Table, Text, bold, dim, escaped, green, red, yellow};
+use crate::model::stopped_work::WorkInUse;
 use crate::model::voters::would_pass;
 use crate::wording::afterwards::Afterwards;
 use crate::wording::names::{Names, with_token};
@@ -30,11 +31,14 @@ pub enum Needs {
 }
 
 /// Shows what will be signed, who proposed it, the files, the changes, the warnings and the other votes that matter.
-///
-/// `local` are the warnings about work in use, which are no part of the plan.
-pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs, local: Warnings) -> Text {
-    let mut worded = WordedPlan::of(plan, state, names);
-    worded.warnings.append(local);
+pub fn plan(
+    plan: &Plan,
+    state: &State,
+    names: &Names<'_>,
+    needs: Needs,
+    work: &dyn WorkInUse,
+) -> Text {
+    let mut worded = WordedPlan::of(plan, state, names, work);
     let mut text = Text::new();
     for step in &plan.steps {
         text.append(signed(plan, step, state, names));

@@ -5,6 +5,7 @@ use crate::SettledState;
 use crate::layout::{self, Text, escaped};
 use crate::model::facts::member_name;
 use crate::model::register::changed_facts;
+use crate::model::stopped_work::WorkInUse;
 use crate::model::timeline::system_of;
 use crate::model::voters::{awaited, would_pass};
 use crate::wording::consequences::past_heading;
@@ -20,13 +21,13 @@ use althing::{Action, NodeId, ProposalKind, State};
 
 /// What a vote would do, who asked for it, who objects, its warnings, and what it needs from `reader` or others.
 ///
-/// `local` are the warnings about work in use, and `advice` says how to keep the work here running.
+/// `advice` says how to keep the work here running.
 pub fn open_vote(
     state: &SettledState<'_>,
     names: &Names<'_>,
     vote: &ProposalState,
     reader: Option<NodeId>,
-    local: Warnings,
+    work: &dyn WorkInUse,
     advice: Text,
 ) -> Text {
     let action = &vote.content.action;
@@ -46,8 +47,7 @@ pub fn open_vote(
         text.quote("Changes", &change.to_string());
     }
 
-    let mut list = Warnings::of_vote(state, names, vote);
-    list.append(local);
+    let list = Warnings::of_vote(state, names, vote, work);
     text.append(warnings(state, names, action, list.important()))
         .indented(advice);
 

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::cards::{propose, vote};
 use super::{approve, propose_as, settled};
+use crate::model::stopped_work::LedgerOnly;
 use crate::pages::board::running::{Process, running};
 use crate::pages::board::voting::{LocalFacts, local_warnings, review_card};
 use crate::pages::card::warnings::ranked;
@@ -30,7 +31,8 @@ fn card(group: &TestGroup, names: &Names<'_>, id: ProposalId) -> Card {
         cluster_warning: Some(LOCAL_WARNING.to_owned()),
         is_blocked: true,
     };
-    Card::of(&state, names, proposal).with_warnings(local_warnings(&state, names, proposal, local))
+    Card::of(&state, names, proposal, &LedgerOnly)
+        .with_warnings(local_warnings(&state, names, proposal, local))
 }
 
 fn ballot(card: &Card, running: Markup) -> String {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
 use althing::rules::statements::{Ballot, KeyRotation, Proposal};
 use althing::testing::{TestGroup, actions};
@@ -37,6 +38,7 @@ pub(super) fn card(group: &TestGroup, id: ProposalId) -> Card {
         &settled(group),
         &Names::of(&group.state),
         group.proposal(id),
+        &LedgerOnly,
     )
 }
 
@@ -76,7 +78,7 @@ pub(super) fn today(group: &TestGroup) -> String {
         may_record: false,
         drafts: Vec::new(),
         unrecorded: &|_| None,
-        work_warnings: &|_| Default::default(),
+        work: &LedgerOnly,
     }
     .page()
     .into_string()

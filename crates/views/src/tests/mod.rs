@@ -29,6 +29,7 @@ use althing::testing::TestGroup;
 use althing::{Action, Command, Decision, ProposalId};
 
 use crate::SettledState;
+use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
 use crate::proposals::ProposalView;
 use crate::status::{StatusSection, StatusView};
@@ -74,6 +75,7 @@ fn warnings_in_list(group: &TestGroup, id: ProposalId) -> Vec<String> {
         &settled(group),
         &Names::of(&group.state),
         group.proposal(id),
+        &LedgerOnly,
     );
     warnings.important().map(|it| it.text.clone()).collect()
 }

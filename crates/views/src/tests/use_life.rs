@@ -9,6 +9,7 @@ use super::{approve, settled};
 use crate::forms::ProposalForm;
 use crate::model::notices::Topic;
 use crate::model::review::Conclusion;
+use crate::model::stopped_work::LedgerOnly;
 use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::system_uses::Uses;
 use crate::model::timeline::Timeline;
@@ -364,6 +365,7 @@ fn a_use_with_a_condition_never_reads_as_unlimited() {
             &settled(group),
             &Names::of(&group.state),
             group.proposal(id),
+            &LedgerOnly,
         )
     };
 

@@ -3,6 +3,7 @@
 use crate::forms::request::RequestForm;
 use crate::model::notices::Topic;
 use crate::model::review::Conclusion;
+use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
 use crate::pages::review;
 use crate::wording::warnings::Warnings;
@@ -456,6 +457,7 @@ fn a_limit_on_one_version_says_that_the_others_escape_it() {
             &settled(&group),
             &Names::of(&group.state),
             group.proposal(vote),
+            &LedgerOnly,
         );
         assert_eq!(
             warnings

@@ -17,6 +17,7 @@ use super::reasons::in_quotes;
 use super::warnings::{self, Concern, ProposedTerms, Warning, Warnings};
 use super::{changes, consequences};
 use crate::layout;
+use crate::model::stopped_work::WorkInUse;
 use crate::text::plural;
 use althing::authorization::{Standings, VoteBrief};
 use althing::plan::renewal::delegations;
@@ -58,7 +59,7 @@ struct Hint {
 
 impl WordedPlan {
     /// Words a plan. `state` must include the pending stops as open votes.
-    pub fn of(plan: &Plan, state: &State, names: &Names<'_>) -> Self {
+    pub fn of(plan: &Plan, state: &State, names: &Names<'_>, work: &dyn WorkInUse) -> Self {
         let mut worded = Self {
             plan: plan.clone(),
             background: Vec::new(),
@@ -82,6 +83,15 @@ impl WordedPlan {
             worded.add_caution(caution, state, names);
         }
         worded.add_rival_votes(plan, state, names);
+
+        for step in &plan.steps {
+            let step = plan.effective(step);
+            let is_objection =
+                matches!(step.decision(), Some(Decision::Reject | Decision::Abstain));
+            if !is_objection && let Some(found) = &step.consequences {
+                worded.warnings.add_work(names, &step.action, found, work);
+            }
+        }
         worded
     }
 

@@ -13,7 +13,7 @@ pub use super::changes::ending_grants;
 const SHOWN: usize = 5;
 
 /// Each warning takes the place of the general one about the same grant, when it is added to a vote's list.
-pub fn warnings(names: &Names<'_>, action: &Action, work: &StoppedWork) -> Warnings {
+pub(crate) fn warnings(names: &Names<'_>, action: &Action, work: &StoppedWork) -> Warnings {
     let vote = Vote {
         names,
         action,

@@ -8,6 +8,7 @@ use althing::rules::state::ProposalState;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, bold, escaped, fields};
 use althing_views::model::outcome::Outcome;
+use althing_views::model::stopped_work::{LedgerOnly, WorkInUse};
 use althing_views::proposals::ProposalView;
 use althing_views::terminal::{self, Detail, ballots, quotes, requirements};
 use althing_views::wording::afterwards::Afterwards;
@@ -16,7 +17,7 @@ use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 use althing_views::wording::{consequences, model_files, progress};
 
-/// `found` is what follows if the vote passes, while it is open. `here` are the warnings about local work.
+/// `found` is what follows if the vote passes, while it is open.
 pub(super) fn text(
     state: &SettledState<'_>,
     names: &Names<'_>,
@@ -24,7 +25,7 @@ pub(super) fn text(
     view: &ProposalView,
     files: &ProposedFiles,
     found: Option<&Consequences>,
-    here: Warnings,
+    work: &dyn WorkInUse,
 ) -> Text {
     let action = &vote.content.action;
     let brief = VoteBrief::of(vote);
@@ -63,7 +64,7 @@ pub(super) fn text(
         }
     }
     text.gap().append(terminal::all_files(action, &files.files));
-    text.gap().append(warnings(state, names, vote, found, here));
+    text.gap().append(warnings(state, names, vote, found, work));
 
     let mut record = vec![
         ("proposal", vote.id.to_string()),
@@ -103,7 +104,7 @@ pub(super) fn consequences(
     let Some(found) = found else {
         return Vec::from_iter(consequences::of_failure(state, names, vote, state.at));
     };
-    let mut sentences = Warnings::of_forecast(state, names, vote, found).texts();
+    let mut sentences = Warnings::of_forecast(state, names, vote, found, &LedgerOnly).texts();
     sentences.extend(consequences::of_rejecting(state, names, vote, state.at));
     sentences
 }
@@ -114,7 +115,7 @@ fn warnings(
     names: &Names<'_>,
     vote: &ProposalState,
     found: Option<&Consequences>,
-    here: Warnings,
+    work: &dyn WorkInUse,
 ) -> Text {
     let action = &vote.content.action;
     let mut text = Text::new();
@@ -132,8 +133,7 @@ fn warnings(
             .indented(terminal::afterwards(names, &changes));
     }
 
-    let mut list = Warnings::of_forecast(state, names, vote, found);
-    list.append(here);
+    let list = Warnings::of_forecast(state, names, vote, found, work);
     text.append(terminal::warnings(state, names, action, list.iter()));
     if let Some(surprise) = consequences::of_rejecting(state, names, vote, state.at) {
         text.line(escaped(&surprise));

@@ -139,8 +139,8 @@ pub(super) fn open_vote(status: &Status<'_>, vote: &ProposalState) -> Text {
     for remedy in remedies {
         advice.line(escaped(&remedy.to_string()));
     }
-    let local = status.situation.work_warnings(vote, Access::Own);
-    terminal::open_vote(state, names, vote, status.member, local, advice)
+    let work = status.situation.work_in_use(Access::Own);
+    terminal::open_vote(state, names, vote, status.member, &work, advice)
 }
 
 /// Lists the recently refused requests under a heading. Only the full list drafts proposals for them.

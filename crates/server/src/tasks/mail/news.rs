@@ -367,8 +367,8 @@ impl News<'_> {
 
     /// A vote's mail is the same for every member, so of the work in use it has only what the lists say.
     fn card(&self, vote: &ProposalState) -> String {
-        let warnings = self.situation.work_warnings(vote, Access::Member);
-        let card = Card::of(self.state, self.names, vote).with_warnings(warnings);
+        let work = self.situation.work_in_use(Access::Member);
+        let card = Card::of(self.state, self.names, vote, &work);
         let mut text = card.text();
         if Outcome::of(vote) == Outcome::Passed {
             for sentence in self.situation.versions_left_in_use(vote, Access::Member) {

@@ -5,13 +5,14 @@ use serde_json::{Map, Value};
 
 use crate::SettledState;
 use crate::model::register::keeps_terms;
+use crate::model::stopped_work::WorkInUse;
 use crate::model::vote_state::VoteState;
 use crate::model::voters::would_pass;
 use crate::wording::effect::verb_of_approval;
 use crate::wording::names::Names;
 use crate::wording::offers::deed;
 use crate::wording::{
-    changes, consequences, model_files, precedents, renewals, reversals, shared_model,
+    changes, consequences, model_files, precedents, renewals, reversals, shared_model, stopped_work,
 };
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::stale::{lift_since, opposing_vote};
@@ -93,12 +94,17 @@ pub struct Warnings(Vec<Warning>);
 
 impl Warnings {
     /// The warnings about a vote, with a forecast that is cheap enough for each row of a list.
-    pub fn of_vote(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) -> Self {
+    pub fn of_vote(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        vote: &ProposalState,
+        work: &dyn WorkInUse,
+    ) -> Self {
         if vote.ended.is_some() {
             return Self::of_ended(state, names, vote);
         }
         let found = Consequences::direct(state, vote, state.denials.as_ref(), state.at);
-        Self::of_forecast(state, names, vote, &found)
+        Self::of_forecast(state, names, vote, &found, &work.if_passed(vote))
     }
 
     /// The warnings about an open vote, given what follows if it passes.
@@ -107,6 +113,7 @@ impl Warnings {
         names: &Names<'_>,
         vote: &ProposalState,
         found: &Consequences,
+        work: &dyn WorkInUse,
     ) -> Self {
         let terms = ProposedTerms::of(vote);
         let mut list = Self::of_terms(state, names, terms, found, state.at);
@@ -126,7 +133,20 @@ impl Warnings {
             let text = format!("Further approving votes are refused: {hazard}.");
             list.add(Concern::Refusal, [text]);
         }
+        list.add_work(names, terms.action, found, work);
         list
+    }
+
+    /// Adds what a decision would do to the work in use.
+    pub(crate) fn add_work(
+        &mut self,
+        names: &Names<'_>,
+        action: &Action,
+        found: &Consequences,
+        work: &dyn WorkInUse,
+    ) {
+        let stopped = work.if_decided(action, found);
+        self.append(stopped_work::warnings(names, action, &stopped));
     }
 
     /// The warnings about a proposal that nobody has signed yet.

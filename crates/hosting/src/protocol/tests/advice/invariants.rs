@@ -8,6 +8,7 @@ use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::testing::actions::model;
 use althing::{Action, Command, Decision, GrantKind, ProposalId, Seconds};
 use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::model::timeline::Timeline;
 use althing_views::wording::names::Names;
 use althing_views::wording::plan::WordedPlan;
@@ -377,21 +378,14 @@ fn status_item(
         return String::new();
     }
     let reader = Some(story.group.id(member));
-    let item = terminal::open_vote(
-        state,
-        names,
-        vote,
-        reader,
-        Default::default(),
-        Default::default(),
-    )
-    .to_string();
+    let item = terminal::open_vote(state, names, vote, reader, &LedgerOnly, Default::default())
+        .to_string();
     Vec::from_iter(item.split_whitespace()).join(" ")
 }
 
 fn worded(story: &Story, plan: &Plan) -> WordedPlan {
     let names = Names::of(story.state()).for_terminal();
-    WordedPlan::of(plan, story.state(), &names)
+    WordedPlan::of(plan, story.state(), &names, &LedgerOnly)
 }
 
 fn opens_a_vote(plan: &Plan) -> bool {
