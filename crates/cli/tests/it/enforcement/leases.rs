@@ -816,3 +816,35 @@ fn a_task_that_is_only_marked_as_cancelled_has_stopped_once_its_server_has() {
     assert_eq!(session.exit_code(), Some(3));
     eventually(|| group.outcome() == json!(["stopped", 1, 1]));
 }
+
+#[test]
+fn a_revocation_lists_only_the_lease_that_it_stops_even_if_two_ids_begin_alike() {
+    let group = Group::granting("authorize-model other");
+    let (_server, url) = group.serve();
+    let mut grants = Vec::new();
+    for version in ["1", "2"] {
+        let grant = group.decide(&format!("authorize-model chat --version {version}"));
+        let now = althing::ledger::clock::system_time();
+        let lease = json!({
+            "id": format!("0f0e0d0c-0b0a-4908-8706-05040302010{version}"),
+            "point": "run",
+            "kind": "model",
+            "subject": "urn:model:chat",
+            "context": {"version": version},
+            "grant": grant,
+            "entry": 1,
+            "machine": format!("gpu-{version}"),
+            "started_at": now,
+        });
+        let request = Request::new("POST /v1/leases").json(&json!({"leases": [lease]}).to_string());
+        request.send(&url).is(200);
+        grants.push(grant);
+    }
+
+    let propose = format!("propose revoke-model chat --grant {} --title T", grants[0]);
+    let report = group.run(&format!("{propose} --json")).exits(0).json();
+    let id = report["proposal_id"].as_str().unwrap();
+    let page = get(&url, &format!("/proposals/{id}"));
+    assert!(page.contains("run on gpu-1"), "{page}");
+    assert!(!page.contains("run on gpu-2"), "{page}");
+}
