@@ -9,23 +9,19 @@
     reason = "a benchmark has a clock, threads and files"
 )]
 
-mod aging;
 mod assessments;
 mod builds;
+mod cedar;
 mod clients;
-mod cluster;
+mod cpu_time;
 mod enforcement;
-mod estates;
-mod fan_out;
 mod footprint;
 mod full_replay;
-mod growth;
 mod idle;
 mod inventory;
 mod long_replay;
 mod members;
 mod pages;
-mod plans;
 mod program;
 mod records;
 mod replicas;
@@ -62,9 +58,11 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, long-replay, footprint, growth, aging, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, urgent, estates, fan-out, cluster, idle, inventory,
-pages, plans, formats, records, assessments, sharing, sharing-traffic or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers`, `stops`, `urgent`, `estates`, `fan-out`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+PART is ledgers, start-up, long-replay, footprint, cedar, votes, enforcement, wrappers, clients, replicas, stops, urgent,
+idle, inventory, pages, records, assessments, sharing, sharing-traffic or builds; all of them by default.
+`builds PROGRAM...` compares other builds of althing with this one.
+`ledgers`, `stops`, `urgent`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure another build if
+its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 `long-replay PROGRAM ENTRIES` compares with another build on a history of that length; both are optional.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
@@ -105,10 +103,7 @@ fn run() -> Outcome {
         ("start-up", start_up::measure),
         ("long-replay", long_replay::measure),
         ("footprint", footprint::measure),
-        ("growth", growth::ledgers),
-        ("aging", aging::measure),
-        ("cedar", growth::cedar),
-        ("summaries", growth::summaries),
+        ("cedar", cedar::measure),
         ("votes", write),
         ("enforcement", enforcement::measure),
         ("wrappers", wrappers::idle),
@@ -116,16 +111,11 @@ fn run() -> Outcome {
         ("replicas", stops::at_length),
         ("stops", stops::by_path),
         ("urgent", urgent::measure),
-        ("estates", estates::measure),
-        ("fan-out", fan_out::cost),
-        ("cluster", cluster::measure),
         ("idle", idle::traffic),
         ("sharing", sharing::measure),
         ("sharing-traffic", sharing::traffic),
         ("pages", pages::show),
-        ("plans", plans::show),
         ("inventory", inventory::show),
-        ("formats", records::formats),
         ("records", records::log),
         ("assessments", assessments::measure),
         ("builds", builds::measure),

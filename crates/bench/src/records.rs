@@ -1,6 +1,5 @@
 //! A log of a million predictions: recorded, verified and searched.
 
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
@@ -63,46 +62,6 @@ pub fn log() -> Outcome {
     growth(dir)
 }
 
-/// Compares each way of recording with plain JSON Lines on standard input.
-pub fn formats() -> Outcome {
-    let dir = with_grant()?;
-    let (dir, lines) = (dir.path(), LINES / 2);
-    let (log, table) = (write_log(dir, lines, PERSONS)?, dir.join("log.csv"));
-
-    let mut file = BufWriter::new(File::create(&table)?);
-    writeln!(
-        file,
-        "timestamp,model,request_id,user_id,risk,label,refund,other"
-    )?;
-    for number in 0..lines {
-        writeln!(
-            file,
-            "{},qwen3:14b,r{number},p{},0.{number:07},refund,0.91,0.09",
-            system_time(),
-            number % PERSONS
-        )?;
-    }
-    file.into_inner()?.sync_all()?;
-
-    compare(
-        &mut [
-            ("checks and imports a JSON Lines file", &mut || {
-                record_with(dir, &log, Some(log.as_os_str()))
-            }),
-            ("checks and imports a CSV file", &mut || {
-                record_with(dir, &table, Some(table.as_os_str()))
-            }),
-            ("records with `--erasable`", &mut || {
-                record_with(dir, &log, Some(OsStr::new("--erasable")))
-            }),
-        ],
-        &mut [(
-            &format!("{lines} JSON lines on standard input"),
-            &mut || record(dir, &log),
-        )],
-    )
-}
-
 /// Shows how memory and time grow with the numbers of lines and of persons.
 fn growth(dir: &Path) -> Outcome {
     let mut first = None;
@@ -140,11 +99,7 @@ pub fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
 
 /// Deletes the existing records, and times recording a log. The grant has to allow every line.
 pub fn record(dir: &Path, log: &Path) -> Outcome<f64> {
-    record_with(dir, log, None)
-}
-
-fn record_with(dir: &Path, log: &Path, argument: Option<&OsStr>) -> Outcome<f64> {
-    record_by(command(dir, RECORD)?.args(argument), dir, log)
+    record_by(&mut command(dir, RECORD)?, dir, log)
 }
 
 /// As [`record`], with a given command.

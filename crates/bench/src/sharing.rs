@@ -13,7 +13,7 @@ use althing::{Decision, GrantId};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::estates::{cpu_seconds, ended_children};
+use crate::cpu_time::{cpu_seconds, ended_children};
 use crate::idle::counting_proxy;
 use crate::members::{Server, command_of, free_address, group};
 use crate::replicas::await_that;
