@@ -18,7 +18,6 @@ use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::terminal::{self, Needs};
 use althing_views::wording::names::Names;
 use althing_views::wording::offers::{deed, introduction};
-use althing_views::wording::warnings::Warnings;
 use althing_views::wording::words::capitalized;
 
 /// The offers that follow one plan.

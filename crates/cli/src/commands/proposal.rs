@@ -29,7 +29,6 @@ use althing_views::proposals::{ProposalList, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
-use althing_views::wording::warnings::Warnings;
 
 /// Look at proposals.
 #[derive(Debug, Subcommand)]

@@ -36,7 +36,6 @@ use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
-use althing_views::wording::stopped_work;
 use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::warnings::Warnings;
 

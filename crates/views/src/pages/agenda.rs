@@ -25,10 +25,8 @@ use crate::wording::endings;
 use crate::wording::findings;
 use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
-use crate::wording::warnings::Warnings;
 use crate::wording::words::{capitalized, shortened};
 use althing::records::Finding;
-use althing::rules::state::ProposalState;
 use althing::{Grant, NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;

@@ -14,7 +14,7 @@ use crate::wording::names::{Names, with_token};
 use crate::wording::objections::earlier_objections;
 use crate::wording::plan::{WordedPlan, parameters_of, vote_of};
 use crate::wording::precedents::speaking_against;
-use crate::wording::warnings::{Concern, Warnings};
+use crate::wording::warnings::Concern;
 use crate::wording::words::capitalized;
 use althing::authorization::VoteBrief;
 use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft, Wish};

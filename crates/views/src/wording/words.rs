@@ -14,7 +14,6 @@ use crate::model::register::{changed_facts, keeps_terms};
 use crate::model::renewal::added_term;
 pub(crate) use crate::model::standing::ARTIFACT;
 use crate::model::standing::{end_of, end_through_parent};
-use crate::model::system_uses::Use;
 use crate::model::versions::Version;
 pub use crate::text::shortened;
 use crate::text::{act, time};
@@ -22,7 +21,7 @@ use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::Preview;
 use althing::rules::state::ProposalState;
 use althing::values::scope::Scope;
-use althing::{Action, GrantKind, GrantTerms, Proposal, ProposalKind, State, Timestamp};
+use althing::{Action, GrantKind, GrantTerms, Proposal, State, Timestamp};
 
 const MONTHS: [&str; 12] = [
     "January",
