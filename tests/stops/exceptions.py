@@ -82,7 +82,7 @@ EXCEPTIONS = (
         3,
         "An entrance that reaches the host or the database does not warn of a stop that has not arrived there."
         " After an election, machines on the former host's database allow without a warning until it is"
-        " [closed](../guides/postgresql.md#after-another-member-becomes-the-host).",
+        " [closed](postgresql.md#after-another-member-becomes-the-host).",
         "The host can't know what members have signed while they could not reach it.",
         "unaware without a warning",
         _anywhere,
