@@ -40,7 +40,7 @@ unless the server's access is open. Start from the [example alerts](../../exampl
 
 The values of the label `state` are explained under [health states](authorization.md#health-states), and those of
 `outcome` under [confirmations](confirmations.md#outcomes). The server of a cluster node has
-[further gauges](../guides/cluster.md#monitoring).
+[further gauges](cluster.md#monitoring).
 
 | Metric | Type | Labels | Meaning |
 | --- | --- | --- | --- |
