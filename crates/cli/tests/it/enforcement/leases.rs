@@ -818,7 +818,7 @@ fn a_task_that_is_only_marked_as_cancelled_has_stopped_once_its_server_has() {
 }
 
 #[test]
-fn a_revocation_lists_only_the_lease_that_it_stops_even_if_two_ids_begin_alike() {
+fn a_revocation_counts_only_the_lease_that_it_stops_even_if_two_ids_begin_alike() {
     let group = Group::granting("authorize-model other");
     let (_server, url) = group.serve();
     let mut grants = Vec::new();
@@ -845,6 +845,5 @@ fn a_revocation_lists_only_the_lease_that_it_stops_even_if_two_ids_begin_alike()
     let report = group.run(&format!("{propose} --json")).exits(0).json();
     let id = report["proposal_id"].as_str().unwrap();
     let page = get(&url, &format!("/proposals/{id}"));
-    assert!(page.contains("run on gpu-1"), "{page}");
-    assert!(!page.contains("run on gpu-2"), "{page}");
+    assert!(page.contains("1 process, on this server"), "{page}");
 }

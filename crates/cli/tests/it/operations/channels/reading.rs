@@ -59,6 +59,7 @@ fn kind_under(heading: &str) -> Option<Kind> {
         }
         "Still open after a lift" => Some(Kind::Leftover),
         "Expiring soon" | "Expired" | "To prepare" => Some(Kind::End),
+        "Other versions" => Some(Kind::SpareEnd),
         "Needs attention"
         | "Frozen"
         | "Revoked"
@@ -166,6 +167,8 @@ impl Reader {
 
     pub fn terminal(&self) -> Reading {
         let screen = run_now(&self.place, "status --as member-0").exits(0).stdout;
+        // A long count moves its command to the next line.
+        let screen = screen.replace(":\nalthing status", ": althing status");
         let mut found = Reading::default();
         let (counts, lists): (Vec<_>, Vec<_>) = screen
             .lines()
@@ -210,7 +213,7 @@ impl Reader {
 
     /// Adds the spare ends that a line only counts. They are those on *Today* that its command shows.
     fn add_counted(&self, line: &str, found: &mut Reading) {
-        let (counts, command) = line.split_once(": althing ").unwrap();
+        let (counts, command) = line.split_once(": althing ").expect(line);
         let shown = run_now(&self.place, command).exits(0).stdout;
         let mut ids = self.today().items;
         ids.retain(|id, kind| *kind == Kind::SpareEnd && shown.contains(id));
