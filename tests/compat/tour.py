@@ -138,8 +138,9 @@ def run(program, source, work):
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
-    backups(host)
+    # An export signs a checkpoint, so it must not cover the entries that the election below drops.
     tools(host, source)
+    backups(host)
     failures(host)
 
     port = free_port()
