@@ -277,9 +277,6 @@ impl<'a> Stops<'a> {
             situation.other_versions_after(vote, &stop.members, Access::Own)
         });
         text.append(self.take(vote.id));
-        for sentence in others.iter().flatten() {
-            text.line(escaped(sentence));
-        }
 
         let machines = BTreeSet::from_iter(
             self.status
@@ -288,6 +285,10 @@ impl<'a> Stops<'a> {
         );
         if let Some(machines) = joined(machines.into_iter(), "and") {
             text.line(format!("Its wrapper on {machines} waits for a new grant."));
+        }
+        // These come last, or "its wrapper" would seem to be another version's.
+        for sentence in others.iter().flatten() {
+            text.line(escaped(sentence));
         }
         text
     }
