@@ -470,6 +470,9 @@ def test_lists_travel_between_new_peers_past_an_old_host_whose_use_stays_unknown
         return " ".join(runner.output("status", tour.MODEL).split())
 
     with host.serve(port=host_port), cid.background(tour.wrapped(tour.MODEL)):
+        # A restarted host writes nothing until it has heard from its replicas.
+        bea.run("status")
+        dan.run("status")
         wait_until(lambda: cid.run("leases")["leases"], "the lease")
         with cid.serve("--share-use"):
             wait_until(lambda: any((cid.home / tour.LEDGER).glob("in-use-v1/*[0-9]")), "cid's list")
