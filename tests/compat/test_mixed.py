@@ -470,7 +470,7 @@ def test_lists_travel_between_new_peers_past_an_old_host_whose_use_stays_unknown
         return " ".join(runner.output("status", tour.MODEL).split())
 
     with host.serve(port=host_port), cid.background(tour.wrapped(tour.MODEL)):
-        # A restarted host writes nothing until it has heard from its replicas.
+        # A restarted host takes no anchor until it has heard from every member.
         bea.run("status")
         dan.run("status")
         wait_until(lambda: cid.run("leases")["leases"], "the lease")

@@ -122,7 +122,13 @@ fn local_data_is_backed_up_under_load_and_restored_beside_its_database() {
     assert_eq!(run(&restored, &url, "check m0").status.code(), Some(3));
     assert_has_local_data(&restored, &url);
     ok(&restored, &url, "verify");
-    assert!(ok(&restored, &url, "records verify").contains("including records"));
+    ok(&restored, &url, "records verify");
+    let status = run(&restored, &url, "status --json").stdout;
+    let status: serde_json::Value = serde_json::from_slice(&status).unwrap();
+    assert!(
+        status["completeness"]["lost"].as_u64() > Some(0),
+        "{status}"
+    );
     ok(&restored, &url, "records anchor");
 }
 
