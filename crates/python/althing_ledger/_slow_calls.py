@@ -29,7 +29,7 @@ _blocking: set[str] = set()
 
 
 class _Watchlist:
-    """The running calls that have no lease yet. Whoever removes a slow call takes its lease, so this needs no lock."""
+    """The running calls that have no lease yet. Removing a slow call takes its lease, so this needs no lock."""
 
     def __init__(self) -> None:
         # The references are weak, so that a call drops out if an interruption has kept it from ending.
@@ -94,7 +94,7 @@ class RunningCall:
         if age > LATE:
             _blocking.add(self._question.subject)
         self._holds.append(Hold(self._question, "python", math.inf, age))
-        if self._has_ended:  # Whoever ended the call may have found nothing to release.
+        if self._has_ended:  # The code that ended the call may have found nothing to release.
             self._release_hold()
 
     def end(self) -> None:

@@ -384,7 +384,7 @@ impl RecordLog {
         let is_own = |anchor: &RecordsAnchor| {
             owners.is_empty() || owners.contains(&anchor.node) || inherited.contains(anchor)
         };
-        // The log's name proves nothing, because whoever hands it over can change that.
+        // The log's name proves nothing, because the sender can rename it.
         let is_accounted_for = |anchor: &RecordsAnchor| {
             audit.is_some_and(|audit| {
                 let lost = audit.restores.iter().flat_map(RecordRestore::lost_anchors);

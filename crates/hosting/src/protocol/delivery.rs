@@ -120,7 +120,7 @@ pub(crate) fn unrecorded(
     unrecorded
 }
 
-/// What has to be delivered of the stops that `commands` propose or vote on, whoever has signed them. It includes those
+/// What has to be delivered of the stops that `commands` propose or vote on, regardless of the signer. It includes those
 /// that the ledger has just recorded, because the host's server may be down.
 pub(crate) fn submitted(
     pool: &Pool,
