@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 
 use crate::harness::Place;
 use crate::support::http::answer_next;
+use crate::support::waiting::TIMEOUT;
 
 /// A witness that gives these responses in order. Returns its URL and the request bodies.
 fn witness(responses: &[(u16, &str)]) -> (String, Receiver<String>) {
@@ -63,7 +64,7 @@ fn a_witness_gets_the_hosts_signature_and_must_return_its_own() {
             .run(&format!("checkpoint witness note {url}"))
             .exits(code);
         let expected = format!("old 0\n\n{}\n{echo}", checkpoint.note().text());
-        assert_eq!(requests.try_recv().unwrap(), expected);
+        assert_eq!(requests.recv_timeout(TIMEOUT).unwrap(), expected);
         let added = if code == 0 { cosignature.as_str() } else { "" };
         assert_eq!(
             fs::read_to_string(place.path("note")).unwrap(),
