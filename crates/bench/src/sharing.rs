@@ -34,7 +34,8 @@ const RENEWALS: u32 = 4;
 /// A full list is larger than this, and an empty one is far smaller.
 const FULL_LIST_BYTES: u64 = 19_000;
 
-const SETTLING: Duration = Duration::from_secs(120);
+/// Long enough that the measured hour includes the lists' renewal, and the four turns after it that spread them.
+const SETTLING: Duration = Duration::from_secs(20 * 60);
 const HOUR: Duration = Duration::from_secs(3_600);
 
 pub fn measure() -> Outcome {

@@ -23,7 +23,7 @@ use althing::{Digest, State};
 const MAX_ROUNDS: usize = 6;
 
 impl UseLists<'_> {
-    /// Returns whether this process has signed a list since the last call.
+    /// Returns whether this process has signed a list since the last call that the peers need at once.
     pub(crate) fn take_news(&self) -> bool {
         self.node.peers.has_new_use_list.swap(false, SeqCst)
     }

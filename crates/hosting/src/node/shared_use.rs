@@ -73,9 +73,10 @@ impl UseLists<'_> {
         let Some(list) = UseList::due(found, member, installation, last.as_ref(), facts) else {
             return Ok(());
         };
+        let is_news = list.is_news_after(last.as_ref());
         let signed = node.sign(member, state, list);
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
-        if store.admit(&signed, facts)? {
+        if store.admit(&signed, facts)? && is_news {
             node.peers.has_new_use_list.store(true, SeqCst);
         }
         Ok(())

@@ -47,7 +47,7 @@ pub(crate) enum Input {
     Heartbeat(Option<Duration>),
     /// The confirmations here may no longer be those in the summary.
     ConfirmationsChanged,
-    /// This installation has a new list of the grants that it uses.
+    /// This installation has a new list of the grants that it uses, which the peers need at once.
     UseListSigned,
     /// An exchange has ended. A failure carries the time to wait before the next attempt.
     Exchanged(Peer, Result<Reply, Timer>),
@@ -149,7 +149,8 @@ pub(crate) struct Links {
     next_probe: Duration,
     probes: usize,
     /// How many times a peer's turn to compare the lists of used grants has come.
-    list_turns: u32,
+    list_turns: usize,
+    last_list_turn: Duration,
     next_list_exchange: Duration,
     effects: Vec<Effect>,
 }
@@ -364,12 +365,12 @@ impl Links {
     /// Starts an exchange for the lists of used grants, if one is due and no other background work is.
     fn start_list_exchange(&mut self, now: Duration) {
         if now >= self.next_list_turn() {
-            // After a long pause, such as sleep, the missed turns count as one.
-            self.list_turns = (now.as_secs() / Timer::ListTurn.duration().as_secs()) as u32;
+            self.list_turns += 1;
+            self.last_list_turn = now;
             let polled = self.links.values_mut().filter(|link| link.theirs.is_some());
             let mut polled = Vec::from_iter(polled);
             if !polled.is_empty() {
-                let turn = self.list_turns as usize % polled.len();
+                let turn = self.list_turns % polled.len();
                 polled[turn].owes_use_lists = true;
             }
         }
@@ -397,7 +398,9 @@ impl Links {
     }
 
     fn next_list_turn(&self) -> Duration {
-        Timer::ListTurn.duration() * self.list_turns.saturating_add(1)
+        let peers = u32::try_from(self.links.len()).unwrap_or(u32::MAX);
+        let share = Timer::ListCycle.duration() / peers.max(1);
+        self.last_list_turn + share.min(Timer::ListTurn.duration())
     }
 
     /// Starts the probes that are due. A host probes all peers. An installation without an address probes one at a

@@ -35,6 +35,8 @@ pub(crate) enum Timer {
     Refused,
     /// Between two comparisons of the lists of used grants, each with another peer, while this side has no new one.
     ListTurn,
+    /// The most time in which every peer has its turn. A large group takes shorter turns.
+    ListCycle,
 }
 
 impl Timer {
@@ -49,6 +51,7 @@ impl Timer {
             Self::Probe => 5_000,
             Self::Refused | Self::Burst => 30_000,
             Self::ListTurn => 300_000,
+            Self::ListCycle => 6_000_000,
         })
     }
 }

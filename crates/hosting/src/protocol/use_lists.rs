@@ -21,7 +21,10 @@ const MAX_LISTS: usize = 4;
 /// An unchanged list is signed again this often, to show that it still holds.
 const RENEWAL: Seconds = Seconds::HOUR;
 
-/// How long a list counts as recent. That allows for two lost renewals.
+/// A renewal that comes later than this after the last list can't wait for each peer's turn to compare lists.
+const LATE_RENEWAL: Seconds = Seconds::new(70 * 60).unwrap();
+
+/// How long a list counts as recent. That leaves time for its renewal to reach every peer.
 const RECENT: Seconds = Seconds::new(3 * 3_600).unwrap();
 
 /// How far ahead a list may be dated, which is as much as a peer's request may be.
@@ -115,6 +118,14 @@ impl UseList {
             is_partial: found.is_partial,
             ledger: facts.state.ledger,
             member,
+        })
+    }
+
+    /// Returns whether the peers need this list at once. A punctual renewal tells them nothing new, and reaches them in
+    /// their turns while the `last` list still counts.
+    pub(crate) fn is_news_after(&self, last: Option<&Self>) -> bool {
+        last.is_none_or(|last| {
+            last.local_use() != self.local_use() || self.at > last.at.saturating_add(LATE_RENEWAL)
         })
     }
 

@@ -293,6 +293,24 @@ fn a_new_use_list_goes_to_every_peer_and_otherwise_one_peer_is_asked_every_five_
 }
 
 #[test]
+fn every_peer_of_a_large_group_has_its_turn_to_compare_use_lists_within_a_cycle() {
+    let peers = Vec::from_iter((1..=60).map(peer));
+    let mut links = Links::default();
+    let local = Input::Local {
+        summary: summary(0, 0),
+        peers: peers.clone(),
+        is_announced: true,
+    };
+    links.handle(local, at(0));
+
+    let cycle = Timer::ListCycle.duration().as_secs();
+    let asked = (0..=cycle).flat_map(|second| list_exchanges(&mut links, second * 1_000));
+    let mut asked = Vec::from_iter(asked);
+    asked.sort_by_key(|it| peers.iter().position(|peer| peer == it));
+    assert_eq!(asked, peers);
+}
+
+#[test]
 fn a_use_list_that_is_signed_during_an_exchange_gets_another() {
     let mut links = agreed(true);
     links.handle(Input::UseListSigned, at(1_000));

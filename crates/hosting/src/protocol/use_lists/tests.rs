@@ -1,6 +1,7 @@
 use althing::testing::TestGroup;
 
 use super::*;
+use crate::protocol::timers::Timer;
 
 fn grants(numbers: impl IntoIterator<Item = u128>) -> BTreeSet<GrantId> {
     let ids = numbers.into_iter().map(Uuid::from_u128);
@@ -42,6 +43,26 @@ fn a_list_is_signed_after_a_change_and_hourly_and_is_always_later_than_the_last(
         let next = UseList::due(found, last.member, last.installation, Some(&last), facts);
         assert_eq!(next.is_some(), is_due, "minute {minute}");
         assert!(next.is_none_or(|next| next.at > last.at));
+    }
+}
+
+#[test]
+fn only_a_punctual_renewal_waits_for_the_peers_turns_and_it_arrives_while_the_last_list_counts() {
+    let group = TestGroup::of(&[1, 1]);
+    let last = list(&group, 1, 0, using([1]));
+    assert!(last.is_news_after(None));
+    for (found, minute, is_news) in [
+        (using([1]), 60, false),
+        (using([1]), 70, false),
+        (using([1]), 71, true),
+        (using([2]), 60, true),
+        (LocalUse::withdrawn(), 1, true),
+    ] {
+        let next = list(&group, 1, minute, found);
+        assert_eq!(next.is_news_after(Some(&last)), is_news, "minute {minute}");
+
+        let cycle = Timer::ListCycle.duration().as_secs() / 60;
+        assert!(is_news || last.is_recent(after(&group, minute + cycle)));
     }
 }
 
