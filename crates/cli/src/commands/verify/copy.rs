@@ -167,12 +167,14 @@ impl VerifiedCopy {
 impl CopiedRecords {
     fn summary(&self) -> String {
         let account = &self.completeness;
-        let owner = self
-            .member
-            .as_deref()
-            .map_or("an unknown member".into(), escaped);
         let all = account.records();
-        let mut summary = format!("of {owner}: {} of {all} anchored", account.anchored);
+        let mut summary = match &self.member {
+            Some(owner) => {
+                let anchored = account.anchored;
+                format!("of {}: {anchored} of {all} anchored", escaped(owner))
+            }
+            None => format!("{all}, but no anchor shows whose they are"),
+        };
         if let Some(at) = self.first_anchored_at {
             summary += &format!(", first on {}", time(at));
         }
