@@ -72,6 +72,8 @@ pub use store::writer::{RecordResult, Records};
 pub use usage::assessment::{Assessed, Assessment, Assessor};
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
 #[doc(hidden)]
+pub use usage::processes::VersionProcesses;
+#[doc(hidden)]
 pub use usage::refusals::{DeniedAttempts, DeniedRequest, named_context};
 pub use usage::tally::CallCounts;
 pub use usage::uses::{

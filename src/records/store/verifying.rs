@@ -19,12 +19,14 @@ use std::thread;
 use super::book::records_dir;
 use super::completeness::{Completeness, Omissions};
 use super::deletion::start_of_rest;
+use super::retraction::is_retracted;
 use super::search::reader;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
 use crate::ledger_files::progress::{OnProgress, Progress, Watched};
 use crate::records::usage::assessment::Outcome;
+use crate::records::usage::processes::{ProcessTally, VersionProcesses};
 use crate::records::usage::tally::Tally;
 use crate::records::usage::versions::{VersionTally, VersionUse};
 use crate::records::{
@@ -101,6 +103,9 @@ pub struct RecordAudit {
     /// Empty unless [`ReviewOptions::counts_versions`] is set.
     #[doc(hidden)]
     pub versions: Vec<VersionUse>,
+    /// Likewise.
+    #[doc(hidden)]
+    pub processes: Vec<VersionProcesses>,
 }
 
 /// What a [review](RecordLog::review) covers.
@@ -301,6 +306,7 @@ fn verify_once(
         matched: Vec::new(),
         contradicted: Vec::new(),
         versions: counts.versions.into_uses(),
+        processes: counts.processes.during(&basis.options.period),
     })
 }
 
@@ -313,6 +319,7 @@ struct Counts {
     withdrawn: Vec<Tally>,
     newer: u64,
     versions: VersionTally,
+    processes: ProcessTally,
 }
 
 impl Counts {
@@ -324,6 +331,7 @@ impl Counts {
             withdrawn: vec![Tally::default(); basis.retractions.len()],
             newer: 0,
             versions: VersionTally::default(),
+            processes: ProcessTally::default(),
         }
     }
 
@@ -357,6 +365,7 @@ impl Counts {
         self.newer += other.newer;
         self.tally.add(other.tally);
         self.versions.add(other.versions);
+        self.processes.add(other.processes);
         for (withdrawn, more) in self.withdrawn.iter_mut().zip(other.withdrawn) {
             withdrawn.add(more);
         }
@@ -438,6 +447,9 @@ impl CheckedChunk {
             found.counts.count(record, &mut assessor, basis);
             if let Some(event) = record.event() {
                 found.omissions.count(&event);
+                if basis.options.counts_versions && !is_retracted(record, basis.retractions) {
+                    found.counts.processes.count(record, &event);
+                }
             }
             if record.has(RecordMark::Event) {
                 found.retractions.extend(Retraction::of(record));

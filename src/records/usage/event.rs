@@ -164,6 +164,10 @@ impl RecordEvent {
         self
     }
 
+    pub(super) const fn run(&self) -> Option<Uuid> {
+        self.run
+    }
+
     pub(super) const fn ended_grant(&self) -> Option<GrantId> {
         self.ended_grant
     }

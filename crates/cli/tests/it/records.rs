@@ -13,6 +13,7 @@ mod late_decisions;
 mod mapping;
 mod once;
 mod overlaps;
+mod processes;
 mod retraction;
 mod saved;
 mod sdks;

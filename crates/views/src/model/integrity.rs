@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use althing::records::{
-    Completeness, Finding, RecordLog, RecordsError, ReviewOptions, VerifyLogError, VersionUse,
+    Completeness, Finding, RecordLog, RecordsError, ReviewOptions, VerifyLogError,
+    VersionProcesses, VersionUse,
 };
 use althing::{NodeId, State, Timestamp};
 
@@ -19,6 +20,7 @@ pub struct Integrity {
     /// The member whose anchor the records match.
     pub member: Option<NodeId>,
     pub versions: Vec<VersionUse>,
+    pub processes: Vec<VersionProcesses>,
 }
 
 /// The records that a report is about.
@@ -59,6 +61,7 @@ impl ReportedRecords<'_> {
             completeness: Some(audit.completeness),
             member: audit.member,
             versions: audit.versions,
+            processes: audit.processes,
         })
     }
 

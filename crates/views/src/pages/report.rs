@@ -169,7 +169,7 @@ impl Report<'_> {
 
                 h3 { "Use" }
                 @match &self.uses {
-                    Some(uses) => { (usage::by_system(uses, &self.names, self.period)) (self.use_by_version()) },
+                    Some(uses) => { (usage::by_system(uses, &self.names, self.period)) (self.use_by_version()) (self.processes_by_version()) },
                     None if has_bad_records => p.notice.bad { "Use is not included, because the records fail verification." },
                     None if self.integrity.is_some() => p.notice.open { "Use is unknown, because there are no records of this period here." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },

@@ -72,6 +72,11 @@ pub fn moment(at: Timestamp) -> String {
     }
 }
 
+pub(crate) fn processes(count: u64) -> String {
+    let noun = if count == 1 { "process" } else { "processes" };
+    format!("{count} {noun}")
+}
+
 /// Capitalizes the first letter.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();

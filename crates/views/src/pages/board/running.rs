@@ -9,7 +9,7 @@ use crate::pages::{LinkStyle, parts};
 use crate::text::{escaped, plural};
 use crate::wording::members;
 use crate::wording::names::Names;
-use crate::wording::words::{capitalized, listed};
+use crate::wording::words::{capitalized, listed, processes};
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome, duration};
 use althing::{LedgerId, ProposalId};
 
@@ -21,11 +21,6 @@ pub struct Process {
     /// Its id, machine and context, for an operator.
     pub details: String,
     pub is_lost: bool,
-}
-
-pub(super) fn processes(count: u64) -> String {
-    let noun = if count == 1 { "process" } else { "processes" };
-    format!("{count} {noun}")
 }
 
 /// What is running here, before a stop is decided.

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
-use super::running::processes;
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::layout;
@@ -18,6 +17,7 @@ use crate::wording::consequences::prevailing_reason;
 use crate::wording::names::Names;
 use crate::wording::suggested_titles::REVOKE_ONE_VERSION;
 use crate::wording::versions::still_allowed;
+use crate::wording::words::processes;
 use crate::wording::{progress, shared_use, words};
 use althing::authorization::VoteBrief;
 use althing::rules::state::ProposalState;

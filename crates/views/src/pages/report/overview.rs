@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
+use super::usage::process_count;
 use super::{Decided, Report};
 use crate::model::inventory::System;
 use crate::model::standing::ending_decision;
@@ -145,6 +146,7 @@ impl Report<'_> {
             .filter_map(|id| Some(state.grants.get(*id)?.granted_at));
         let mut stops = decided.iter().rev();
         let last_stop = stops.find(|(_, vote)| self.has_stopped(vote, &grants));
+        let processes = process_count(self.processes().filter(|it| it.name.name == id));
 
         html! {
             tr {
@@ -152,7 +154,11 @@ impl Report<'_> {
                 td { @match dates.min() { Some(at) => (parts::day(at)), None => "never" } }
                 td { @for system in uses { (table::statuses(system)) " " } }
                 @match calls {
-                    Some(calls) => { td { (calls.all) } td { (calls.not_allowed) } td { (calls.after_stop) } },
+                    Some(calls) => {
+                        td { (calls.all) @if !processes.0.is_empty() { small { " and " (processes) } } }
+                        td { (calls.not_allowed) }
+                        td { (calls.after_stop) }
+                    },
                     None => td colspan="3" { "unknown" },
                 }
                 td { @if let Some((at, stop)) = last_stop { (parts::day(*at)) small { (self.confirmation(stop)) } } }
@@ -200,7 +206,7 @@ impl Report<'_> {
                 }
                 li { "Decisions after " (words::day(self.authorizer.view().state.now)) ", when the history that was read ends." }
                 @if let Some(at) = self.pruned_until() {
-                    li { strong { "Uses before " (words::day(at)) ", allowed or not, because their records were pruned." } }
+                    li { strong { "Uses and starts before " (words::day(at)) ", allowed or not, because their records were pruned." } }
                 }
                 @if self.uses.is_some() {
                     li { "Uses that were never recorded, and those in other members' records." }

@@ -1,4 +1,4 @@
-//! The report's section on use: by day, by system and by version.
+//! The report's section on use: by day, by system and by version, and the supervised processes.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use crate::pages;
 use crate::pages::parts::{self, said};
 use crate::uses::{ChartDay, by_reason, denied_of, set_aside_of, sum};
 use crate::wording::names::Names;
-use althing::records::{UseCounts, VersionUse};
+use crate::wording::words::processes;
+use althing::records::{UseCounts, VersionProcesses, VersionUse};
 use althing::values::time::Seconds;
 use althing::{Decision, GrantId, Timestamp};
 
@@ -21,6 +22,15 @@ const VERSION_HEADINGS: [&str; 6] = [
     "Uses",
     "First use",
     "Last use",
+];
+
+const PROCESS_HEADINGS: [&str; 6] = [
+    "System",
+    "Version",
+    "Approved by",
+    "Processes",
+    "First start",
+    "Last end",
 ];
 
 pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
@@ -84,6 +94,21 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
     }
 }
 
+/// "3 processes, 1 with no recorded end", or nothing if there are none.
+pub(super) fn process_count<'a>(versions: impl Iterator<Item = &'a VersionProcesses>) -> Markup {
+    let (count, unended) = versions.fold((0, 0), |(count, unended), version| {
+        (count + version.count, unended + version.unended)
+    });
+    html! {
+        @if count > 0 {
+            span data-processes=(count) data-unended=(unended) {
+                (processes(count))
+                @if unended > 0 { ", " (unended) " with no recorded end" }
+            }
+        }
+    }
+}
+
 impl Report<'_> {
     pub(super) fn use_by_version(&self) -> Markup {
         let mut versions = self.integrity.iter().flat_map(|it| &it.versions).peekable();
@@ -100,11 +125,7 @@ impl Report<'_> {
 
     fn version_row(&self, used: &VersionUse) -> Markup {
         let version = &used.version;
-        let grants = &self.authorizer.state().grants;
-        let grant = version.grant.and_then(|id| Some((id, grants.get(id)?)));
-        let label = grant.map(|(_, grant)| self.names.label(&grant.terms).to_string());
-        let label = label.filter(|label| !label.is_empty());
-
+        let label = self.version_label(version.grant);
         html! {
             tr {
                 th scope="row" { (said(&self.names.system(&version.name.name))) }
@@ -115,18 +136,61 @@ impl Report<'_> {
                         None => @if label.is_none() { "not stated" },
                     }
                 }
-                td {
-                    @match grant {
-                        Some((id, grant)) => {
-                            (said(&self.approvers(id)))
-                            small { "on " (parts::day(grant.granted_at)) ", decision " (id.short()) }
-                        },
-                        None => "Not recorded as allowed.",
-                    }
-                }
+                td { (self.approval(version.grant)) }
                 td { (used.count) }
                 td { (parts::time(used.first_at)) }
                 td { (parts::time(used.last_at)) }
+            }
+        }
+    }
+
+    pub(super) fn processes(&self) -> impl Iterator<Item = &VersionProcesses> {
+        self.integrity.iter().flat_map(|it| &it.processes)
+    }
+
+    pub(super) fn processes_by_version(&self) -> Markup {
+        let rows = html! { @for version in self.processes() { (self.process_row(version)) } };
+        html! {
+            @if !rows.0.is_empty() {
+                h3 { "Processes" }
+                p.quiet {
+                    "These ran under " code { "althing run" } ", which records their starts and ends, but not their calls. "
+                    "One with no recorded end may still be running, or its wrapper was killed."
+                }
+                (parts::table("Processes", &PROCESS_HEADINGS, &rows))
+            }
+        }
+    }
+
+    fn process_row(&self, version: &VersionProcesses) -> Markup {
+        let label = self.version_label(version.grant);
+        let last_end = version.last_end.filter(|_| version.unended == 0);
+        html! {
+            tr {
+                th scope="row" { (said(&self.names.system(&version.name.name))) }
+                td { (said(label.as_deref().unwrap_or("not stated"))) }
+                td { (self.approval(version.grant)) }
+                td { (process_count(std::iter::once(version))) }
+                td { (parts::time(version.first_start)) }
+                td { @match last_end { Some(at) => (parts::time(at)), None => "unknown" } }
+            }
+        }
+    }
+
+    fn version_label(&self, grant: Option<GrantId>) -> Option<String> {
+        let grant = self.authorizer.state().grants.get(grant?)?;
+        Some(self.names.label(&grant.terms).to_string()).filter(|label| !label.is_empty())
+    }
+
+    fn approval(&self, grant: Option<GrantId>) -> Markup {
+        let grants = &self.authorizer.state().grants;
+        html! {
+            @match grant.and_then(|id| Some((id, grants.get(id)?))) {
+                Some((id, grant)) => {
+                    (said(&self.approvers(id)))
+                    small { "on " (parts::day(grant.granted_at)) ", decision " (id.short()) }
+                },
+                None => "Not recorded as allowed.",
             }
         }
     }
