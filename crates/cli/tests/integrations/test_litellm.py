@@ -266,9 +266,11 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
         clinic.propose("authorize-model", model)
     # Under a wildcard, LiteLLM only imitates the stream of an unknown model on the Responses API.
     client = start_proxy(clinic, provider, start, tmp_path, named=[name for name in models if "gemini" not in name])
+    entries_at_start = {}
     for model in models:
         end, route = model.split("-")
         path, body = routes[route]
+        entries_at_start[model] = clinic.run("verify")["entries"]
         body = body if body is gemini else body | {"model": model, "stream": True}
         with client.stream("POST", client.base_url.join(path.format(model)), json=body) as response:
             assert response.status_code == 200, (model, response.read())
@@ -279,12 +281,19 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
             if end != "abandoned":
                 assert ("may not run" in "".join(lines)) == (end == "cut"), model
 
+    def predictions():
+        return [record for record in clinic.lines("records", "find") if record["kind"] == "prediction"]
+
     def uses():
-        records = clinic.lines("records", "find")
-        return [record["subject"].removeprefix("urn:model:") for record in records if record["kind"] == "prediction"]
+        return [record["subject"].removeprefix("urn:model:") for record in predictions()]
 
     wait_until(lambda: set(uses()) == set(models))
     assert sorted(uses()) == sorted(models)
+    # A cut stream is recorded after its revocation, so only the answer that was sent along can name an earlier entry.
+    for record in predictions():
+        model = record["subject"].removeprefix("urn:model:")
+        if model.startswith("cut-"):
+            assert (record["judgement"]["reason"], record["judgement"]["entry"]) == ("granted", entries_at_start[model])
     closed = {f"cut-{route}" for route in routes}
     wait_until(lambda: closed.isdisjoint(stream.model for stream in list(provider.open_streams)))
     assert closed.isdisjoint(request["model"] for request in provider.completed_streams)
