@@ -89,6 +89,22 @@ impl RecordEvent {
     /// process end.
     pub const CLEARED: &'static str = "cleared";
 
+    /// The detail of an end that follows from a lease's expiry. Earlier releases know this name, and would take any
+    /// other for an end that was observed.
+    #[doc(hidden)]
+    pub const KILLED: &'static str = "killed";
+
+    /// The detail with which the Python package ends the lease of a process that has died. Merged leases have it too.
+    #[doc(hidden)]
+    pub const PROCESS_ENDED: &'static str = "process ended";
+
+    /// Returns whether an end with this detail was not observed, so that the work may have ended earlier.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_inferred_end(detail: &str) -> bool {
+        [Self::CLEARED, Self::KILLED, Self::PROCESS_ENDED].contains(&detail)
+    }
+
     /// Creates an event that happened once.
     #[must_use]
     pub const fn new(kind: EventKind, at: Timestamp) -> Self {

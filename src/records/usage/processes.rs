@@ -19,8 +19,10 @@ pub struct VersionProcesses {
     pub name: UsedName,
     pub grant: Option<GrantId>,
     pub count: u64,
-    /// Those without a recorded end. They still run, or their wrapper was killed.
+    /// Those without a recorded end.
     pub unended: u64,
+    /// Those whose end was not observed. They may have ended at any time before the recorded one.
+    pub inferred_ends: u64,
     pub first_start: Timestamp,
     /// The last of the recorded ends.
     pub last_end: Option<Timestamp>,
@@ -33,11 +35,17 @@ struct Start {
     at: Timestamp,
 }
 
+#[derive(Debug, Clone, Copy)]
+struct End {
+    at: Timestamp,
+    is_inferred: bool,
+}
+
 /// The starts and the ends, each by its run.
 #[derive(Debug, Default)]
 pub(crate) struct ProcessTally {
     starts: BTreeMap<Uuid, Start>,
-    ends: BTreeMap<Uuid, Timestamp>,
+    ends: BTreeMap<Uuid, End>,
 }
 
 impl ProcessTally {
@@ -57,7 +65,11 @@ impl ProcessTally {
             }
             // If an operator has declared a silent process stopped, its own report comes later, and replaces that.
             EventKind::Stopped => {
-                self.ends.insert(run, event.at());
+                let end = End {
+                    at: event.at(),
+                    is_inferred: event.detail().is_some_and(RecordEvent::is_inferred_end),
+                };
+                self.ends.insert(run, end);
             }
             _ => {}
         }
@@ -75,7 +87,7 @@ impl ProcessTally {
         let mut versions = BTreeMap::new();
         for (run, Start { name, grant, at }) in self.starts {
             let end = self.ends.get(&run).copied();
-            if at > *period.end() || end.is_some_and(|end| end < *period.start()) {
+            if at > *period.end() || end.is_some_and(|end| end.at < *period.start()) {
                 continue;
             }
             let version = versions
@@ -85,13 +97,15 @@ impl ProcessTally {
                     grant,
                     count: 0,
                     unended: 0,
+                    inferred_ends: 0,
                     first_start: at,
                     last_end: None,
                 });
             version.count += 1;
             version.unended += u64::from(end.is_none());
+            version.inferred_ends += u64::from(end.is_some_and(|end| end.is_inferred));
             version.first_start = version.first_start.min(at);
-            version.last_end = version.last_end.max(end);
+            version.last_end = version.last_end.max(end.map(|end| end.at));
         }
 
         let mut versions = Vec::from_iter(versions.into_values());

@@ -113,10 +113,9 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             count,
             last_entry_at,
         } => format!(
-            "This copy's ledger ends on {}, so it may lack a decision about {} that came later. Ask the member for \
-             a copy that is made after `althing records anchor`.",
+            "This copy's ledger ends on {}, so it may lack a decision about {count} of the calls and starts, which \
+             came later. Ask the member for a copy that is made after `althing records anchor`.",
             log_time(*last_entry_at),
-            many(*count, "call")
         ),
 
         Finding::Damaged => format!(

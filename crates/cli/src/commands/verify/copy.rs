@@ -39,6 +39,8 @@ struct CopiedRecords {
     first_anchored_at: Option<Timestamp>,
     completeness: Completeness,
     calls: CallCounts,
+    /// The starts of processes under `althing run`.
+    starts: CallCounts,
 }
 
 impl VerifiedCopy {
@@ -83,6 +85,7 @@ impl VerifiedCopy {
                     first_anchored_at: log.audit.first_anchored_at(),
                     completeness: log.audit.completeness,
                     calls: log.audit.calls,
+                    starts: log.audit.starts,
                 });
             }
             Ok(None) => {
@@ -138,11 +141,12 @@ impl VerifiedCopy {
                 records.unwrap_or_else(|| or_else(&self.records_failure)),
             ),
         ]);
-        lines.extend(
-            self.records
-                .iter()
-                .map(|it| ("calls", by_assessment(&it.calls))),
-        );
+        if let Some(records) = &self.records {
+            lines.push(("calls", by_assessment(&records.calls)));
+            if records.starts != CallCounts::default() {
+                lines.push(("starts", by_assessment(&records.starts)));
+            }
+        }
         lines
     }
 

@@ -411,6 +411,19 @@ fn a_report_from_a_copy_has_the_members_counts_and_calls_its_stops_unknown() {
 }
 
 #[test]
+fn a_report_of_days_after_a_copys_last_entry_is_never_clean() {
+    let member = member();
+    let auditor = Copy::of(&member, "older").auditor;
+    for (since, is_outdated) in [("2020-01-01", false), (&auditor.now()[..10], true)] {
+        let report = auditor
+            .ok(&format!("report --since {since} --out -"))
+            .stdout;
+        assert_eq!(report.contains(r#"id="outdated""#), is_outdated);
+        assert_eq!(report.contains("No findings"), !is_outdated);
+    }
+}
+
+#[test]
 fn a_copy_without_its_marker_still_calls_its_stops_unknown() {
     let member = member();
     let copy = Copy::of(&member, "audit");

@@ -18,10 +18,8 @@ pub(crate) const LOST_AFTER: Duration = Duration::from_secs(20);
 
 /// The cause of an end that the operator has declared.
 pub(crate) const CLEARED: &str = RecordEvent::CLEARED;
-/// The cause of an expiry. Earlier releases know this name, and would take any other for an end that was observed.
-pub(crate) const KILLED: &str = "killed";
-/// The cause with which the Python package ends the lease of a process that has died. Merged leases have it too.
-pub(super) const PROCESS_ENDED: &str = "process ended";
+pub(crate) const KILLED: &str = RecordEvent::KILLED;
+pub(super) const PROCESS_ENDED: &str = RecordEvent::PROCESS_ENDED;
 /// The cause in a lease that stands for a call's record.
 pub(super) const RECORDED: &str = "recorded call";
 
@@ -104,7 +102,7 @@ pub struct LeaseEnd {
 impl LeaseEnd {
     /// Returns whether the end was not observed. The work then ended at some time between its last renewal and `at`.
     pub(crate) fn is_inferred(&self) -> bool {
-        [CLEARED, KILLED, PROCESS_ENDED].contains(&self.cause.as_str())
+        RecordEvent::is_inferred_end(&self.cause)
     }
 }
 

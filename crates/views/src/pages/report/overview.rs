@@ -87,19 +87,33 @@ impl Report<'_> {
     }
 
     fn findings(&self) -> Markup {
+        let outdated_at = self.end_of_outdated_copy();
         let mut all = self.integrity.iter().flat_map(|it| &it.findings);
         let is_counted = self.uses.is_some() && self.pruned_until().is_none();
-        let is_clean = is_counted && all.all(althing::records::Finding::is_routine);
+        let is_clean =
+            is_counted && outdated_at.is_none() && all.all(althing::records::Finding::is_routine);
         // A copy is always out of date, and the report says what it covers.
         let warning = self.authorizer.health().warning();
         let warning = warning.filter(|_| self.outcomes.is_some());
 
         html! {
             @if let Some(warning) = warning { p.notice.bad { (escaped(&warning)) } }
+            @if let Some(at) = outdated_at {
+                p.notice.open #outdated {
+                    "This copy's history ends on " (words::day(at)) ", before the period. "
+                    "Unless the copy was made after the period, ask the member for a newer one."
+                }
+            }
             @if is_clean { p.notice.good { "No findings: every recorded use was allowed, and no record is known to be missing." } }
             @if let Some(integrity) = &self.integrity { (completeness::findings(integrity, &self.names)) }
             @if self.uses.is_none() { p.notice.open { "No records were counted, so it is unknown whether anything ran without approval." } }
         }
+    }
+
+    /// The date of a copy's last entry, if the whole period comes after it.
+    fn end_of_outdated_copy(&self) -> Option<Timestamp> {
+        let last_entry_at = self.authorizer.view().state.now;
+        (self.outcomes.is_none() && last_entry_at < self.period.first).then_some(last_entry_at)
     }
 
     fn pruned_until(&self) -> Option<Timestamp> {
@@ -200,7 +214,7 @@ impl Report<'_> {
     fn limits(&self) -> Markup {
         let is_copy = self.outcomes.is_none();
         html! {
-            ul #limits {
+            ul.plain #limits {
                 @if is_copy {
                     li { "Whether a stop took effect, because a copy holds no confirmations. Ask a member for the stop's receipt." }
                 }

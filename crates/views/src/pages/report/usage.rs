@@ -96,14 +96,18 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
 
 /// "3 processes, 1 with no recorded end", or nothing if there are none.
 pub(super) fn process_count<'a>(versions: impl Iterator<Item = &'a VersionProcesses>) -> Markup {
-    let (count, unended) = versions.fold((0, 0), |(count, unended), version| {
-        (count + version.count, unended + version.unended)
-    });
+    let (mut count, mut unended, mut inferred) = (0, 0, 0);
+    for version in versions {
+        count += version.count;
+        unended += version.unended;
+        inferred += version.inferred_ends;
+    }
     html! {
         @if count > 0 {
-            span data-processes=(count) data-unended=(unended) {
+            span data-processes=(count) data-unended=(unended) data-inferred-ends=(inferred) {
                 (processes(count))
                 @if unended > 0 { ", " (unended) " with no recorded end" }
+                @if inferred > 0 { ", " (inferred) " whose end was noticed late" }
             }
         }
     }
@@ -155,7 +159,8 @@ impl Report<'_> {
                 h3 { "Processes" }
                 p.quiet {
                     "These ran under " code { "althing run" } ", which records their starts and ends, but not their calls. "
-                    "One with no recorded end may still be running, or its wrapper was killed."
+                    "A process counts until its end was noticed. If its wrapper was killed, that can be long after it "
+                    "has ended, even before this period."
                 }
                 (parts::table("Processes", &PROCESS_HEADINGS, &rows))
             }
@@ -172,7 +177,12 @@ impl Report<'_> {
                 td { (self.approval(version.grant)) }
                 td { (process_count(std::iter::once(version))) }
                 td { (parts::time(version.first_start)) }
-                td { @match last_end { Some(at) => (parts::time(at)), None => "unknown" } }
+                td {
+                    @match last_end {
+                        Some(at) => { @if version.inferred_ends > 0 { "no later than " } (parts::time(at)) },
+                        None => "unknown",
+                    }
+                }
             }
         }
     }
