@@ -82,6 +82,9 @@ pub struct RecordEvent {
     /// The grant that would have allowed a denied request, had it not ended. A receipt would take `grant` as its basis.
     #[serde(skip_serializing_if = "Option::is_none")]
     ended_grant: Option<GrantId>,
+    /// If an end was not observed: when the work was last known to be running.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_seen: Option<Timestamp>,
 }
 
 impl RecordEvent {
@@ -119,6 +122,7 @@ impl RecordEvent {
             decision: None,
             request: None,
             ended_grant: None,
+            last_seen: None,
         }
     }
 
@@ -178,6 +182,22 @@ impl RecordEvent {
     pub const fn with_ended_grant(mut self, grant: Option<GrantId>) -> Self {
         self.ended_grant = grant;
         self
+    }
+
+    /// Adds to an end that was not observed the time at which the work was last known to be running.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_last_seen(mut self, at: Option<Timestamp>) -> Self {
+        self.last_seen = at;
+        self
+    }
+
+    /// For an end: until when the work is known to have run. Earlier releases did not note that for an inferred end.
+    pub(super) fn known_until(&self) -> Option<Timestamp> {
+        match self.detail().is_some_and(Self::is_inferred_end) {
+            true => self.last_seen,
+            false => Some(self.at),
+        }
     }
 
     pub(super) const fn run(&self) -> Option<Uuid> {

@@ -18,14 +18,17 @@ use crate::values::time::Timestamp;
 pub struct VersionProcesses {
     pub name: UsedName,
     pub grant: Option<GrantId>,
-    pub count: u64,
-    /// Those without a recorded end.
+    /// Those that are known to have run in the period.
+    pub ran: u64,
+    /// Those that were last seen before the period, but are not known to have ended before it.
+    pub may_have_run: u64,
+    /// Those of both kinds that have no recorded end.
     pub unended: u64,
-    /// Those whose end was not observed. They may have ended at any time before the recorded one.
-    pub inferred_ends: u64,
     pub first_start: Timestamp,
-    /// The last of the recorded ends.
-    pub last_end: Option<Timestamp>,
+    /// The last time at which one of them is known to have been running.
+    pub last_seen: Timestamp,
+    /// By when all of them had ended; the maximum if that is unknown.
+    pub ended_by: Timestamp,
 }
 
 #[derive(Debug)]
@@ -38,7 +41,7 @@ struct Start {
 #[derive(Debug, Clone, Copy)]
 struct End {
     at: Timestamp,
-    is_inferred: bool,
+    known_until: Option<Timestamp>,
 }
 
 /// The starts and the ends, each by its run.
@@ -67,7 +70,7 @@ impl ProcessTally {
             EventKind::Stopped => {
                 let end = End {
                     at: event.at(),
-                    is_inferred: event.detail().is_some_and(RecordEvent::is_inferred_end),
+                    known_until: event.known_until(),
                 };
                 self.ends.insert(run, end);
             }
@@ -86,26 +89,34 @@ impl ProcessTally {
     pub(crate) fn during(self, period: &RangeInclusive<Timestamp>) -> Vec<VersionProcesses> {
         let mut versions = BTreeMap::new();
         for (run, Start { name, grant, at }) in self.starts {
-            let end = self.ends.get(&run).copied();
-            if at > *period.end() || end.is_some_and(|end| end.at < *period.start()) {
+            let end = self.ends.get(&run);
+            let last_seen = end.and_then(|end| end.known_until).unwrap_or(at).max(at);
+            let ended_by = end.map_or(Timestamp::MAX, |end| end.at).max(last_seen);
+            if at > *period.end() || ended_by < *period.start() {
                 continue;
             }
+
             let version = versions
                 .entry((name.clone(), grant))
                 .or_insert(VersionProcesses {
                     name,
                     grant,
-                    count: 0,
+                    ran: 0,
+                    may_have_run: 0,
                     unended: 0,
-                    inferred_ends: 0,
                     first_start: at,
-                    last_end: None,
+                    last_seen,
+                    ended_by,
                 });
-            version.count += 1;
+            if last_seen >= *period.start() {
+                version.ran += 1;
+            } else {
+                version.may_have_run += 1;
+            }
             version.unended += u64::from(end.is_none());
-            version.inferred_ends += u64::from(end.is_some_and(|end| end.is_inferred));
             version.first_start = version.first_start.min(at);
-            version.last_end = version.last_end.max(end.map(|end| end.at));
+            version.last_seen = version.last_seen.max(last_seen);
+            version.ended_by = version.ended_by.max(ended_by);
         }
 
         let mut versions = Vec::from_iter(versions.into_values());

@@ -1,6 +1,7 @@
 //! The report for an auditor: one period, in one printable file.
 
 mod overview;
+mod processes;
 mod usage;
 
 use std::collections::BTreeMap;

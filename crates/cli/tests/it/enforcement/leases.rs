@@ -252,6 +252,14 @@ fn the_lease_of_a_killed_wrapper_expires_20_seconds_after_its_term() {
     group.age_leases(720);
     assert_eq!(group.outcome(), json!(["stopped", 2, 2]));
     assert_eq!(group.status()["leases"], json!([]));
+    eventually(|| group.events("stopped").len() == 2);
+    for end in group.events("stopped") {
+        let micros = |field: &str| {
+            let time = althing::Timestamp::parse_rfc3339(end[field].as_str().unwrap());
+            time.unwrap().as_micros()
+        };
+        assert_eq!(micros("at") - micros("last_seen"), 720_000_000);
+    }
 
     group
         .run("receipt create --stop triage --out stop.json")

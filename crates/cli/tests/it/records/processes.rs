@@ -23,7 +23,7 @@ fn a_process_that_the_wrapper_ran_is_in_the_report_with_its_approvers() {
     place.ok(&format!("run {TRIAGE} --now {now} -- /bin/sh -c :"));
 
     let (first_page, usage) = report_of(&place, &place.now()[..10]);
-    assert!(first_page.contains(r#"data-processes="1" data-unended="0""#));
+    assert!(first_page.contains(r#"data-ran="1" data-may-have-run="0""#));
     assert!(usage.contains(">Processes<") && usage.contains("ada, bea, dan"));
 
     place.ok("export --records audit");
@@ -31,48 +31,106 @@ fn a_process_that_the_wrapper_ran_is_in_the_report_with_its_approvers() {
     assert_eq!(verified["copy"]["records"]["starts"]["allowed"], 1);
 }
 
+fn event(place: &Place, kind: EventKind, run: u128) -> RecordEvent {
+    RecordEvent::new(kind, place.tick())
+        .with_subject(TRIAGE.parse().unwrap())
+        .with_run(Uuid::from_u128(run))
+}
+
+fn record(place: &Place, event: &RecordEvent) {
+    let recorded = event.record(&place.path(LEDGER), LockTimeout::No, place.tick());
+    recorded.unwrap();
+}
+
 #[test]
-fn a_process_counts_on_every_day_from_its_start_until_its_recorded_end() {
+fn a_process_ran_until_it_was_last_seen_and_may_have_run_until_its_recorded_end() {
     let place = Place::founded();
     place.pass(&format!("authorize-model {TRIAGE}"));
-    let event = |kind, run| {
-        RecordEvent::new(kind, place.tick())
-            .with_subject(TRIAGE.parse().unwrap())
-            .with_run(Uuid::from_u128(run))
-    };
-    let record = |event: RecordEvent| {
-        let recorded = event.record(&place.path(LEDGER), LockTimeout::No, place.tick());
-        recorded.unwrap();
+    let start = |run| record(&place, &event(&place, EventKind::Started, run));
+    let end = |run, detail: &str, last_seen| {
+        let end = event(&place, EventKind::Stopped, run).with_detail(detail);
+        record(&place, &end.with_last_seen(last_seen));
     };
 
+    let (ran, may_have_run) = (
+        Some(r#""1" data-may-have-run="0""#),
+        Some(r#""0" data-may-have-run="1""#),
+    );
     let mut days = Vec::new();
-    for day in 0..10 {
-        match day {
-            1 => record(event(EventKind::Started, 1_000)),
-            2 => record(event(EventKind::Stopped, 1_000).with_detail(RecordEvent::CLEARED)),
-            3 => record(event(EventKind::Stopped, 1_000)),
-            5 => record(event(EventKind::Started, 2_000)),
-            7 => record(event(EventKind::Stopped, 2_000).with_detail(RecordEvent::KILLED)),
-            8 => record(event(EventKind::Started, 3_000)),
-            _ => {}
-        }
-        days.push(place.now()[..10].to_owned());
+    let mut day = |expected| {
+        days.push((place.now()[..10].to_owned(), expected));
         place.wait_days(1);
-    }
+    };
 
-    let ended = Some(r#""1" data-unended="0" data-inferred-ends="0""#);
-    let killed = Some(r#""1" data-unended="0" data-inferred-ends="1""#);
-    let open = Some(r#""1" data-unended="1" data-inferred-ends="0""#);
-    let expected = [
-        None, ended, ended, ended, None, killed, killed, killed, open, open,
-    ];
-    for (day, expected) in days.iter().zip(expected) {
-        let (first_page, usage) = report_of(&place, day);
-        assert_eq!(usage.contains("no later than"), expected == killed);
+    // It only loses contact, and later reports its own end.
+    day(None);
+    start(1_000);
+    day(ran);
+    end(1_000, RecordEvent::CLEARED, None);
+    day(ran);
+    end(1_000, "exit code 0", None);
+    day(ran);
+    day(None);
+
+    // Its machine crashes.
+    start(2_000);
+    day(ran);
+    let last_seen = place.tick();
+    day(ran);
+    day(may_have_run);
+    end(2_000, RecordEvent::KILLED, Some(last_seen));
+    day(may_have_run);
+    day(None);
+
+    // An earlier release records the crash.
+    start(3_000);
+    day(ran);
+    end(3_000, RecordEvent::KILLED, None);
+    day(may_have_run);
+
+    start(4_000);
+    day(ran);
+    day(may_have_run);
+
+    for (day, expected) in days {
+        let (first_page, usage) = report_of(&place, &day);
         for part in [first_page, usage] {
-            let counts = part.split_once("data-processes=");
+            let counts = part.split_once("data-ran=");
             let counts = counts.and_then(|(_, rest)| rest.split('>').next());
             assert_eq!(counts, expected, "{day}");
         }
+    }
+}
+
+#[test]
+fn a_process_has_the_approvals_that_were_in_force_on_the_day() {
+    let place = Place::founded();
+    let today = || place.now()[..10].to_owned();
+    let renew = |old: &str, days: u32| {
+        place.pass(&format!(
+            "authorize-model {TRIAGE} --replaces {old} --duration {days}d"
+        ))
+    };
+    let first = place.pass(&format!("authorize-model {TRIAGE}"));
+    let start = event(&place, EventKind::Started, 1_000);
+    record(&place, &start.with_grant(first.parse().unwrap()));
+    let started_on = today();
+
+    place.wait_days(1);
+    let second = renew(&first, 30);
+    let renewed_on = today();
+
+    place.wait_days(1);
+    record(&place, &event(&place, EventKind::Stopped, 1_000));
+    let third = renew(&second, 60);
+
+    for (day, expected) in [
+        (started_on, [true, false, false]),
+        (renewed_on, [true, true, false]),
+        (today(), [false, true, false]),
+    ] {
+        let (_, usage) = report_of(&place, &day);
+        let is_named = |grant: &String| usage.contains(&format!("decision {}", &grant[..8]));
+        assert_eq!([&first, &second, &third].map(is_named), expected, "{day}");
     }
 }

@@ -223,7 +223,9 @@ impl Lease {
     pub fn stop_event(&self) -> Option<RecordEvent> {
         let is_notable = |end: &&LeaseEnd| end.denied || self.point == Point::Run;
         let end = self.end.as_ref().filter(is_notable)?;
-        let event = self.event(EventKind::Stopped, end.at, &end.cause);
+        let event = self
+            .event(EventKind::Stopped, end.at, &end.cause)
+            .with_last_seen(end.is_inferred().then(|| self.known_until()));
         Some(
             end.decision
                 .into_iter()

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
-use super::usage::process_count;
 use super::{Decided, Report};
 use crate::model::inventory::System;
 use crate::model::standing::ending_decision;
@@ -101,7 +100,7 @@ impl Report<'_> {
             @if let Some(at) = outdated_at {
                 p.notice.open #outdated {
                     "This copy's history ends on " (words::day(at)) ", before the period. "
-                    "Unless the copy was made after the period, ask the member for a newer one."
+                    "What follows assumes that nothing has happened since. Ask the member whether it has."
                 }
             }
             @if is_clean { p.notice.good { "No findings: every recorded use was allowed, and no record is known to be missing." } }
@@ -160,7 +159,7 @@ impl Report<'_> {
             .filter_map(|id| Some(state.grants.get(*id)?.granted_at));
         let mut stops = decided.iter().rev();
         let last_stop = stops.find(|(_, vote)| self.has_stopped(vote, &grants));
-        let processes = process_count(self.processes().filter(|it| it.name.name == id));
+        let processes = self.processes_of(id);
 
         html! {
             tr {
@@ -169,7 +168,7 @@ impl Report<'_> {
                 td { @for system in uses { (table::statuses(system)) " " } }
                 @match calls {
                     Some(calls) => {
-                        td { (calls.all) @if !processes.0.is_empty() { small { " and " (processes) } } }
+                        td { (calls.all) @if !processes.0.is_empty() { div { (processes) } } }
                         td { (calls.not_allowed) }
                         td { (calls.after_stop) }
                     },

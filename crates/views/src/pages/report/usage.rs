@@ -1,4 +1,4 @@
-//! The report's section on use: by day, by system and by version, and the supervised processes.
+//! The report's section on use: by day, by system and by version.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,7 @@ use crate::pages;
 use crate::pages::parts::{self, said};
 use crate::uses::{ChartDay, by_reason, denied_of, set_aside_of, sum};
 use crate::wording::names::Names;
-use crate::wording::words::processes;
-use althing::records::{UseCounts, VersionProcesses, VersionUse};
+use althing::records::{UseCounts, VersionUse};
 use althing::values::time::Seconds;
 use althing::{Decision, GrantId, Timestamp};
 
@@ -22,15 +21,6 @@ const VERSION_HEADINGS: [&str; 6] = [
     "Uses",
     "First use",
     "Last use",
-];
-
-const PROCESS_HEADINGS: [&str; 6] = [
-    "System",
-    "Version",
-    "Approved by",
-    "Processes",
-    "First start",
-    "Last end",
 ];
 
 pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
@@ -94,25 +84,6 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
     }
 }
 
-/// "3 processes, 1 with no recorded end", or nothing if there are none.
-pub(super) fn process_count<'a>(versions: impl Iterator<Item = &'a VersionProcesses>) -> Markup {
-    let (mut count, mut unended, mut inferred) = (0, 0, 0);
-    for version in versions {
-        count += version.count;
-        unended += version.unended;
-        inferred += version.inferred_ends;
-    }
-    html! {
-        @if count > 0 {
-            span data-processes=(count) data-unended=(unended) data-inferred-ends=(inferred) {
-                (processes(count))
-                @if unended > 0 { ", " (unended) " with no recorded end" }
-                @if inferred > 0 { ", " (inferred) " whose end was noticed late" }
-            }
-        }
-    }
-}
-
 impl Report<'_> {
     pub(super) fn use_by_version(&self) -> Markup {
         let mut versions = self.integrity.iter().flat_map(|it| &it.versions).peekable();
@@ -148,51 +119,12 @@ impl Report<'_> {
         }
     }
 
-    pub(super) fn processes(&self) -> impl Iterator<Item = &VersionProcesses> {
-        self.integrity.iter().flat_map(|it| &it.processes)
-    }
-
-    pub(super) fn processes_by_version(&self) -> Markup {
-        let rows = html! { @for version in self.processes() { (self.process_row(version)) } };
-        html! {
-            @if !rows.0.is_empty() {
-                h3 { "Processes" }
-                p.quiet {
-                    "These ran under " code { "althing run" } ", which records their starts and ends, but not their calls. "
-                    "A process counts until its end was noticed. If its wrapper was killed, that can be long after it "
-                    "has ended, even before this period."
-                }
-                (parts::table("Processes", &PROCESS_HEADINGS, &rows))
-            }
-        }
-    }
-
-    fn process_row(&self, version: &VersionProcesses) -> Markup {
-        let label = self.version_label(version.grant);
-        let last_end = version.last_end.filter(|_| version.unended == 0);
-        html! {
-            tr {
-                th scope="row" { (said(&self.names.system(&version.name.name))) }
-                td { (said(label.as_deref().unwrap_or("not stated"))) }
-                td { (self.approval(version.grant)) }
-                td { (process_count(std::iter::once(version))) }
-                td { (parts::time(version.first_start)) }
-                td {
-                    @match last_end {
-                        Some(at) => { @if version.inferred_ends > 0 { "no later than " } (parts::time(at)) },
-                        None => "unknown",
-                    }
-                }
-            }
-        }
-    }
-
-    fn version_label(&self, grant: Option<GrantId>) -> Option<String> {
+    pub(super) fn version_label(&self, grant: Option<GrantId>) -> Option<String> {
         let grant = self.authorizer.state().grants.get(grant?)?;
         Some(self.names.label(&grant.terms).to_string()).filter(|label| !label.is_empty())
     }
 
-    fn approval(&self, grant: Option<GrantId>) -> Markup {
+    pub(super) fn approval(&self, grant: Option<GrantId>) -> Markup {
         let grants = &self.authorizer.state().grants;
         html! {
             @match grant.and_then(|id| Some((id, grants.get(id)?))) {
