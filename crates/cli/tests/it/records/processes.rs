@@ -132,5 +132,23 @@ fn a_process_has_the_approvals_that_were_in_force_on_the_day() {
         let (_, usage) = report_of(&place, &day);
         let is_named = |grant: &String| usage.contains(&format!("decision {}", &grant[..8]));
         assert_eq!([&first, &second, &third].map(is_named), expected, "{day}");
+        assert!(!usage.contains("approval ended"), "{day}");
+    }
+}
+
+#[test]
+fn a_process_without_an_end_is_not_shown_as_approved_after_its_revocation() {
+    let place = Place::founded();
+    let grant = place.pass(&format!("authorize-model {TRIAGE}"));
+    let start = event(&place, EventKind::Started, 1_000);
+    record(&place, &start.with_grant(grant.parse().unwrap()));
+    let started_on = place.now();
+    place.wait_days(1);
+    place.pass(&format!("revoke-model {TRIAGE}"));
+    place.wait_days(1);
+
+    for (day, has_ended) in [(started_on, false), (place.now(), true)] {
+        let (_, usage) = report_of(&place, &day[..10]);
+        assert_eq!(usage.contains("approval ended"), has_ended, "{day}");
     }
 }

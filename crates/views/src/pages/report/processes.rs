@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::Report;
 use crate::pages::parts::{self, said};
 use crate::wording::words::processes;
-use althing::plan::renewal::with_renewals;
+use althing::plan::renewal::{ends_at, with_renewals};
 use althing::records::VersionProcesses;
 use althing::{GrantId, Timestamp};
 
@@ -54,7 +54,7 @@ impl Report<'_> {
                 p.quiet {
                     code { "althing run" } " records the start and the end of a process, but not its calls. "
                     "A process may have run if it was last seen before the period, but is not known to have ended by then. "
-                    "It may still be running, or its wrapper was killed. The member can tell you which."
+                    "Without a recorded end, it may still be running. With one, its wrapper was killed or lost contact."
                 }
             }
         }
@@ -68,7 +68,7 @@ impl Report<'_> {
                 td { (said(label.as_deref().unwrap_or("not stated"))) }
                 td {
                     @match version.grant {
-                        Some(first) => @for grant in self.grants_in_period(first, version.ended_by) { (self.approval(Some(grant))) },
+                        Some(first) => (self.approvals(first, version.ended_by)),
                         None => (self.approval(None)),
                     }
                 }
@@ -83,6 +83,18 @@ impl Report<'_> {
                     }
                 }
             }
+        }
+    }
+
+    fn approvals(&self, first: GrantId, ended_by: Timestamp) -> Markup {
+        let grants = self.grants_in_period(first, ended_by);
+        let end = grants
+            .last()
+            .map(|last| ends_at(self.authorizer.state(), *last));
+        let end = end.filter(|at| *at <= ended_by.min(self.period.last));
+        html! {
+            @for grant in &grants { (self.approval(Some(*grant))) }
+            @if let Some(at) = end { small { strong { "The approval ended on " (parts::day(at)) "." } } }
         }
     }
 
