@@ -176,7 +176,7 @@ class Year:
             elif work not in self.judge.down:
                 assert obstacle or not grant, f"{work} is allowed, but does not run; see {work.log.parent}"
                 last = self._last_grant[work]
-                cause, at = obstacle or ("grant", min(end_of(self.judge.grants[last]), self.group.now()))
+                cause, at = obstacle or ("grant", min(self._end_with_parents(last), self.group.now()))
                 self.judge.ended(work, End(cause, at, last))
                 ended.append(work)
                 if self.is_obedient:
@@ -273,6 +273,12 @@ class Year:
             machine.vote(proposal["proposal_id"], "approve")
         self.group.laptop.vote(proposal["proposal_id"], "approve")
         self._read_grants()
+
+    def _end_with_parents(self, grant_id: str) -> float:
+        """A delegation ends with its parent, which may be on the day before the play notices."""
+        grant = self.judge.grants[grant_id]
+        parents = [self._end_with_parents(grant["parent"])] if grant["parent"] else []
+        return min([end_of(grant), *parents])
 
     def _read_grants(self) -> None:
         grants = self.group.host.ask("/v1/authorizations")
