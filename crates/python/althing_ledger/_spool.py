@@ -172,8 +172,10 @@ def keep(target: str, line: str, queue: str) -> None:
     with file:
         fcntl.flock(file, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
     entries = os.open(path.parent, os.O_RDONLY)
-    os.fsync(entries)
-    os.close(entries)
+    try:
+        os.fsync(entries)
+    finally:
+        os.close(entries)
 
 
 def _is_reserved(record: Path) -> bool:

@@ -4,12 +4,15 @@ import json
 import os
 import signal
 import socket
+import stat
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from http.client import HTTPConnection, HTTPException
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
+import pytest
 from conftest import MODEL
 from support.waiting import wait_until
 
@@ -122,3 +125,21 @@ def test_a_reserved_record_is_delivered_only_if_its_process_ends(ledger, monkeyp
     assert (althing.deliver(), sent) == (1, ["left behind"])
     reservation.cancel()
     assert (althing.deliver(), sent) == (0, ["left behind"])
+
+
+def test_an_interrupt_while_the_spool_is_synced_leaves_no_descriptor_open(ledger, monkeypatch):
+    synced = []
+
+    def interrupt(descriptor):
+        if stat.S_ISDIR(os.fstat(descriptor).st_mode):
+            synced.append((descriptor, os.fstat(descriptor)))
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(os, "fsync", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        _spool.keep(_spool.EVENTS, "{}", "waiting")
+
+    # Another thread may have been given the same number since.
+    [(descriptor, directory)] = synced
+    with suppress(OSError):
+        assert not os.path.samestat(os.fstat(descriptor), directory)
