@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import _thread
 import queue as queue_module
 import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from threading import Thread
 from typing import TypeAlias
 
 from ._interruptions import reraise_if_callers
@@ -114,16 +114,17 @@ def deliver_meanwhile(queue: str = "waiting") -> None:
 
 def deliver_later(queue: str = "waiting") -> Wakeups | None:
     """If anything waits, makes sure that a timer runs until it is delivered. Returns the queue that wakes the timer."""
-    if not has_files(queue) or sys.is_finalizing():  # Before Python 3.12, starting a thread would then never return.
+    if not has_files(queue) or sys.is_finalizing():  # A new thread would then never run.
         return None
-    spool = spool_directory()
+    spool, timers = spool_directory(), _timers.get()
     new: Wakeups = queue_module.SimpleQueue()  # Through the module, which gevent may have patched by now.
-    wake = _timers.get().setdefault(spool, new)
+    wake = timers.setdefault(spool, new)
     if wake is new:
         try:
-            Thread(target=_run_timer, args=(_timers.get(), spool, wake), name="althing-spool", daemon=True).start()
+            # An interrupt within `Thread.start` would leave the spool with a timer that never runs.
+            _thread.start_new_thread(_run_timer, (timers, spool, wake))
         except RuntimeError:  # The interpreter is shutting down.
-            del _timers.get()[spool]
+            del timers[spool]
             return None
     return wake
 

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import suppress
 
 import pytest
 from conftest import MODEL
@@ -120,3 +121,23 @@ def test_a_torn_file_holds_up_no_other_record(ledger, tmp_path):
     waiting(tmp_path)[0].with_name("1-torn").write_bytes(b"\0" * 9)
     assert althing.deliver() == 0
     assert [file.name for file in tmp_path.glob("spool/*/refused/*")] == ["1-torn"]
+
+
+def test_an_interrupt_while_the_timer_starts_does_not_end_background_delivery(ledger):
+    _spool.keep(_spool.EVENTS, '{"event": "denied", "at": "2020-01-01T00:00:00Z"}', "waiting")
+    spool, timers = _spool.spool_directory(), _retry._timers.get()
+
+    def interrupt(_frame, event, _argument):
+        """A signal handler can run wherever a function starts."""
+        if event == "call" and spool in timers:
+            raise KeyboardInterrupt
+
+    with suppress(KeyboardInterrupt):
+        sys.setprofile(interrupt)
+        try:
+            _retry.deliver_later()
+        finally:
+            sys.setprofile(None)
+
+    _retry.deliver_meanwhile()
+    wait_until(lambda: not _spool.has_work(), "the delivery")

@@ -22,7 +22,7 @@ from contextlib import contextmanager, suppress
 from http.client import HTTPConnection
 
 import althing_ledger as althing
-from althing_ledger import _idle
+from althing_ledger import _idle, _retry
 
 SEED, MODEL, OTHER_MODEL = sys.argv[1:]
 CALLS = 40
@@ -236,7 +236,8 @@ def levels():
     """The threads other than the pool's and the worker, and the descriptors other than kept connections."""
     _idle.close_all()
     threads = [thread for thread in threading.enumerate() if not thread.name.startswith(("althing_", "Dummy"))]
-    return len(threads), len(os.listdir("/dev/fd"))
+    # A thread whose start was interrupted stays listed, and `threading` doesn't know the spool's timers.
+    return sum(thread.is_alive() for thread in threads) + len(_retry._timers.get()), len(os.listdir("/dev/fd"))
 
 
 def wait_for_levels(threads, descriptors):
