@@ -70,7 +70,9 @@ def run_job(pool, cases):
     Path("job.py").write_text(JOB)
     done = python("job.py", pool, *cases)
     assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout), done.stderr
+    # On a busy machine, even a small result can be slow enough for this advice.
+    warnings = [line for line in done.stderr.splitlines(True) if not line.startswith("Recording a call of")]
+    return json.loads(done.stdout), "".join(warnings)
 
 
 def travel(monkeypatch, days):
