@@ -141,6 +141,7 @@ class Call:
             self._finish(error)
 
     def _finish(self, error: BaseException | None) -> None:
+        self._is_pending = False
         try:
             self._running.release()
         finally:
@@ -176,7 +177,12 @@ class Call:
             return result
         self._is_pending = True
         watch = Watch(self._question, math.inf if self._on_failure == "run" else TOLERANCE)
-        return guarded(result, watch, Transcript(str(self.request), self._convert, self._record, watch.hold))
+        return guarded(result, watch, Transcript(str(self.request), self._convert, self._record_stream, watch.hold))
+
+    def _record_stream(self, outcome: str, error: BaseException | None) -> None:
+        # If an interrupt kept the stream from its caller, the call has been recorded with that error.
+        if self._is_pending:
+            self._record(outcome, error)
 
     async def _awaiting(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         """Checks again, because the model runs only now, which can be long after the call."""
