@@ -76,7 +76,8 @@ class _Proxy:
         return type(self._source)
 
     def __del__(self) -> None:
-        self._transcript.abandon()
+        if "_transcript" in vars(self):  # An interrupt can come before `__init__` has set it.
+            self._transcript.abandon()
 
 
 class _Stream(_Proxy):
