@@ -15,6 +15,7 @@ import released_surface
 import releases
 import surface
 import test_anchor_files
+import test_assessment_files
 import test_attention_files
 import test_backup_files
 import test_board_files
@@ -57,6 +58,11 @@ REPLICATION = "replication"
 # The parts that need only the program, by the directory that they fill.
 SCENARIOS = {
     "abstentions": [test_request_files.abstentions],
+    "assessments": [
+        test_assessment_files.late_calls,
+        test_assessment_files.shared_use,
+        test_assessment_files.lost_record,
+    ],
     "attention": [
         test_attention_files.failing_webhook,
         test_attention_files.stopped_server,
