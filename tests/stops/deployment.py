@@ -115,7 +115,7 @@ class Deployment:
         host.environment["ALTHING_KEYS"] = str(self._founders_keys)
         members = self.plan.members
         for member in members:
-            self.member_ids[member] = host.must("key", "new", member)["did"]
+            self.member_ids[member] = host.must("key", "new", member)["node"]
         founders = [f"--founder={member}" for member in members]
         url = ["--url", self.url(HOST)] if self.addresses else []
         self.ledger_id = host.must("init", "--name", "Hospitals", *url, *founders)["ledger"]

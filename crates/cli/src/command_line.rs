@@ -7,7 +7,6 @@ use clap::Args as _;
 use crate::options::GlobalArgs;
 
 /// A command line that has not been parsed.
-#[derive(Clone)]
 pub struct CommandLine {
     /// The program's name and its arguments.
     pub words: Vec<OsString>,
@@ -40,13 +39,7 @@ impl CommandLine {
             })
     }
 
-    /// Whether the line has an option; for `--name=value`, with that value.
-    pub fn has_option(&self, option: &str) -> bool {
-        if let Some((name, value)) = option.split_once('=') {
-            let mut pairs = self.own_words().zip(self.own_words().skip(1));
-            return self.own_words().any(|word| word == option)
-                || pairs.any(|(first, second)| first == name && second == value);
-        }
+    fn has_option(&self, option: &str) -> bool {
         self.own_words()
             .any(|word| word.to_string_lossy().split('=').next() == Some(option))
     }
@@ -62,7 +55,7 @@ impl CommandLine {
         self.words.iter().take_while(|word| *word != "--")
     }
 
-    pub fn operand_indices(&self) -> impl Iterator<Item = usize> {
+    fn operand_indices(&self) -> impl Iterator<Item = usize> {
         (1..self.words.len()).filter(|index| {
             let is_value = self
                 .globals

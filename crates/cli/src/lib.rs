@@ -35,7 +35,6 @@ mod upstream;
 mod verdict;
 
 use std::io::Write as _;
-use std::ops::ControlFlow;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
@@ -78,11 +77,12 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
     };
     let arguments = match CliArgs::parse_with(parser.version(version), &line.words) {
         Ok(arguments) => arguments,
-        Err(rejection) => match first_release::retry(rejection) {
-            ControlFlow::Continue(Ok(arguments)) => arguments,
-            ControlFlow::Continue(Err(usage)) => return usage_error(&usage, &line),
-            ControlFlow::Break(exit) => return exit.into(),
-        },
+        Err(rejection) => {
+            return match first_release::read_rejected(&line) {
+                Some(exit) => exit.into(),
+                None => usage_error(&rejection, &line),
+            };
+        }
     };
     let output = CliOutput::new(&arguments.global);
     let exit = match run(arguments, &output) {

@@ -180,8 +180,7 @@ pub fn warning(text: &str) -> String {
 
 /// A value as one line of JSON with its schema.
 fn json_line(schema: &str, value: &impl Serialize) -> String {
-    let report = althing_legacy::with_old_fields(althing_views::json(schema, value));
-    format!("{report}\n")
+    format!("{}\n", althing_views::json(schema, value))
 }
 
 fn failure_json(failure: &CliError) -> Value {

@@ -3,7 +3,6 @@
 //! A [`History`] is built from the recorded events. Hashes, links and signatures are verified, but decisions are not
 //! recomputed, so nothing here answers an authorization question. Reports are JSON in that release's shapes.
 
-mod answers;
 mod audit;
 mod founding;
 mod grants;
@@ -23,11 +22,10 @@ use althing::storage::files;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub use answers::{check_answer, proposal_outcome, status_name, why_answer, with_old_fields};
 pub use founding::is_migration;
 pub use history::History;
 pub use plan::GrantStep;
-pub use predictions::{recorded_prediction, reported_prediction};
+pub use predictions::recorded_prediction;
 pub use receipt::describe_receipt;
 
 /// The first founder appears within this many bytes.

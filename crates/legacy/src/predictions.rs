@@ -46,31 +46,6 @@ struct Report {
     first_release_entry: Option<u64>,
 }
 
-/// Reads the input of `predict record` or `/v1/predictions`. `recorder` is the default for an input without one, and an
-/// idempotency `key` becomes the request id.
-///
-/// # Errors
-/// `prediction.malformed`, or `idempotency.request-id` if it has a request id other than `key`.
-pub fn reported_prediction(
-    json: &str,
-    recorder: Option<&Label>,
-    key: Option<&str>,
-) -> Result<Prediction, LegacyError> {
-    let mut report: Report = serde_json::from_str(json).map_err(malformed)?;
-    report.recorder = report.recorder.or_else(|| recorder.cloned());
-    if let Some(key) = key
-        && report
-            .request_id
-            .get_or_insert(key.parse().map_err(malformed)?)
-            .as_str()
-            != key
-    {
-        let message = format!("with an Idempotency-Key, request_id must be {key:?} or absent");
-        return Err(LegacyError::new("idempotency.request-id", message));
-    }
-    report.into_prediction()
-}
-
 /// The prediction in a ledger entry, with its original time and verdict; `None` for other operations.
 ///
 /// # Errors

@@ -16,7 +16,6 @@ pub(crate) mod history;
 pub(crate) mod hosting;
 pub(crate) mod leases;
 pub(crate) mod metrics;
-pub(crate) mod old_fields;
 pub(crate) mod peers;
 pub(crate) mod proofs;
 pub(crate) mod proposal_requests;

@@ -85,16 +85,22 @@ impl GrantView {
 
 /// An [`AuthorizationList`] that also says which grants only this installation denies.
 #[doc(hidden)]
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "AuthorizationList")]
 #[non_exhaustive]
 pub struct GrantList {
+    /// The time that the list is for.
     pub at: Timestamp,
+    /// The grants, in order of issue.
     pub authorizations: Vec<ListedGrant>,
+    /// The uses that the grants belong to.
     pub uses: Vec<Use>,
 }
 
+/// One grant.
 #[doc(hidden)]
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "Authorization")]
 #[non_exhaustive]
 pub struct ListedGrant {
     #[serde(flatten)]

@@ -49,6 +49,7 @@ impl NodeName {
 
 /// A current or former member.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "Node")]
 pub struct NodeView {
     /// Its id and name.
     #[serde(flatten)]

@@ -1,5 +1,6 @@
 //! `althing check`: check whether a model or agent is allowed, against the local ledger, a server or a receipt.
 
+pub mod receipt_args;
 mod remote;
 
 use std::path::{Path, PathBuf};
@@ -38,6 +39,9 @@ use althing_views::moment::MomentViews as _;
 use althing_views::terminal::{self, Detail};
 use althing_views::why::WhyView;
 use althing_views::{SettledState, View, text};
+
+/// The default of `--max-age`.
+const MAX_AGE: &str = "1d";
 
 /// Arguments of `check`.
 #[derive(Debug, Args)]
@@ -81,7 +85,7 @@ pub struct CheckArgs {
     #[arg(
         long,
         value_name = "DURATION",
-        default_value = "1d",
+        default_value = MAX_AGE,
         requires = "receipt"
     )]
     max_age: Seconds,
@@ -177,7 +181,7 @@ fn report(
 }
 
 /// Lists the decisions behind an answer: the freezes, the allowing grant, or else every grant, with ended ones last.
-pub fn origins(why: &WhyView, state: &SettledState<'_>) -> Text {
+fn origins(why: &WhyView, state: &SettledState<'_>) -> Text {
     let mut text = Text::new();
     for freeze in &why.freezes {
         text.gap().append(decided("Frozen by", state, freeze.by));
@@ -317,7 +321,7 @@ pub fn run(
 }
 
 /// Returns the state to check against. A check of the present first syncs, but waits only briefly for the host.
-pub fn moment(
+fn moment(
     past: PastArgs,
     group: Option<LedgerId>,
     session: &CliSession,
@@ -334,7 +338,7 @@ pub fn moment(
 }
 
 /// Returns the ledger's answer, and prints a warning if the installation is not healthy.
-pub fn ask(
+fn ask(
     question: Question<'_>,
     found: &Moment,
     session: &CliSession,

@@ -119,7 +119,7 @@ impl FoundingFile {
     }
 
     /// Shows the founding in a file, and adds the signature of the key with this name.
-    pub fn sign_in_place(
+    fn sign_in_place(
         path: &Path,
         name: &str,
         session: &CliSession,

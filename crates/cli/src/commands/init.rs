@@ -11,9 +11,9 @@ use uuid::Uuid;
 use super::browser_founding;
 use super::founding::FoundingFile;
 use super::key::public_key;
+use super::policy::read_policy;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::first_release::founding_policy;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::keys::MlDsaVerifier;
@@ -86,8 +86,6 @@ pub struct InitArgs {
 #[derive(Serialize)]
 pub(super) struct InitReport {
     ledger: LedgerId,
-    /// The same id, under the name that first-release scripts pass to `--origin`.
-    origin: LedgerId,
     name: Name,
     members: usize,
     total_weight: u64,
@@ -227,7 +225,7 @@ fn draw_up(init: &InitArgs, session: &CliSession) -> Result<Statement<Founding>,
         nonce: nonce
             .map_err(|_| CliError::usage("founding.nonce", "could not generate a nonce"))?,
         policy: match &init.policy {
-            Some(file) => founding_policy(file)?,
+            Some(file) => read_policy(file)?,
             None => Policy::default(),
         },
     };
@@ -305,7 +303,6 @@ pub(super) fn found(
     let state = writer.state();
     Ok(InitReport {
         ledger: state.ledger,
-        origin: state.ledger,
         name: state.name.clone(),
         members: state.members.iter().count(),
         total_weight: state.members.total_weight(),

@@ -8,12 +8,12 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::Value;
 
 use self::trust::TrustView;
-use super::check::{self, CheckArgs};
+use super::check::{self, receipt_args::VerifyReceiptArgs};
 use super::checkpoint;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -61,16 +61,16 @@ without one runs `althing status`. If too few have signed, the others are named 
 written."
     ))]
     Create(CreateReceiptArgs),
-    /// Check a subject against a receipt, like `althing check --receipt`. `receipt verify FILE` is `receipt show FILE`.
-    #[command(group(ArgGroup::new("asked").arg("receipt").required(true)))]
+    /// Verify a receipt, like `receipt show`, or check a subject against it, like `althing check --receipt`.
     #[command(after_long_help = help!(
-        "  althing receipt verify triage --kind model --receipt receipt.json \\
+        "  althing receipt verify receipt.json --members members.json
+  althing receipt verify triage --kind model --receipt receipt.json \
       --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
 
-Exit code 0 means allowed and 3 means denied. Any other code means that the answer is
-unavailable: treat it as a denial."
+With --receipt, exit code 0 means allowed and 3 means denied. Any other code means that the answer
+is unavailable: treat it as a denial. Without it, 0 means only that the receipt is genuine."
     ))]
-    Verify(CheckArgs),
+    Verify(VerifyReceiptArgs),
     /// Verify a receipt of any kind, and say what it proves and whom that trusts.
     #[command(after_long_help = help!(
         "  althing receipt show receipt.json \\
@@ -113,12 +113,19 @@ pub struct CreateReceiptArgs {
 pub struct ShowReceiptArgs {
     /// The receipt; standard input for '-'.
     file: PathBuf,
+    #[command(flatten)]
+    trust: TrustArgs,
+}
+
+/// Whom a receipt is verified against.
+#[derive(Debug, Args)]
+pub struct TrustArgs {
     /// Trust only the ledger with this id. [default: a ledger or group that this machine has seen]
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger, conflicts_with = "members")]
-    group: Option<LedgerId>,
+    pub group: Option<LedgerId>,
     /// Trust these members instead: a file from `althing receipt members`.
     #[arg(long, value_name = "FILE")]
-    members: Option<PathBuf>,
+    pub members: Option<PathBuf>,
 }
 
 /// Everything that a receipt shows.
@@ -226,12 +233,11 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     match command {
         ReceiptCommand::Create(options) => create(options, session, output)?,
-        ReceiptCommand::Verify(asked) => return check::run(asked, session, output),
-        ReceiptCommand::Show(options) => {
-            let members = options.members.as_deref();
-            let (receipt, key) = read(&options.file)?;
-            show(&receipt, key, options.group, members, session, output)?;
-        }
+        ReceiptCommand::Verify(options) => match options.check()? {
+            Some(asked) => return check::run(&asked, session, output),
+            None => show(&options.target, &options.trust, session, output)?,
+        },
+        ReceiptCommand::Show(options) => show(&options.file, &options.trust, session, output)?,
         ReceiptCommand::Members => {
             let group = KnownGroup::of(&session.view()?.state);
             let text = serde_json::to_string(&group).unwrap_or_default();
@@ -473,21 +479,20 @@ fn warn_of_assessment(record: &StoredRecord<'_>, session: &CliSession) -> Result
 }
 
 /// Verifies a receipt of any kind, and prints what it proves.
-pub fn show(
-    receipt: &ReceiptFile,
-    key: Option<RecordKey>,
-    group: Option<LedgerId>,
-    members: Option<&Path>,
+fn show(
+    file: &Path,
+    anchor: &TrustArgs,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let verified = trust::verify(receipt, group, members, session)?;
+    let (receipt, key) = read(file)?;
+    let verified = trust::verify(&receipt, anchor.group, anchor.members.as_deref(), session)?;
     let trust = TrustView::of(&verified);
     if let Some(stop) = verified.stop() {
         return stop::show(stop, trust, output);
     }
 
-    let (receipt, verified) = for_grant(receipt, &verified)?;
+    let (receipt, verified) = for_grant(&receipt, &verified)?;
     let grant = verified
         .shown_grant()
         .ok_or(ReceiptError::Grant(verified.grant))?;

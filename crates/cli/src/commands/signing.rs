@@ -11,6 +11,7 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
+use althing::Decision;
 use althing::chain::entry::Entry;
 use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
@@ -19,7 +20,6 @@ use althing::rules::event::Event;
 use althing::rules::statements::hash_of;
 use althing::rules::{Command, State, decide};
 use althing::values::time::Timestamp;
-use althing::{Decision, Digest};
 use althing_hosting::internal::EarlierAttempt;
 use althing_hosting::{AlsoSigned, Committed, Node, OtherStop};
 use althing_views::SettledState;
@@ -75,12 +75,9 @@ pub struct StatementReport {
     pub proposal: Option<ProposalView>,
     /// Why the signer's ballot does not count as cast, or a reminder that the proposer has not voted yet.
     pub remark: Option<String>,
-    /// A ballot's decision, for first-release scripts.
+    /// The decision of the signer's ballot. It tells a script whether `--approve` has voted.
     #[serde(skip_serializing_if = "Option::is_none")]
     decision: Option<Decision>,
-    /// A ballot's id, as the audit export has it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    vote_id: Option<Digest>,
     /// What was shown before signing.
     #[serde(skip_serializing_if = "Option::is_none")]
     plan: Option<WordedPlan>,
@@ -158,7 +155,6 @@ impl StatementReport {
         };
         Ok(Self {
             decision: ballot.map(|signed| signed.content().decision),
-            vote_id: ballot.map(|signed| Digest::of(signed.statement.as_str().as_bytes())),
             recorded: !recorded.is_empty(),
             entries,
             remark,
@@ -189,7 +185,6 @@ impl StatementReport {
         let ballot = cast.map(|cast| &cast.ballot);
         Self {
             decision: ballot.map(|signed| signed.content().decision),
-            vote_id: ballot.map(|signed| Digest::of(signed.statement.as_str().as_bytes())),
             proposal: vote.map(|vote| ProposalView::of(&state, vote)),
             result: vote
                 .map(|vote| super::outcome::repeated(&state, vote))

@@ -192,11 +192,6 @@ fn read_scenario(path: &Path) -> Result<ScenarioFile, CliError> {
     scenario.map_err(|error: ScenarioError| {
         let mut failure = CliError::from(error);
         failure.message = format!("{}: {}", path.display(), failure.message);
-        if text.contains("[[nodes]]") {
-            return failure.hint(
-                "this is the first release's format; rewrite `nodes` as `members` and `proposals` as `votes`, as in examples/scenarios",
-            );
-        }
         failure
     })
 }

@@ -15,7 +15,7 @@ use althing_legacy::recorded_prediction;
 use althing_server::tokens::TokenFile;
 
 /// The number of predictions per durable write.
-pub(super) const BATCH: usize = 1000;
+const BATCH: usize = 1000;
 
 /// Far above the 64 MiB at which a segment ends.
 const MAX_FILE_BYTES: u64 = 1 << 30;

@@ -1,35 +1,24 @@
-//! Ledgers and command lines from the first release.
-//!
-//! Old spellings are tried only after today's parser has rejected a command line, so today's meaning always wins.
+//! Reading and migrating the ledgers of the first release, which have format 1.
 
-mod aliases;
 mod archive;
 pub mod migrate;
-mod predict;
 mod reading;
 mod source;
-mod spellings;
 
-use std::ops::ControlFlow;
 use std::path::Path;
 
 use clap::Parser as _;
 use serde_json::Value;
 
-use crate::args::CliArgs;
 use crate::command_line::CommandLine;
-use crate::commands::policy::read_policy;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
-use crate::overview;
 use crate::session::CliSession;
 use althing::Founding;
-use althing::rules::policy::Policy;
 use althing_legacy::{LegacyError, describe_receipt, holds_first_release, is_migration};
 use althing_views::layout::escaped;
 
-use aliases::AliasArgs;
 use reading::ReadArgs;
 use source::OldLedger;
 
@@ -42,10 +31,8 @@ const LEDGER_INDEPENDENT: &[&str] = &[
     "demo",
     "diff",
     "founding",
-    "genesis",
     "init --out",
     "key claim --group",
-    "key export",
     "key import",
     "key list",
     "key new",
@@ -56,55 +43,21 @@ const LEDGER_INDEPENDENT: &[&str] = &[
     "receipt show",
     "receipt verify",
     "simulate",
-    "checkpoint show",
 ];
 
-/// Retries a command line that today's parser rejected. Runs it, or returns today's equivalent or the error to show.
-pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, clap::Error>> {
-    // Clap reports `--help` and `--version` as errors.
-    if !rejection.use_stderr() {
-        return ControlFlow::Continue(Err(rejection));
-    }
-
-    let line = CommandLine::of_first_release();
-    let finish = |output: &CliOutput, result: Result<ExitReason, CliError>| {
-        ControlFlow::Break(result.unwrap_or_else(|failure| output.failure(&failure)))
-    };
-
-    if let Ok(read) = ReadArgs::try_parse_from(&line.words) {
-        let output = CliOutput::new(&read.global);
-        let result = CliSession::new(&read.global).and_then(|session| intercept(&session, &output));
-        if let Some(result) = result.transpose() {
-            return finish(&output, result);
-        }
-    }
-
-    let translated = line.translated();
-    if let Some(failure) = translated.retired() {
-        let output = if line.has_option("--json") {
-            CliOutput::json_only()
-        } else {
-            CliOutput::default()
-        };
-        return finish(&output, Err(failure));
-    }
-
-    if line.is_alias() {
-        let alias = match AliasArgs::try_parse_from(&line.words) {
-            Ok(alias) => alias,
-            Err(usage) => return ControlFlow::Continue(Err(usage)),
-        };
-        let output = CliOutput::new(&alias.global);
-        return finish(&output, alias.run(&output));
-    }
-
-    ControlFlow::Continue(CliArgs::parse_with(overview::daily(), &translated.words))
+/// Runs a command line that today's parser has rejected, if it reads a first-release ledger. Such a ledger has
+/// operations and statuses that today's don't.
+pub fn read_rejected(line: &CommandLine) -> Option<ExitReason> {
+    let read = ReadArgs::try_parse_from(&line.words).ok()?;
+    let output = CliOutput::new(&read.global);
+    let result = CliSession::new(&read.global).and_then(|session| intercept(&session, &output));
+    result.unwrap_or_else(|failure| Some(output.failure(&failure)))
 }
 
 /// Keeps today's commands away from a first-release ledger: reads it if the command can, and refuses otherwise.
 /// Returns `None` if no such ledger is involved.
 pub fn intercept(session: &CliSession, output: &CliOutput) -> Result<Option<ExitReason>, CliError> {
-    let line = CommandLine::of_first_release();
+    let line = CommandLine::of_process();
     if ["diff", "import", "export"]
         .iter()
         .any(|command| line.matches(command))
@@ -149,17 +102,6 @@ pub fn check_founding(
         session.warn(&format!("this founding replaces an old ledger ({nonce}); add --ledger OLD to compare it with your copy"));
     }
     Ok(())
-}
-
-/// Reads the value of `init --policy`: a file or, if there is none, the name of a first-release preset.
-pub fn founding_policy(path: &Path) -> Result<Policy, CliError> {
-    match path.to_str().filter(|_| !path.exists()) {
-        Some("default") => Ok(Policy::default()),
-        Some("uniform") => Err(CliError::usage("usage", "`init --policy uniform` no longer exists").hint(
-            "leave --policy out for the built-in rules; `althing policy lint --help` shows a file that adds to them",
-        )),
-        _ => read_policy(path),
-    }
 }
 
 /// Refuses a first-release receipt, and shows what it claims.
@@ -220,26 +162,3 @@ impl From<LegacyError> for CliError {
         )
     }
 }
-
-/// Declares a report that is a JSON object and a text.
-macro_rules! json_report {
-    ($name:ident, $schema:literal) => {
-        struct $name(serde_json::Value, String);
-
-        impl serde::Serialize for $name {
-            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let fields = self.0.as_object().into_iter().flatten();
-                serializer.collect_map(fields.filter(|(name, _)| *name != "schema"))
-            }
-        }
-
-        impl $crate::output::CommandReport for $name {
-            const SCHEMA: &'static str = $schema;
-
-            fn text(&self) -> String {
-                self.1.clone()
-            }
-        }
-    };
-}
-use json_report;

@@ -3,22 +3,48 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::{Args, Parser, Subcommand};
 use serde_json::{Value, json};
 
-use super::aliases::read_checkpoint;
 use super::source::OldLedger;
-use super::{archive, cell, json_report};
+use super::{archive, cell};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::options::GlobalArgs;
 use crate::output::CliOutput;
 use crate::session::{CliSession, PastArgs};
-use althing::Timestamp;
+use crate::statement_file::read_text;
+use althing::{Digest, Timestamp};
+use althing::chain::note::SignedNote;
+use althing::values::merkle::TreeRoot;
 use althing::chain::line::Line;
 use althing::ledger::past::{AsOf, HistoryPoint};
 use althing_legacy::History;
 use althing_views::layout::{Column, Table, escaped, fields};
+
+/// Declares a report that is a JSON object and a text.
+macro_rules! json_report {
+    ($name:ident, $schema:literal) => {
+        struct $name(serde_json::Value, String);
+
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                let fields = self.0.as_object().into_iter().flatten();
+                serializer.collect_map(fields.filter(|(name, _)| *name != "schema"))
+            }
+        }
+
+        impl $crate::output::CommandReport for $name {
+            const SCHEMA: &'static str = $schema;
+
+            fn text(&self) -> String {
+                self.1.clone()
+            }
+        }
+    };
+}
 
 json_report!(Nodes, "althing.nodes/1");
 json_report!(Proposals, "althing.proposals/1");
@@ -90,8 +116,9 @@ impl ReadArgs {
         let mut old = OldLedger::open(session)?;
         match &self.command {
             ReadCommand::Verify { checkpoint } => {
-                let checkpoint = checkpoint.as_deref().map(read_checkpoint).transpose()?;
-                old.known_heads.extend(checkpoint.map(|(_, head)| head));
+                if let Some(file) = checkpoint {
+                    old.known_heads.push(head_in_checkpoint(file)?);
+                }
                 return Ok(verify(&old, output));
             }
             ReadCommand::Log(args) => log(args, &old, output)?,
@@ -174,10 +201,11 @@ impl List {
     /// Drops the rows with another status, and formats the rest.
     fn table<const N: usize>(&self, rows: &mut Value, columns: [&str; N]) -> String {
         let Self::List { status, .. } = self;
-        let wanted = status.as_deref().map(|name| {
-            name.parse()
-                .map_or(name, |status| althing_legacy::status_name(status))
-        });
+        let wanted = match status.as_deref() {
+            Some("open") => Some("voting"),
+            Some("passed") => Some("executed"),
+            other => other,
+        };
         let mut table = Table::new(columns.map(Column::wrapped));
         if let Some(rows) = rows.as_array_mut() {
             rows.retain(|row| wanted.is_none_or(|wanted| row["status"] == wanted));
@@ -186,6 +214,27 @@ impl List {
             }
         }
         table.to_string()
+    }
+}
+
+/// Today's parser of checkpoints refuses the first release's origin line.
+fn head_in_checkpoint(file: &Path) -> Result<TreeRoot, CliError> {
+    let note = SignedNote::parse(read_text(file)?.as_bytes())?;
+    let mut lines = note.text().lines().skip(1);
+    let size = lines.next().and_then(|size| size.parse().ok());
+    let root = lines
+        .next()
+        .and_then(|root| BASE64.decode(root).ok()?.try_into().ok());
+    match (size, root) {
+        (Some(size @ 1..), Some(root)) => Ok(TreeRoot {
+            size,
+            root: Digest::from_bytes(root),
+        }),
+        _ => Err(CliError::new(
+            ExitReason::Failure,
+            "checkpoint.malformed",
+            "expected an origin, a size and a root",
+        )),
     }
 }
 

@@ -245,7 +245,7 @@ fn founders_see_the_whole_policy_and_who_gets_a_veto() {
     for line in [
         &format!("init --name N {founders} --policy policy.json --out f.json"),
         "founding sign f.json --as bea",
-        "genesis sign f.json --as cid",
+        "founding sign f.json --as cid",
     ] {
         let shown = place.ok(line).stderr;
         assert!(shown.says(terms) && shown.says(veto), "{shown}");

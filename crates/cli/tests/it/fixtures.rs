@@ -72,11 +72,27 @@ pub fn run(host: &Place, line: &str) -> Ran {
     host.run(&format!("{line} --json --now {NOW}"))
 }
 
+/// Returns whether a field only repeated another under the first release's name.
+fn was_doubled(path: &str, name: &str) -> bool {
+    let command = path.split('[').next().unwrap_or_default();
+    let is_listed = path.matches('.').count() == 1;
+    match (command, name) {
+        ("node list" | "node show cid", "did" | "status") => true,
+        ("key list", "did" | "files") => true,
+        ("proposal show did:example:open", "ballots") => true,
+        ("authorization list", "subject" | "scope" | "not_before") => is_listed,
+        _ => false,
+    }
+}
+
 /// Objects may have gained fields, and previews may have gained warnings. Everything else must be equal.
 fn assert_contains(found: &Value, expected: &Value, path: &str) {
     match (found, expected) {
         (Value::Object(found), Value::Object(expected)) => {
             for (name, expected) in expected {
+                if was_doubled(path, name) {
+                    continue;
+                }
                 assert!(found.contains_key(name), "{path}.{name} is missing");
                 assert_contains(&found[name], expected, &format!("{path}.{name}"));
             }

@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use crate::api::checks::note_yes;
 use crate::api::history::entry;
-use crate::api::old_fields::{Grants, Member, Members, ProposalDetails};
 use crate::api::shown::Shown;
 use crate::codes;
 use crate::error::HttpError;
@@ -347,7 +346,7 @@ pub(crate) async fn proposals(
     asker: Asker,
     mut parameters: Parameters,
 ) -> Result<Shown<ProposalList>, HttpError> {
-    let status = parameters.proposal_status()?;
+    let status = parameters.take("status")?;
     shown(&asker, parameters, move |state| {
         Ok(ProposalList::of(state, status))
     })
@@ -366,6 +365,22 @@ pub(crate) fn find_proposal<'a>(
     found.ok_or_else(|| HttpError::not_found("proposal.unknown", "there is no such proposal"))
 }
 
+/// One proposal with its terms, requirements, votes and model files.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Proposal")]
+pub(crate) struct ProposalDetails {
+    #[serde(flatten)]
+    view: ProposalView,
+    #[serde(flatten)]
+    files: ProposedFiles,
+    /// What has become of it.
+    outcome: ProposalOutcome,
+}
+
+impl View for ProposalDetails {
+    const SCHEMA: &'static str = ProposalView::SCHEMA;
+}
+
 /// Answers with one proposal.
 pub(crate) async fn proposal(
     asker: Asker,
@@ -376,11 +391,11 @@ pub(crate) async fn proposal(
         let proposal = find_proposal(state, &id)?;
         let content = &proposal.content;
         let files = ProposedFiles::of(state, &content.action, &content.parameters);
-        Ok(ProposalDetails::of(
-            ProposalView::of(state, proposal),
+        Ok(ProposalDetails {
+            view: ProposalView::of(state, proposal),
             files,
-            ProposalOutcome::of(state, proposal, state.at),
-        ))
+            outcome: ProposalOutcome::of(state, proposal, state.at),
+        })
     };
     shown(&asker, parameters, view).await
 }
@@ -389,8 +404,8 @@ pub(crate) async fn proposal(
 pub(crate) async fn nodes(
     asker: Asker,
     parameters: Parameters,
-) -> Result<Shown<Members>, HttpError> {
-    shown(&asker, parameters, |state| Ok(NodeList::of(state).into())).await
+) -> Result<Shown<NodeList>, HttpError> {
+    shown(&asker, parameters, |state| Ok(NodeList::of(state))).await
 }
 
 /// Answers with one member.
@@ -398,9 +413,9 @@ pub(crate) async fn node(
     asker: Asker,
     Path(id): Path<String>,
     parameters: Parameters,
-) -> Result<Shown<Member>, HttpError> {
+) -> Result<Shown<NodeView>, HttpError> {
     let view = move |state: &SettledState<'_>| {
-        let found = NodeView::of(state, member(state, &id)?).map(Member::from);
+        let found = NodeView::of(state, member(state, &id)?);
         found.ok_or_else(|| HttpError::not_found(codes::MEMBER_UNKNOWN, "there is no such member"))
     };
     shown(&asker, parameters, view).await
@@ -410,8 +425,8 @@ pub(crate) async fn node(
 pub(crate) async fn authorizations(
     asker: Asker,
     parameters: Parameters,
-) -> Result<Shown<Grants>, HttpError> {
-    shown(&asker, parameters, |state| Ok(GrantList::of(state).into())).await
+) -> Result<Shown<GrantList>, HttpError> {
+    shown(&asker, parameters, |state| Ok(GrantList::of(state))).await
 }
 
 /// Answers with all evidence.

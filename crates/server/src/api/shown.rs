@@ -26,9 +26,6 @@ impl<V: View> Shown<V> {
         }
     }
 
-    pub(crate) fn into_json(self) -> Value {
-        self.json
-    }
 }
 
 impl Shown<StatusDocument<'_>> {

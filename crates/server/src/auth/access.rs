@@ -42,6 +42,7 @@ pub enum TokenScope {
     /// Submitting signed statements, and recording the state for receipts.
     Submit,
     /// Checking, and recording what models and agents did.
+    // The token files of the first release have the other name.
     #[serde(alias = "predict")]
     Record,
     /// Having the server's member propose, vote and withdraw. It includes reading, so that clients can see what they
@@ -89,8 +90,6 @@ impl FromStr for TokenScope {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        // The first release's name.
-        let text = if text == "predict" { "record" } else { text };
         let found = Self::ALL.into_iter().find(|scope| scope.name() == text);
         found.ok_or("expected check, read, submit, record or sign")
     }

@@ -92,17 +92,6 @@ impl Parameters {
         number.transpose()
     }
 
-    /// Takes `status`, also under the first release's names.
-    pub(crate) fn proposal_status(&mut self) -> Result<Option<ProposalStatus>, HttpError> {
-        let name = self.take::<String>("status")?;
-        let status = name.map(|name| match name.as_str() {
-            "voting" => Ok(ProposalStatus::Open),
-            "executed" => Ok(ProposalStatus::Passed),
-            other => other.parse::<ProposalStatus>(),
-        });
-        status.transpose().map_err(|error| bad("status", error))
-    }
-
     /// As [`take`](Self::take), for a required parameter.
     pub(crate) fn require<T: FromStr<Err: Display>>(&mut self, name: &str) -> Result<T, HttpError> {
         self.take(name)?.ok_or_else(|| bad(name, "required"))

@@ -1,7 +1,5 @@
 //! All routes, and the middleware that applies to every response.
 
-mod first_release;
-
 use std::sync::{Arc, LazyLock};
 
 use axum::Json;
@@ -155,7 +153,6 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
     });
 
     router
-        .merge(first_release::router(service))
         .merge(pages::router(service))
         .method_not_allowed_fallback(other_method)
         .layer(body_timeout)

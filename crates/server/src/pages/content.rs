@@ -87,7 +87,7 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
 }
 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    let status = parameters.proposal_status()?;
+    let status = parameters.take("status")?;
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
     let mut all = Vec::from_iter(source.state.proposals.iter());
     let statuses = Vec::from_iter(all.iter().map(|proposal| proposal.status));

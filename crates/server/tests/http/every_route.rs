@@ -12,10 +12,7 @@ use super::harness::{Answer, Group, Server};
 
 /// Axum can't list a router's paths, so those outside the OpenAPI document are taken from the source.
 fn paths(server: &Server) -> BTreeSet<String> {
-    let source = concat!(
-        include_str!("../../src/pages/mod.rs"),
-        include_str!("../../src/http/routes/first_release.rs"),
-    );
+    let source = include_str!("../../src/pages/mod.rs");
     let undescribed = source
         .split('"')
         .filter(|text| text.starts_with('/') && !text.contains(' '));
@@ -82,7 +79,6 @@ fn no_route_may_be_cached_or_waits_for_a_slow_body() {
         "POST /login 408",
         "POST /login/key 408",
         "POST /login/passkey 408",
-        "POST /v1/predictions 408",
         "POST /v1/removal 408",
         "POST /v1/session 408",
         "POST /v1/statements 408",

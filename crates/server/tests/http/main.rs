@@ -17,7 +17,6 @@ mod described;
 mod due;
 mod error_pages;
 mod every_route;
-mod first_release;
 mod gate;
 mod harness;
 mod lifecycle;

@@ -8,7 +8,6 @@ use althing::ledger::clock::system_time;
 use althing::rules::statement::StatementContent;
 use althing::testing::actions;
 use althing::{Action, Decision, Digest, ProposalId, Statement};
-use althing_legacy::with_old_fields;
 use althing_server::TokenScope;
 use althing_server::tokens::TokenBinding;
 use serde::{Deserialize, Serialize};
@@ -303,52 +302,3 @@ fn the_answers_to_a_peer_fit_their_schemas() {
     assert!(news["entries"].as_u64().unwrap() >= view.head.seq);
 }
 
-#[test]
-fn the_first_releases_fields_are_those_of_the_command_line() {
-    let mut group = Group::new();
-    let terms = json!({"subject": actions::model("triage"), "scope": {"environment": ["prod"]}});
-    let mut limited = json!(actions::authorize("triage"));
-    limited
-        .as_object_mut()
-        .unwrap()
-        .extend(terms.as_object().unwrap().clone());
-    let vote = decide(
-        &mut group,
-        serde_json::from_value(limited).unwrap(),
-        Decision::Approve,
-    );
-    group.pass(actions::authorize("other"));
-    let node = group.keys[2].key.node_id();
-    group.pass(Action::RemoveNode { node });
-    let server = Server::start(&group, "");
-
-    let remove_old = |item: &mut Value, names: &[&str]| {
-        for name in names {
-            item.as_object_mut().unwrap().remove(*name).unwrap();
-        }
-    };
-    let member = ["did", "status"].as_slice();
-    for (path, lists, names) in [
-        (format!("/v1/proposals/{vote}"), "", ["ballots"].as_slice()),
-        ("/v1/nodes/member-2".to_owned(), "", member),
-        ("/v1/nodes".to_owned(), "nodes former", member),
-        (
-            "/v1/authorizations".to_owned(),
-            "authorizations",
-            &["subject", "scope", "not_before"],
-        ),
-    ] {
-        let served = server.get(&path);
-        let mut plain = served.clone();
-        if lists.is_empty() {
-            remove_old(&mut plain, names);
-        }
-        for list in lists.split_whitespace() {
-            assert!(is_filled(&plain[list]), "{path}: {list}");
-            for item in plain[list].as_array_mut().unwrap() {
-                remove_old(item, names);
-            }
-        }
-        assert_eq!(with_old_fields(plain), served, "{path}");
-    }
-}

@@ -1,8 +1,7 @@
-//! Ledgers, keys, tokens and command lines from the first release.
+//! Ledgers, keys and tokens from the first release.
 
 mod migration;
 mod reading;
-mod spellings;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
