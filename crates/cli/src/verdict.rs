@@ -261,7 +261,7 @@ impl<'a> Verdict<'a> {
 
     fn local_denial(&self, denial: LocalDenial) -> String {
         let mut sentence = answers::denied_here(&self.name(), denial, self.decision.reason) + ".";
-        if self.decision.is_overridden() {
+        if self.decision.overridden {
             sentence += answers::OVERRIDDEN;
         }
         sentence
@@ -386,7 +386,7 @@ impl<'a> Verdict<'a> {
         if !self.shortfalls.is_empty() && state.grants.is_frozen(&decision.subject, state.at) {
             warnings.push(format!("It is also {}.", self.freeze()));
         }
-        if decision.is_overridden() {
+        if decision.overridden {
             warnings.push(answers::OVERRIDDEN.trim_start().to_owned());
         }
         warnings

@@ -18,6 +18,7 @@
 //! | [`restore`] | when the wait after a restore ends |
 //! | [`leases`], [`clocks`] | which running work a stop applies to, and how soon that work ended |
 //! | [`use_lists`] | when a server signs the list of what it uses, and whose use the lists make known |
+//! | [`versions`] | whose leases and confirmations need an upgrade first |
 
 pub(crate) mod clocks;
 #[doc(hidden)]
@@ -40,3 +41,4 @@ pub(crate) mod stops;
 mod tests;
 pub(crate) mod timers;
 pub(crate) mod use_lists;
+pub(crate) mod versions;

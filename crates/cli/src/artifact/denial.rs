@@ -37,7 +37,7 @@ impl FilesDenial {
     }
 
     /// Asks a server for the approved files, by repeating the check in `query`. This is a separate request because the
-    /// file lists are long, and because an older server refuses the `files` parameter.
+    /// file lists are long.
     pub fn from_server(artifact: &Artifact, server: &Server, query: &[(&str, String)]) -> Self {
         let mut query = query.to_vec();
         query.push(("files", true.to_string()));

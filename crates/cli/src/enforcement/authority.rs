@@ -295,17 +295,13 @@ impl Authority {
         let tool = context.keys().find(|key| key.as_str() == "tool");
         let tool = tool.and_then(|key| context.get(key));
         let mut line = json!({"timestamp": at, "tool": tool, "arguments_sha256": arguments});
-        let mut parameters = query(None, agent, &context);
-        if let Some(overridden) = yes.overridden {
-            line[ANSWER] = json!({
-                "as_of_seq": yes.as_of_seq,
-                "at": yes.at,
-                "grant": yes.grant,
-                "overridden": overridden,
-            });
-            // An older server would store the field as content.
-            parameters.push(("drop", ANSWER.to_owned()));
-        }
+        line[ANSWER] = json!({
+            "as_of_seq": yes.as_of_seq,
+            "at": yes.at,
+            "grant": yes.grant,
+            "overridden": yes.overridden,
+        });
+        let parameters = query(None, agent, &context);
 
         match self {
             Self::Local { records, .. } => {

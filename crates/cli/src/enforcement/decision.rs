@@ -12,7 +12,7 @@ use althing::{GrantId, GrantKind, Seconds, Subject, Timestamp};
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::CheckView;
 
-/// The field names match a check's JSON form. Older servers omit the fields that were added later.
+/// The field names match a check's JSON form.
 #[derive(Clone, Deserialize)]
 pub struct Decision {
     pub allowed: bool,
@@ -30,9 +30,10 @@ pub struct Decision {
     #[serde(default, deserialize_with = "known_denial")]
     pub local_denial: Option<LocalDenial>,
     pub host_age_seconds: Option<Seconds>,
-    /// `None` in the answer of a server so old that it can't drop a field from a record either.
-    pub overridden: Option<bool>,
-    staleness_seconds: Option<Seconds>,
+    #[serde(default)]
+    pub overridden: bool,
+    /// The age that freshness limits are compared with; `None` if the installation can't have missed a decision.
+    pub staleness_seconds: Option<Seconds>,
     override_until: Option<Timestamp>,
     /// The query parameters of the check, if a server answered it. Empty otherwise.
     #[serde(skip)]
@@ -57,39 +58,27 @@ impl Decision {
         self.local_denial == Some(LocalDenial::Blocked)
     }
 
-    pub const fn is_overridden(&self) -> bool {
-        matches!(self.overridden, Some(true))
-    }
-
     pub fn is_out_of_scope(&self) -> bool {
         self.local_denial.is_none() && self.reason == CheckReason::OutOfScope
     }
 
-    /// The age that freshness limits are compared with. Older servers don't report it, so this falls back to the age of
-    /// the host's signature.
-    pub fn staleness(&self) -> Option<Seconds> {
-        self.staleness_seconds.or(self.host_age_seconds)
-    }
-
-    /// Returns whether an operator has suspended `--max-staleness`. Older servers report an override only if it changed
-    /// the answer.
+    /// Returns whether an operator has suspended `--max-staleness`.
     pub const fn has_override(&self) -> bool {
-        self.override_until.is_some() || self.is_overridden()
+        self.override_until.is_some()
     }
 
     /// How much longer a wrapper may rely on this decision under the grant's and the operator's freshness limits;
     /// `None` if neither applies.
     pub fn remaining_freshness(&self, max_staleness: Option<Seconds>) -> Option<Duration> {
-        let staleness = self.staleness().map_or(0, Seconds::get);
+        let staleness = self.staleness_seconds.map_or(0, Seconds::get);
         let rest_of = |limit: Seconds| Duration::from_secs(limit.get().saturating_sub(staleness));
 
-        // An override suspends only the operator's limit. Older servers don't say until when.
+        // An override suspends only the operator's limit.
         let of_operator = match self.override_until {
             Some(end) => {
                 let suspended = end.as_micros().saturating_sub(self.at.as_micros());
                 max_staleness.map(|limit| rest_of(limit).max(Duration::from_micros(suspended)))
             }
-            None if self.is_overridden() => None,
             None => max_staleness.map(rest_of),
         };
         let of_grant = self.fresh_within.map(rest_of);
@@ -117,7 +106,7 @@ impl From<&CheckView> for Decision {
             fresh_within: view.fresh_within,
             local_denial: None,
             host_age_seconds: None,
-            overridden: None,
+            overridden: false,
             staleness_seconds: None,
             override_until: None,
             query: Box::default(),
@@ -131,7 +120,7 @@ impl From<&AnswerView> for Decision {
             local_denial: answer.local_denial,
             ended_grant: answer.ended_grant,
             host_age_seconds: answer.host_age_seconds,
-            overridden: Some(answer.overridden),
+            overridden: answer.overridden,
             staleness_seconds: answer.staleness_seconds,
             override_until: answer.override_until,
             ..Self::from(&answer.view)
@@ -172,7 +161,6 @@ mod tests {
                 json!({"override_until": in_a_minute, "fresh_within": 30}),
                 Some(25),
             ),
-            (json!({"overridden": true}), None),
         ] {
             assert_eq!(remaining(&fields), expected, "{fields}");
         }

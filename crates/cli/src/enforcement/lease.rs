@@ -105,17 +105,15 @@ impl Holder {
                 holder.changes = Some(points.changes());
                 holder.renew_locally(node);
             }
-            Authority::Remote(server) => match holder.renew_at(server, None) {
-                Err(HostError::Refused {
+            Authority::Remote(server) => {
+                if let Err(HostError::Refused {
                     code, detail, hint, ..
-                }) if code == UNLISTED => {
+                }) = holder.renew_at(server, None)
+                    && code == UNLISTED
+                {
                     return Err(unavailable(&code, detail, hint.as_deref()));
                 }
-                Err(error) if error.is_unknown_route() => {
-                    server.record(holder.lease.start_event(None))
-                }
-                _ => {}
-            },
+            }
         }
         Ok(holder)
     }

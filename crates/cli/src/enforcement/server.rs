@@ -17,7 +17,6 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
 use althing::ledger::clock::system_time;
-use althing::records::RecordEvent;
 use althing::storage::files;
 use althing::{Digest, Seconds};
 use althing_hosting::internal::Lease;
@@ -144,19 +143,11 @@ impl Server {
         })
     }
 
-    /// Records a start or stop on a 0.1.0 server, which accepts events but not leases.
-    pub fn record(&self, event: Option<RecordEvent>) {
-        let sent = event.map(|event| self.send("/v1/records/event", &[], Some(&json!(event))));
-        if let Some(Err(error)) = sent {
-            warn("a start or stop was not recorded", &error.message);
-        }
-    }
-
     /// Sends the final update of a lease. It is spooled to disk first, so that neither an outage nor a crash loses it.
     pub fn send_or_spool(&self, lease: &Lease) {
         let spooled = self.spool(lease);
-        match (self.deliver(lease), spooled) {
-            (Ok(()), spooled) => drop(spooled.map(|path| files::remove_if_there(&path))),
+        match (self.hold(lease, None), spooled) {
+            (Ok(_), spooled) => drop(spooled.map(|path| files::remove_if_there(&path))),
             (Err(error), Ok(_)) => warn(
                 "the stop is spooled, and the next wrapper with this state directory delivers it",
                 &error.to_string(),
@@ -176,14 +167,6 @@ impl Server {
         files::replace(&path, 0o600, &serde_json::to_vec(lease)?).map(|()| path)
     }
 
-    fn deliver(&self, lease: &Lease) -> Result<(), HostError> {
-        match self.hold(lease, None) {
-            Err(error) if error.is_unknown_route() => self.record(lease.stop_event()),
-            sent => drop(sent?),
-        }
-        Ok(())
-    }
-
     /// Delivers what earlier wrappers have spooled, unless another wrapper is doing so. Returns `None` if it could not
     /// finish.
     pub fn deliver_spool(&self) -> Option<()> {
@@ -197,7 +180,7 @@ impl Server {
         {
             let text = files::read_if_there(&dir.join(name), 1 << 20).ok()?;
             if let Some(lease) = text.and_then(|text| serde_json::from_str(&text).ok()) {
-                self.deliver(&lease).ok()?;
+                self.hold(&lease, None).ok()?;
                 files::remove_if_there(&dir.join(name)).ok()?;
             }
         }

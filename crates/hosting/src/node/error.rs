@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use crate::error::CopyError;
-use crate::login;
 use crate::protocol::queue::GuardRefusal;
 use crate::protocol::role::Reason;
 use crate::transport::connection::HostError;
@@ -73,7 +72,7 @@ impl NodeError {
     pub(super) fn misdated_login(at: Timestamp, now: Timestamp) -> Self {
         Self::Declined(Declined {
             reason: Reason::RequestClock,
-            detail: login::clock_refusal(at, now),
+            detail: format!("the login is dated {at}, but here it is {now}: one clock is wrong"),
             server_time: Some(now),
         })
     }

@@ -13,6 +13,7 @@ use crate::protocol::election::newest_won;
 use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
+use crate::protocol::versions::needs_upgrade;
 use crate::replica::copy::check_not_future;
 use crate::store::confirmations::{ENROLMENTS, Holdings};
 use crate::store::installation::restored;
@@ -23,6 +24,7 @@ use crate::time::{agree, seconds};
 use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role};
 use althing::ledger::LedgerView;
+use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
 use althing::storage::stalls::Receiving;
 use althing::{Checkpoint, Command, Digest, MlDsaVerifier, NodeId, Signed, State};
@@ -208,7 +210,16 @@ impl Node {
                 header.at
             )));
         }
-        serde_json::from_str(request.parcel.get()).map_err(|error| Reason::Malformed.because(error))
+
+        let mut message: SyncMessage = serde_json::from_str(request.parcel.get())
+            .map_err(|error| Reason::Malformed.because(error))?;
+        // Refusing the whole request would cost its stops and ballots.
+        if needs_upgrade(header.version.as_str()) {
+            let is_enrolment =
+                |signed: &Signed<Confirmation>| signed.content().proposal().is_none();
+            message.confirmations.retain(is_enrolment);
+        }
+        Ok(message)
     }
 
     /// Builds a message for the member `to`, with what its last message `theirs` shows that it lacks. A first message,

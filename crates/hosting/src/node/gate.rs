@@ -87,12 +87,6 @@ impl Replication<'_> {
         has_jumped || writable.is_err_and(|error| error.code() == Reason::Clock.code())
     }
 
-    /// Notes that a replica has synced with a release that reports no version.
-    pub fn note_unversioned(&self, replica: &ReplicaId) {
-        let (mut gate, now) = (lock(&self.node.gate), self.node.now());
-        gate.roster.note_unversioned(self.node.dir(), replica, now);
-    }
-
     /// Accepts the time at a replica with a token as confirmation of this host's clock, unless members replicate the
     /// host too.
     pub fn heard_from_fleet(&self, at: Timestamp) {

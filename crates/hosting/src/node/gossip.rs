@@ -125,7 +125,7 @@ impl Node {
             return server
                 .stops(None, self.now())
                 .map(|feed| self.receive_feed(&url, feed, mode))
-                .map_or_else(|error| error.is_unknown_route(), |_| true);
+                .is_ok();
         }
 
         let mut has_reached = false;
@@ -171,9 +171,9 @@ impl Node {
         };
         match self.exchange_with(peer, &connection, None, &[], mode) {
             Ok(_) => true,
-            // The followed server may be a relay, or of a release without exchanges.
+            // The followed server may be a relay.
             Err(NodeError::Copy(CopyError::Host(error))) if peer.is_followed => {
-                error.is_unknown_route() || error.code() == Reason::Recipient.code()
+                error.code() == Reason::Recipient.code()
             }
             Err(_) => false,
         }

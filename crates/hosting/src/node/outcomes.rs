@@ -169,9 +169,16 @@ impl Node {
         );
         let replaced_keys = |member| self.keys_before_replacement(member, state);
         let own = self.installation_id();
+        let is_wanted = |confirmation: &Confirmation| match confirmation.proposal() {
+            Some(stop) => {
+                stops.contains(&stop) && !lock(&self.gate).roster.needs_upgrade(confirmation.member)
+            }
+            // Without an old machine's enrolment, its member's other machines would confirm for it.
+            None => true,
+        };
         let admitted = offered
             .iter()
-            .filter(|signed| (signed.content().proposal()).is_none_or(|id| stops.contains(&id)))
+            .filter(|signed| is_wanted(signed.content()))
             .filter(|signed| {
                 store
                     .admit(signed, state, own, replaced_keys)

@@ -69,10 +69,6 @@ impl<'a> Replication<'a> {
     /// known.
     pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
         self.node.note_replica(replica, version, entries);
-        if let Some(entries) = entries {
-            // If this can't be stored, the member just stays unconfirmed.
-            let _ = self.node.note_fetched(replica, entries);
-        }
     }
 }
 

@@ -125,15 +125,8 @@ impl<'a> Receipts<'a> {
         let Some(url) = node.followed_url().filter(|_| !node.options.is_offline) else {
             return Ok(Vec::new());
         };
-        match node
-            .settings
-            .within(TIMEOUT)
-            .connect(&url)?
-            .kept_checkpoints()
-        {
-            Err(error) if error.is_unknown_route() => Ok(Vec::new()),
-            fetched => Ok(fetched?),
-        }
+        let server = node.settings.within(TIMEOUT).connect(&url)?;
+        Ok(server.kept_checkpoints()?)
     }
 
     /// Waits a few seconds for a stop to be recorded, because its deciding ballot or its entry may be on the way.

@@ -180,7 +180,7 @@ impl Node {
             },
             pending_stops: self.pending_stops(Facts::new(state, now)),
             reach: self.reach_through(state, |peer| peer.member != state.host.node),
-            outdated_replicas: Roster::load(dir).outdated(state, is_tracked, now),
+            outdated_replicas: Roster::load(dir).outdated(state, is_tracked),
             awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
         })
     }

@@ -173,7 +173,7 @@ impl SyncMessage {
     }
 }
 
-/// The reply to a peer's poll. Earlier releases send and read only the summary.
+/// The reply to a peer's poll.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[cfg_attr(feature = "schemars", schemars(inline))]

@@ -56,6 +56,8 @@ pub enum Reason {
     Moved,
     /// The host's ledger is still being imported.
     Unfinished,
+    /// The client's release is too old for its leases to count.
+    OutdatedClient,
 }
 
 impl Reason {
@@ -80,6 +82,7 @@ impl Reason {
             Self::Recipient => "peer.recipient",
             Self::Malformed => "peer.malformed",
             Self::Ticket => "peer.ticket",
+            Self::OutdatedClient => "client.upgrade-required",
             Self::Guarded { code, .. } => code,
         }
     }
@@ -106,6 +109,10 @@ impl Reason {
             Self::Moved => Fault::Moved.hint(),
             Self::NoMember => {
                 "use the member's current machine key, or a read token: `althing join URL --token-file FILE`"
+            }
+            Self::OutdatedClient => {
+                "upgrade Althing on this machine; until then, its member confirms no stop, and `althing leases` on the \
+                 server lists it"
             }
             Self::Guarded { hint, .. } => hint,
             _ => return None,

@@ -269,13 +269,6 @@ impl HostError {
         matches!(self, Self::Refused { .. })
     }
 
-    /// Returns whether the server is of a release that doesn't have the route.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_unknown_route(&self) -> bool {
-        self.code() == codes::REQUEST_UNKNOWN_PATH
-    }
-
     pub(crate) fn is_token_invalid(&self) -> bool {
         self.code() == codes::ACCESS_TOKEN_INVALID
     }

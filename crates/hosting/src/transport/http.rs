@@ -99,9 +99,7 @@ impl HttpResponse {
         if problem.code != codes::SESSION_CLOCK {
             return None;
         }
-        problem
-            .server_time
-            .or_else(|| login::time_from_older_host(&problem.detail))
+        problem.server_time
     }
 }
 
@@ -470,7 +468,7 @@ impl HostConnection for HttpHost {
     fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError> {
         let path = format!("/v1/entries?after={after}&wait={}", wait.as_secs());
         match self.ask(&path, None, wait) {
-            // A key that is no longer valid may still read up to the entry that says so. Old hosts don't have this route.
+            // A key that is no longer valid may still read up to the entry that says so.
             Err(error) if error.code() == codes::SESSION_NO_MEMBER || error.is_token_invalid() => {
                 match self.send_login(&format!("/v1/removal?after={after}"))? {
                     Some(HttpResponse { status: 200, body }) if !body.is_empty() => Ok(body),
@@ -498,7 +496,6 @@ impl HostConnection for HttpHost {
         caller: Option<NodeId>,
         seen: Digest,
     ) -> Result<Checkpoint, HostError> {
-        // Earlier releases ignore the query.
         let member = caller.map(|id| id.to_string()).unwrap_or_default();
         let path = format!("{CHECKPOINT}?member={member}&seen={seen}");
         self.note(&self.ask(&path, None, Duration::ZERO)?)
@@ -509,7 +506,6 @@ impl HostConnection for HttpHost {
     }
 
     fn cosign_as(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
-        // Earlier releases ignore the query.
         self.post_checkpoint(&format!("{CHECKPOINT}?member={caller}"), checkpoint)
     }
 
@@ -741,29 +737,12 @@ mod tests {
     }
 
     #[test]
-    fn the_hosts_time_comes_from_the_field_or_else_from_an_older_hosts_sentence() {
+    fn the_hosts_time_counts_only_in_the_refusal_of_a_logins_date() {
         let now: Timestamp = "2027-01-01T10:00:00.500000Z".parse().unwrap();
-        let sentence = login::clock_refusal(Timestamp::EARLIEST, now);
-        for (problem, expected) in [
-            (
-                json!({"code": "session.clock", "detail": "other words", "server_time": now}),
-                Some(now),
-            ),
-            (
-                json!({"code": "session.clock", "detail": sentence}),
-                Some(now),
-            ),
-            (
-                json!({"code": "session.audience", "detail": sentence}),
-                None,
-            ),
-        ] {
+        for (code, expected) in [("session.clock", Some(now)), ("session.audience", None)] {
+            let problem = json!({"code": code, "detail": "", "server_time": now});
             let body = problem.to_string().into_bytes();
-            assert_eq!(
-                HttpResponse { status: 401, body }.host_time(),
-                expected,
-                "{problem}"
-            );
+            assert_eq!(HttpResponse { status: 401, body }.host_time(), expected);
         }
     }
 

@@ -34,7 +34,6 @@ pub(crate) const MAX_WAIT: u64 = 30;
 /// Returns the lines after an entry, in whole batches. If there are none yet, it waits up to `wait` seconds for some.
 pub(crate) async fn entries(
     asker: Asker,
-    headers: HeaderMap,
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
     let after = parameters.number("after")?.unwrap_or(0);
@@ -45,15 +44,9 @@ pub(crate) async fn entries(
     // A client that only downloads the ledger is not tracked as a replica.
     if let Some(replica) = asker.replica().filter(|_| after > 0) {
         let node = Arc::clone(&asker.service.node);
-        // Releases before 0.1.1 send the default user agent of their HTTP library.
-        let agent = headers.get(header::USER_AGENT);
-        let is_unversioned = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"ureq/"));
         asker
             .read(move || {
                 Replication::of(&node).note_replica(&replica, None, Some(after));
-                if is_unversioned {
-                    Replication::of(&node).note_unversioned(&replica);
-                }
                 Ok(())
             })
             .await?;

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use axum::Json;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -62,7 +62,7 @@ struct Leases {
     leases: Vec<Lease>,
     /// From a replica: the stops that it enforces.
     replica: Option<ReplicaReport>,
-    /// The wrappers that wait to start, by id. Earlier releases ignore this field.
+    /// The wrappers that wait to start, by id.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, WaitingWrapper>")]
     waiting: BTreeMap<Uuid, WaitingWrapper>,
@@ -86,8 +86,15 @@ impl View for HeldLeases {
     const SCHEMA: &'static str = "althing.leases/1";
 }
 
+/// The version of an Althing program. Other clients state none.
+fn client_version(headers: &HeaderMap) -> Option<String> {
+    let agent = headers.get(header::USER_AGENT)?.to_str().ok()?;
+    agent.strip_prefix("althing/").map(str::to_owned)
+}
+
 async fn hold(
     asker: Asker,
+    headers: HeaderMap,
     mut parameters: Parameters,
     body: RequestBody,
 ) -> Result<Shown<HeldLeases>, HttpError> {
@@ -143,9 +150,13 @@ async fn hold(
     let (service, stored) = (&asker.service, leases.clone());
     let clocks = clocks.map(|theirs| (theirs, arrived_at));
     let client = asker.replica();
+    let version = client_version(&headers);
     service
         .on_node(move |node| {
             let points = EnforcementPoints::of(node);
+            if let Some(version) = version {
+                points.check_version(&version, client.as_ref(), &stored, replica.as_ref())?;
+            }
             for (id, wrapper) in waiting {
                 points.note_waiting(id, wrapper)?;
             }

@@ -81,22 +81,7 @@ pub fn send(
 
     let server = Server::new(&url, None, session)?;
     let request = request()?;
-    let sent = server.send("/v1/proposal-requests", &[], Some(&json!(request)));
-    let answer = sent.map_err(|error| match error.code.as_str() {
-        codes::REQUEST_UNKNOWN_PATH => {
-            let message = format!("{url} is too old for --remote");
-            CliError::new(ExitReason::Failure, "server.outdated", message)
-                .hint("upgrade the server, and check that ALTHING_URL has no extra path")
-        }
-        // A server of 0.1.6 refuses the field that it does not know.
-        codes::BODY_MALFORMED if !request.keep.is_empty() => {
-            let message = format!("{url} is too old for --keep");
-            CliError::new(ExitReason::Failure, "server.outdated", message).hint(
-                "upgrade the server; until then, leave --keep out, and old versions stay allowed",
-            )
-        }
-        _ => error,
-    })?;
+    let answer = server.send("/v1/proposal-requests", &[], Some(&json!(request)))?;
     let report = RequestReport::deserialize(answer).map_err(|error| {
         let message = format!("{url} returned an invalid response: {error}");
         CliError::new(ExitReason::Failure, "host.malformed", message)

@@ -7,7 +7,6 @@ use super::Server;
 use crate::enforcement::decision::Decision;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::rules::grants::CheckReason;
 use althing::{Context, GrantKind, Seconds, Subject};
 use althing_hosting::internal::codes;
 use althing_views::layout::{duration, elapsed};
@@ -24,41 +23,7 @@ impl Server {
         if kind == GrantKind::Agent {
             asked.push(("delegations", true.to_string()));
         }
-        match self.check(asked) {
-            // An older server rejects the `delegations` parameter. Any other error is returned as it is.
-            Err(error) if kind == GrantKind::Agent && error.code == codes::REQUEST_QUERY => {
-                self.ask_older_server(subject, context)
-            }
-            checked => checked.map(|(decision, _)| decision),
-        }
-    }
-
-    /// Servers up to 0.1.4 count an agent's delegations only in a check without a kind.
-    fn ask_older_server(&self, agent: &Subject, context: &Context) -> Result<Decision, CliError> {
-        let ask = |kind| {
-            let checked = self.check(query(kind, agent, context));
-            checked.map(|(decision, _)| decision)
-        };
-
-        match ask(None) {
-            Ok(decision) if decision.kind != GrantKind::Model => Ok(decision),
-            // The server knows no agent of this name.
-            Ok(_) => ask(Some(GrantKind::Agent)),
-            // A model has the same name. No other check shows that the holder of a delegation was revoked, so only the
-            // agent's own grants count.
-            Err(error) if error.code == codes::SUBJECT_AMBIGUOUS => ask(Some(GrantKind::Agent)),
-            // Version 0.1.0 needs a kind, and has no rule that ends the delegations of a revoked agent.
-            Err(error) if error.code == codes::REQUEST_QUERY => {
-                let own = ask(Some(GrantKind::Agent))?;
-                if own.allowed || own.reason == CheckReason::Revoked {
-                    return Ok(own);
-                }
-                let delegated = ask(Some(GrantKind::Delegation))?;
-                let has_delegation = delegated.grant.is_some();
-                Ok(if has_delegation { delegated } else { own })
-            }
-            Err(error) => Err(error),
-        }
+        self.check(asked).map(|(decision, _)| decision)
     }
 
     /// Returns the decision and the server's JSON. An allowing decision that is too stale for this machine is an error.
@@ -70,14 +35,18 @@ impl Server {
         })?;
         decision.query = query.into();
 
-        if decision.allowed && !decision.has_override() {
-            self.require_fresh(&decision)?;
+        // A denial counts from any server, so that it stops a wrapper at once.
+        if decision.allowed {
+            require_fields(&json)?;
+            if !decision.has_override() {
+                self.require_fresh(&decision)?;
+            }
         }
         Ok((decision, json))
     }
 
     fn require_fresh(&self, decision: &Decision) -> Result<(), CliError> {
-        let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness()) else {
+        let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness_seconds) else {
             return Ok(());
         };
         // The age is rounded down, so an age equal to the limit is already past it.
@@ -114,6 +83,21 @@ impl Server {
             .client
             .request("/v1/gate", &decision.query, header, None);
     }
+}
+
+/// Refuses a yes that does not say how far it can be trusted, and so would count as fresh.
+fn require_fields(answer: &Value) -> Result<(), CliError> {
+    let is_from_replica = !answer["host_age_seconds"].is_null();
+    let missing = if answer["overridden"].is_null() {
+        "overridden"
+    } else if is_from_replica && answer["staleness_seconds"].is_null() {
+        "staleness_seconds"
+    } else {
+        return Ok(());
+    };
+    let message = format!("upgrade required: the server's answer lacks the field {missing}");
+    let failure = CliError::new(ExitReason::Failure, "server.upgrade-required", message);
+    Err(failure.hint("upgrade Althing on the server in ALTHING_URL"))
 }
 
 /// The parameters of a check.

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use super::{ConfirmationProgress, Identity};
-use crate::error::CopyError;
 use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, Stop, Stored};
@@ -57,11 +56,7 @@ impl Node {
                 .collect(),
         };
 
-        let send = |batch, report| match server.hold(batch, report, self.ledger.now()) {
-            // An earlier release confirms nothing, so it needs no leases.
-            Err(error) if !error.is_unknown_route() => Err(CopyError::Host(error)),
-            _ => Ok(()),
-        };
+        let send = |batch, report| server.hold(batch, report, self.ledger.now());
         // A request that fails may still have arrived, so no lease is sent until the server replies again.
         if progress.cut_off_at.is_some() {
             send(&[], None)?;

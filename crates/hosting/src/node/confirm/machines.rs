@@ -9,18 +9,16 @@ use uuid::Uuid;
 use super::database::is_database_id;
 use super::identity::id_from;
 use super::{ConfirmationProgress, Signer};
-use crate::lock;
 use crate::node::{EnforcementPoints, Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop};
+use crate::protocol::role::Reason;
+use crate::protocol::versions::{OLDEST_PEER, needs_upgrade};
 use crate::store::confirmations::ENROLMENTS;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::{leases, listed_replicas};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::Confirmation;
 use althing::{ProposalId, Timestamp};
-
-/// The first version whose replicas send a [`ReplicaReport`].
-const FIRST_REPORTING_VERSION: &str = "0.1.3";
 
 /// A machine that has to report on this member's stops.
 #[derive(Debug, Clone, Serialize)]
@@ -72,33 +70,45 @@ impl EnforcementPoints<'_> {
             self.hold(lease.clone(), clocks)?;
         }
 
-        let dir = self.node.dir();
-        let by_token = client.map(|client| id_from(&client.key()));
-        let is_older_replica = |client| {
-            lock(&self.node.gate)
-                .roster
-                .runs_version_before(client, FIRST_REPORTING_VERSION)
-        };
-        let id = match (report, by_token) {
-            (Some(report), _) => report.id,
-            (None, Some(id)) if client.is_some_and(is_older_replica) => id,
-            // The client is a wrapper. It asks this server for every decision, so it can't miss a stop and need not be
-            // listed.
-            _ => return Ok(()),
-        };
-        listed_replicas::update(dir, id, |replica| {
-            replica.retired_at = None;
-            if let Some(lease) = leases.iter().find(|lease| !lease.is_recorded_call()) {
-                replica.machine = Some(lease.machine.clone());
-            }
-            if let Some(ReplicaId::Token { name, .. }) = client {
-                replica.token = Some(name.clone());
-            }
-            if let Some(report) = report {
+        // Any other client is a wrapper. It asks this server for every decision, so it can't miss a stop.
+        if let Some(report) = report {
+            listed_replicas::update(self.node.dir(), report.id, |replica| {
+                describe(replica, client, leases);
                 replica.stops.clone_from(&report.stops);
-            }
-        })?;
+            })?;
+        }
         Ok(())
+    }
+
+    /// Refuses the leases of a client that runs `version`, if that is too old. The client's processes run on
+    /// regardless, so it is listed as a machine that owes a report on every stop.
+    pub fn check_version(
+        &self,
+        version: &str,
+        client: Option<&ReplicaId>,
+        leases: &[Lease],
+        report: Option<&ReplicaReport>,
+    ) -> Result<(), NodeError> {
+        if !needs_upgrade(version) {
+            return Ok(());
+        }
+
+        // A replica keeps the id in its report when it is upgraded, and then settles what it owes.
+        let id = match (report, client, leases.first()) {
+            (Some(report), _, _) => Some(report.id),
+            (None, Some(client), Some(_)) => Some(id_from(&client.key())),
+            (None, None, Some(lease)) => Some(id_from(&lease.machine)),
+            (None, _, None) => None,
+        };
+        if let Some(id) = id {
+            self.node.begin_confirming();
+            listed_replicas::update(self.node.dir(), id, |replica| {
+                describe(replica, client, leases);
+            })?;
+        }
+        Err(Reason::OutdatedClient.because(format!(
+            "upgrade required: this server takes leases from version {OLDEST_PEER} on, and the client runs {version}"
+        )))
     }
 
     /// The machines that have to report on this member's stops, besides this one.
@@ -184,6 +194,17 @@ impl EnforcementPoints<'_> {
     }
 }
 
+/// Notes what a request says about the machine that sent it.
+fn describe(replica: &mut ListedReplica, client: Option<&ReplicaId>, leases: &[Lease]) {
+    replica.retired_at = None;
+    if let Some(lease) = leases.iter().find(|lease| !lease.is_recorded_call()) {
+        replica.machine = Some(lease.machine.clone());
+    }
+    if let Some(ReplicaId::Token { name, .. }) = client {
+        replica.token = Some(name.clone());
+    }
+}
+
 impl Signer<'_> {
     /// Finishes another installation's reports in its name, and ends its enrolment.
     pub(super) fn retire(
@@ -253,19 +274,4 @@ impl Node {
         Ok(listed)
     }
 
-    /// Notes how many entries a replica of an earlier release has fetched. It sends no reports, so fetching a stop's
-    /// entry counts as one.
-    pub(in crate::node) fn note_fetched(
-        &self,
-        replica: &ReplicaId,
-        entries: u64,
-    ) -> io::Result<()> {
-        let id = id_from(&replica.key());
-        if matches!(replica, ReplicaId::Member(_))
-            || listed_replicas::get(self.dir(), id)?.is_none()
-        {
-            return Ok(());
-        }
-        listed_replicas::update(self.dir(), id, |listed| listed.entries = entries)
-    }
 }

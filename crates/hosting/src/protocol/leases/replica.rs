@@ -35,7 +35,7 @@ pub(crate) struct ListedReplica {
     /// The name of its token.
     pub(crate) token: Option<String>,
     pub(crate) stops: BTreeMap<ProposalId, Option<u64>>,
-    /// For a release that sends no reports: how many entries it has fetched.
+    /// How many entries a replica before 0.1.3 had fetched, which counted as its report up to 0.1.11.
     pub(crate) entries: u64,
     /// When the operator declared it gone.
     pub(crate) retired_at: Option<Timestamp>,

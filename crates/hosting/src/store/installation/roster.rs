@@ -7,15 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::peers::VERSION;
 use crate::protocol::facts::Facts;
+use crate::protocol::versions;
 use crate::time::seconds;
 use althing::side_files::{REPLICAS, TOKENS};
 use althing::{NodeId, Seconds, State, Timestamp};
 
 /// How long a silent replica stays known.
 const MEMORY: Seconds = Seconds::days(7);
-
-/// For how many seconds after its last sync a process counts as running. It syncs at least twice a minute.
-const STILL_RUNNING: u64 = 150;
 
 /// Identifies a replica that syncs with this server.
 #[derive(Debug, Clone)]
@@ -49,11 +47,8 @@ struct RosterEntry {
     at: Timestamp,
     /// `None` for a member.
     token: Option<String>,
-    /// Releases before 0.1.1 report none.
+    /// `None` while it has only fetched entries.
     version: Option<String>,
-    /// When a process of 0.1.0 last synced under this name, accurate to a minute.
-    #[serde(default)]
-    unversioned_at: Option<Timestamp>,
 }
 
 impl Roster {
@@ -89,23 +84,10 @@ impl Roster {
             at: now,
             token,
             version,
-            unversioned_at: known.and_then(|known| known.unversioned_at),
         };
 
         self.0.insert(replica.key(), seen);
         self.store(dir);
-    }
-
-    /// Notes that a process of 0.1.0 has synced. It may run beside a newer one with the same key or token.
-    pub(crate) fn note_unversioned(&mut self, dir: &Path, replica: &ReplicaId, now: Timestamp) {
-        let is_current = |at: Timestamp| (at..at.saturating_add(Seconds::MINUTE)).contains(&now);
-        if let Some(seen) = self.0.get_mut(&replica.key())
-            && seen.version.is_some()
-            && !seen.unversioned_at.is_some_and(is_current)
-        {
-            seen.unversioned_at = Some(now);
-            self.store(dir);
-        }
     }
 
     /// Moves all times forward by the length of this server's outage, so that the outage does not count as the
@@ -194,13 +176,11 @@ impl Roster {
         reporting.filter_map(|(_, member)| member).collect()
     }
 
-    /// Returns whether a replica has reported an earlier version than `first`.
-    pub(crate) fn runs_version_before(&self, replica: &ReplicaId, first: &str) -> bool {
-        let version = self
-            .0
-            .get(&replica.key())
-            .and_then(|seen| seen.version.as_ref());
-        version.is_some_and(|version| parts(version) < parts(first))
+    /// Returns whether a member's machine last reported a version that is too old for its confirmations to count.
+    pub(crate) fn needs_upgrade(&self, member: NodeId) -> bool {
+        let seen = self.0.get(&ReplicaId::Member(member).key());
+        let version = seen.and_then(|seen| seen.version.as_deref());
+        version.is_some_and(versions::needs_upgrade)
     }
 
     /// Names the replicas that run an earlier version than this one. A member counts only if its version `is_tracked`.
@@ -208,34 +188,23 @@ impl Roster {
         &self,
         state: &State,
         is_tracked: impl Fn(NodeId) -> bool,
-        now: Timestamp,
     ) -> Vec<String> {
         let named = self.current(state).filter_map(|(key, member)| {
             if !member.is_none_or(&is_tracked) {
                 return None;
             }
-            let RosterEntry {
-                version,
-                unversioned_at,
-                ..
-            } = &self.0[key];
             let name = self.name_of(key, state);
-            if unversioned_at.is_some_and(|at| seconds(now) < seconds(at) + STILL_RUNNING) {
-                return Some(format!("{name} (a process of 0.1.0 beside a newer one)"));
-            }
-            // 0.1.0 reports no version, but neither does a newer replica that has only fetched entries so far.
-            let Some(version) = version else {
+            let Some(version) = &self.0[key].version else {
                 return Some(format!("{name} (version not reported)"));
             };
-            (parts(version) < parts(VERSION)).then(|| format!("{name} ({version})"))
+            if versions::needs_upgrade(version) {
+                return Some(format!("{name} ({version}, upgrade required)"));
+            }
+            let is_earlier = versions::compare(version, VERSION).is_lt();
+            is_earlier.then(|| format!("{name} ({version})"))
         });
         named.collect()
     }
-}
-
-fn parts(version: &str) -> Vec<u64> {
-    let parts = version.split(['.', '-', '+']);
-    parts.map_while(|part| part.parse().ok()).collect()
 }
 
 /// The ids and expiry times of the server's tokens, from which a host tells which replicas can still report.

@@ -247,29 +247,35 @@ fn a_replica_with_a_token_is_waited_for_until_it_reports_or_is_retired() {
 }
 
 #[test]
-fn a_replica_of_an_earlier_release_reports_by_fetching_past_the_stop() {
+fn a_client_that_needs_an_upgrade_is_refused_and_holds_up_confirmations_until_it_is_retired() {
     let mut group = Group::after(&[]);
-    let server = group.world.node(2).unwrap();
     let old = ReplicaId::Token {
         id: "old".to_owned(),
         name: "old".to_owned(),
     };
-    Replication::of(&server).note_replica(&old, Some("0.1.2"), None);
-    let job = group.lease(2).ended(group.now(), "exit code 0", false);
-    group
-        .at(2, |points| points.receive(Some(&old), &[job], None, None))
-        .unwrap();
+    let leases = [group.lease(2)];
+    let check = |version| {
+        group.at(2, |points| {
+            points.check_version(version, Some(&old), &leases, None)
+        })
+    };
+    check("0.1.11").unwrap();
+    assert_eq!(
+        check("0.1.2").unwrap_err().code(),
+        "client.upgrade-required"
+    );
 
-    let before = group.world.view(2).head.seq;
     group.live(&[(Revoke, 0)]);
-    for (entries, expected) in [
-        (before, Outcome::Unconfirmed),
-        (group.world.view(2).head.seq, Outcome::NothingRunning),
-    ] {
-        Replication::of(&server).note_replica(&old, None, Some(entries));
-        group.round();
-        assert_eq!(group.outcome(2), expected);
-    }
+    let server = group.world.node(2).unwrap();
+    Replication::of(&server).note_replica(&old, None, Some(group.world.view(2).head.seq));
+    group.round();
+    assert_eq!(group.outcome(2), Outcome::Unconfirmed);
+
+    let machines = group.at(2, |points| points.other_machines()).unwrap();
+    let listed = machines.iter().find(|it| it.token.as_deref() == Some("old"));
+    group.at(2, |points| points.retire(listed.unwrap().id)).unwrap();
+    group.round();
+    assert_eq!(group.outcome(2), Outcome::Stopped);
 }
 
 #[test]
