@@ -9,18 +9,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::plan::Opinion;
 use crate::scenario::{Behaviour, Scenario, ScenarioError, expect};
-use crate::setup::Setup;
 use crate::witness::Heard;
 use crate::world::World;
 
 /// How one member votes on one proposal. Only `Both` is a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum PlannedBallot {
+pub enum PlannedBallot {
+    /// It approves.
     Approve,
+    /// It rejects.
     Reject,
+    /// It abstains.
     Abstain,
+    /// It does not vote.
     None,
+    /// It signs both an approval and a rejection.
     Both,
 }
 
@@ -46,18 +50,18 @@ impl Intentions {
     }
 }
 
-impl Setup {
+impl Scenario {
     pub(crate) fn votes_both_ways(&self, member: &Slug) -> bool {
-        let mut votes = self.ballots.values();
-        votes.any(|ballots| ballots.get(member) == Some(&PlannedBallot::Both))
+        let mut votes = self.votes.iter();
+        votes.any(|vote| vote.ballots.get(member) == Some(&PlannedBallot::Both))
     }
 
-    pub(crate) fn validate_ballots(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
-        let members = scenario.each_member();
+    pub(crate) fn validate_ballots(&self) -> Result<(), ScenarioError> {
+        let members = self.each_member();
         let names = Vec::from_iter(members.iter().map(|member| member.name.as_str()));
         let known = format!("a member ({})", names.join(", "));
-        for (vote, ballots) in &self.ballots {
-            for name in ballots.keys() {
+        for (vote, plan) in self.votes.iter().enumerate() {
+            for name in plan.ballots.keys() {
                 let place = format!("votes[{vote}].ballots.{name}");
                 let member = members.iter().find(|member| member.name == *name);
                 expect(member.is_some(), &place, &known, name)?;
@@ -75,7 +79,7 @@ impl World<'_> {
     pub(crate) fn intentions(&self, vote: usize) -> Intentions {
         Intentions {
             honest: self.scenario.votes[vote].honest,
-            ballots: self.setup.ballots.get(&vote).cloned().unwrap_or_default(),
+            ballots: self.scenario.votes[vote].ballots.clone(),
         }
     }
 
@@ -83,7 +87,7 @@ impl World<'_> {
     /// If they waited for their own turn, the vote would often be over.
     pub(crate) fn hear_double_votes(&mut self, listener: usize) {
         for voter in self.links.reachable(listener).iter() {
-            if !self.setup.votes_both_ways(&self.members[voter].name) {
+            if !self.scenario.votes_both_ways(&self.members[voter].name) {
                 continue;
             }
             let state = self.members[listener].replica.state.clone();

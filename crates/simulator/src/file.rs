@@ -1,20 +1,18 @@
 //! Reads scenario files, with errors that name the line and field.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
 use serde::{Deserialize as _, Serialize};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue, Deserializer, ValueDeserializer};
+use toml::de::{DeTable, DeValue, Deserializer};
 
-use crate::ballots::Ballots;
 use crate::founding::found;
 use crate::scenario::{Scenario, ScenarioError, expect};
 use crate::setup::{Mode, Setup};
 
-/// A [`Scenario`] together with its ballots, its mode and the faults of that mode. Parse it from TOML and pass it to
+/// A [`Scenario`] together with its mode and the faults of that mode. Parse it from TOML and pass it to
 /// [`Simulation::run_file`](crate::Simulation::run_file). It displays as TOML.
 #[derive(Clone)]
 pub struct ScenarioFile {
@@ -87,39 +85,7 @@ fn to_toml(scenario: &Scenario, setup: &Setup) -> Result<String, fmt::Error> {
         #[serde(flatten)]
         setup: &'a Setup,
     }
-    let text = Text { scenario, setup };
-    if setup.ballots.is_empty() {
-        return toml::to_string(&text).map_err(|_| fmt::Error);
-    }
-
-    let mut table = toml::Table::try_from(text).map_err(|_| fmt::Error)?;
-    for (index, ballots) in &setup.ballots {
-        let vote = table
-            .get_mut("votes")
-            .and_then(|votes| votes.get_mut(*index)?.as_table_mut());
-        let ballots = toml::Value::try_from(ballots).map_err(|_| fmt::Error)?;
-        vote.ok_or(fmt::Error)?
-            .insert("ballots".to_owned(), ballots);
-    }
-    Ok(table.to_string())
-}
-
-/// Removes `ballots` from each vote, because the released `VotePlan` can't gain a field.
-fn take_ballots(table: &mut DeTable<'_>) -> Result<BTreeMap<usize, Ballots>, toml::de::Error> {
-    let mut all = BTreeMap::new();
-    if let Some(DeValue::Array(votes)) = table.get_mut("votes").map(Spanned::get_mut) {
-        for (index, vote) in votes.iter_mut().enumerate() {
-            if let DeValue::Table(vote) = vote.get_mut()
-                && let Some(ballots) = vote.remove("ballots")
-            {
-                all.insert(
-                    index,
-                    Ballots::deserialize(ValueDeserializer::from(ballots))?,
-                );
-            }
-        }
-    }
-    Ok(all)
+    toml::to_string(&Text { scenario, setup }).map_err(|_| fmt::Error)
 }
 
 /// Also prints the TOML, so that a failed property test shows a file that can be run.
@@ -153,12 +119,10 @@ impl FromStr for ScenarioFile {
             own.extend(table.get_mut().remove_entry(field));
         }
         let own = Spanned::new(table.span(), own);
-        let ballots = take_ballots(table.get_mut()).map_err(|error| fields.syntax(&error))?;
         let scenario = Scenario::deserialize(Deserializer::from(table))
             .map_err(|error| fields.syntax(&error))?;
-        let mut setup =
+        let setup =
             Setup::deserialize(Deserializer::from(own)).map_err(|error| fields.syntax(&error))?;
-        setup.ballots = ballots;
 
         if let Err(fault) = scenario.policy.validate() {
             return Err(ScenarioError::Founding(format!(
@@ -189,11 +153,10 @@ impl FromStr for Scenario {
         let file: ScenarioFile = text.parse()?;
         if file.setup != Setup::default() && file.setup != Setup::of(Mode::Rules) {
             let mut spans = file.fields.spans.iter().map(|(path, _)| path.as_str());
-            let field =
-                spans.find(|path| Setup::FIELDS.contains(path) || path.ends_with(".ballots"));
+            let field = spans.find(|path| Setup::FIELDS.contains(path));
             let place = file.fields.place(field.unwrap_or_default());
             return Err(ScenarioError::Syntax(format!(
-                "{place}: for ballots, modes and their faults, parse a ScenarioFile and call Simulation::run_file"
+                "{place}: for modes and their faults, parse a ScenarioFile and call Simulation::run_file"
             )));
         }
         Ok(file.scenario)

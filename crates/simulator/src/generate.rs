@@ -7,6 +7,7 @@ use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Policy, ProposalKind, Weight};
 
+use crate::ballots::Ballots;
 use crate::cluster::{RoundFault, RoundRule};
 use crate::file::ScenarioFile;
 use crate::host_rule::{Attack, HostRule, Statements};
@@ -135,6 +136,7 @@ fn grant_and_stop(random: &mut Random, scenario: &mut Scenario) -> Option<()> {
         by: random.pick(names.clone()),
         honest: Opinion::Approve,
         propose,
+        ballots: Ballots::new(),
     });
     scenario.votes = votes.collect();
 
@@ -330,6 +332,7 @@ fn vote(random: &mut Random, names: &[Slug]) -> Option<VotePlan> {
             .filter(|_| random.percent(30)),
         honest: random.pick(opinions)?,
         propose,
+        ballots: Ballots::new(),
     })
 }
 

@@ -61,6 +61,7 @@ mod vetoes;
 mod witness;
 mod world;
 
+pub use ballots::PlannedBallot;
 pub use cluster::{Delivery, Outgoing, RoundAdversary};
 pub use dishonest::{Adversary, Turn};
 pub use file::ScenarioFile;

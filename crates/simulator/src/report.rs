@@ -257,7 +257,7 @@ fn warning(world: &World<'_>, last: &State) -> Option<String> {
     }
 
     let honest = world.honest_members().and(world.honest_nodes).iter();
-    let honest = honest.filter(|it| !world.setup.votes_both_ways(&world.members[*it].name));
+    let honest = honest.filter(|it| !world.scenario.votes_both_ways(&world.members[*it].name));
     let honest = MemberSet::from_iter(honest);
     let share = states.find_map(|state| {
         let total = state.members.total_weight();

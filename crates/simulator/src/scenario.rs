@@ -1,5 +1,6 @@
 //! Scenarios: a group, what it votes on, and what goes wrong.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -7,6 +8,7 @@ use althing::values::slug::Slug;
 use althing::{Policy, Weight};
 use serde::{Deserialize, Serialize};
 
+use crate::ballots::PlannedBallot;
 use crate::plan::{Opinion, PlannedAction};
 use crate::rule_set::RuleSet;
 
@@ -124,6 +126,9 @@ pub struct VotePlan {
     pub honest: Opinion,
     /// The action.
     pub propose: PlannedAction,
+    /// The ballots of members who don't follow that opinion.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ballots: BTreeMap<Slug, PlannedBallot>,
 }
 
 /// Members that are cut off or down for a while.
@@ -144,6 +149,7 @@ pub struct Outage {
 
 /// Why a scenario can't be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ScenarioError {
     /// The text is not a valid scenario.
     #[error("{0}")]

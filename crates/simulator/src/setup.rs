@@ -1,11 +1,8 @@
 //! The part of a scenario file that selects the mode, and the settings and faults that depend on it.
 
-use std::collections::BTreeMap;
-
 use althing::values::slug::Slug;
 use serde::{Deserialize, Serialize};
 
-use crate::ballots::Ballots;
 use crate::cluster::{RoundFault, RoundRule};
 use crate::host_rule::HostRule;
 use crate::pace::{MemberDelay, TimedOutage};
@@ -64,9 +61,6 @@ pub(crate) struct Setup {
     /// How often an honest member first votes against its opinion.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) mistake_percent: Option<u32>,
-    /// By the index of their vote. A file has them inside that vote.
-    #[serde(skip)]
-    pub(crate) ballots: BTreeMap<usize, Ballots>,
 }
 
 /// From `day` on, a member stands for host until it is elected.
@@ -159,7 +153,7 @@ impl Setup {
             expect(count <= 64, field, "at most 64", count)?;
         }
 
-        self.validate_ballots(scenario)?;
+        scenario.validate_ballots()?;
         self.validate_pace(scenario)?;
         let mistakes = self.mistake_percent.unwrap_or(0);
         expect(mistakes <= 100, "mistake_percent", "at most 100", mistakes)?;

@@ -79,20 +79,14 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
                 named.retain(|name| *name != member.name);
             }
             setup.rounds.retain(|rule| !rule.members.is_empty());
-            for ballots in setup.ballots.values_mut() {
-                ballots.remove(&member.name);
+            for vote in &mut scenario.votes {
+                vote.ballots.remove(&member.name);
             }
         });
     }
 
     for place in (0..scenario.votes.len()).rev() {
-        offer(&|scenario, setup| {
-            scenario.votes.remove(place);
-            setup.ballots.remove(&place);
-            for (later, ballots) in setup.ballots.split_off(&place) {
-                setup.ballots.insert(later - 1, ballots);
-            }
-        });
+        offer(&|scenario, _| drop(scenario.votes.remove(place)));
     }
     for place in 0..scenario.outages.len() {
         offer(&|scenario, _| drop(scenario.outages.remove(place)));

@@ -191,7 +191,7 @@ impl World<'_> {
         let plans = self.scenario.votes.iter().zip(&self.planned).enumerate();
         let stops = plans.filter_map(|(vote, (plan, planned))| {
             let model = plan.propose.stopped()?;
-            let is_expected = if self.setup.ballots.contains_key(&vote) {
+            let is_expected = if !plan.ballots.is_empty() {
                 let status = planned.vote(state).map(|it| it.status);
                 status == Some(ProposalStatus::Passed) || self.has_honest_majority(vote)
             } else {

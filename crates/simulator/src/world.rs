@@ -145,7 +145,7 @@ impl<'s> World<'s> {
         let innocent = members
             .iter()
             .filter(|member| member.is_honest() && honest_nodes.contains(member.number))
-            .filter(|member| !setup.votes_both_ways(&member.name));
+            .filter(|member| !scenario.votes_both_ways(&member.name));
         let innocent = innocent.map(|member| member.node).collect();
 
         let mut world = Self {

@@ -17,9 +17,11 @@ pub(super) struct Count<'r> {
 
 pub(super) fn counts(report: &Report) -> impl Iterator<Item = Count<'_>> {
     let Report { played, ledger, .. } = report;
-    played.setup.ballots.iter().filter_map(|(index, ballots)| {
-        let vote = played.planned[*index].vote(&ledger.state)?;
-        Some(Count::of(&ledger.state, vote, ballots))
+    let votes = played.scenario.votes.iter().zip(&played.planned);
+    let with_ballots = votes.filter(|(plan, _)| !plan.ballots.is_empty());
+    with_ballots.filter_map(|(plan, planned)| {
+        let vote = planned.vote(&ledger.state)?;
+        Some(Count::of(&ledger.state, vote, &plan.ballots))
     })
 }
 

@@ -25,7 +25,7 @@ pub(super) fn label(world: &World<'_>, member: &Participant) -> String {
         Behaviour::Custom => faults.push("custom adversary".to_owned()),
         one_word => faults.push(format!("{one_word:?}").to_lowercase()),
     }
-    if world.setup.votes_both_ways(&member.name) {
+    if world.scenario.votes_both_ways(&member.name) {
         faults.push("votes both ways".to_owned());
     }
     if member.number == 0 && !world.host_attacks.is_empty() {
