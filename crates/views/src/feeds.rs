@@ -10,18 +10,7 @@ use crate::pages::story::caption;
 use crate::status::{StatusItem, StatusSection, StatusView};
 use crate::text::{escaped, time};
 use crate::wording::names::Names;
-use althing::{LedgerId, State, Timestamp};
-
-/// A feed with an entry for each item.
-#[must_use]
-pub fn atom(status: &StatusView, state: &State) -> String {
-    let state = SettledState::at_hand(state, state, status.at);
-    let names = Names::of(&state);
-    let reader = status.node.as_ref().map(|node| node.id);
-    let mut notices = Timeline::for_notices(&state).notices(&names);
-    notices.retain(|notice| notice.is_listed() && notice.is_shown_to(reader));
-    atom_of(status, &state, &names, &notices)
-}
+use althing::{LedgerId, Timestamp};
 
 /// As [`atom`], with the names and the notices of an installation.
 #[doc(hidden)]
@@ -53,15 +42,6 @@ pub fn atom_of(
         }
     };
     feed.into_string()
-}
-
-/// A calendar with every deadline, start, expiry, end of a freeze and review date that lies ahead.
-#[must_use]
-pub fn calendar(status: &StatusView, state: &State) -> String {
-    calendar_of(
-        &Timeline::of(&SettledState::at_hand(state, state, status.at)),
-        &Names::of(state),
-    )
 }
 
 /// As [`calendar`], with the names that an installation knows.

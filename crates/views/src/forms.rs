@@ -37,8 +37,8 @@ use althing::values::slug::Slug;
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{
-    Action, Grant, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, State, Subject,
-    Timestamp, Weight,
+    Action, Grant, GrantId, GrantKind, GrantTerms, NodeId, ProposalKind, State, Subject, Timestamp,
+    Weight,
 };
 
 /// Marks a form that must allow less than the grants that it replaces.
@@ -120,12 +120,6 @@ impl ProposalForm {
     #[must_use]
     pub fn value(&self, name: &str) -> &str {
         self.values.get(name).map_or("", String::as_str)
-    }
-
-    /// Returns whether all fields are empty.
-    #[must_use]
-    pub fn is_blank(&self) -> bool {
-        self.values.is_empty()
     }
 
     /// The heading of its page.
@@ -528,13 +522,6 @@ impl ProposalForm {
         };
         let values = [("target", target.to_string()), ("title", title)];
         Self::with(ProposalKind::LiftFreeze, values)
-    }
-
-    /// A form that changes the policy.
-    #[must_use]
-    pub fn amend(policy: &Policy) -> Self {
-        let policy = serde_json::to_string_pretty(policy).unwrap_or_default();
-        Self::with(ProposalKind::UpdatePolicy, [("policy", policy)])
     }
 
     /// A form that admits the holder of a key claim as a member, or replaces their key if they already are one.

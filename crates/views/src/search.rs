@@ -100,26 +100,6 @@ impl Hit {
     }
 }
 
-/// Finds everything that contains all of the words, ignoring case. Decisions are listed newest first.
-#[must_use]
-pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<FoundItem> {
-    search_with(state, &Names::of(state).for_people(), &[], text, links)
-}
-
-/// As [`search`], with the names that an installation knows, and with `ballots` that may have been replaced since.
-#[doc(hidden)]
-#[must_use]
-pub fn search_with(
-    state: &SettledState<'_>,
-    names: &Names<'_>,
-    ballots: &[Ballot],
-    text: &str,
-    links: LinkStyle,
-) -> Vec<FoundItem> {
-    let hits = hits(state, names, ballots, text, links);
-    hits.into_iter().map(|hit| hit.item).collect()
-}
-
 /// Like [`search_with`], but each result includes the texts that it was found in.
 #[doc(hidden)]
 #[must_use]

@@ -3,7 +3,7 @@
 #[doc(hidden)]
 mod notice_items;
 
-use std::{fmt, io};
+use std::fmt;
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
 use super::nodes::NodeName;
 use super::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
-use super::text::{distance, time};
+use super::text::time;
 use super::uses::UnauthorizedUse;
 use crate::links::LinkStyle;
 use crate::model::notices::{Notice, RECENT, Topic};
@@ -24,7 +24,6 @@ use crate::wording::names::Names;
 use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::authorization::VoteBrief;
-use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
 use althing::{Digest, GrantId, GrantKind, NodeId, ProposalId, Timestamp};
 
@@ -121,20 +120,6 @@ impl StatusView {
             unauthorized: Vec::new(),
         }
     }
-
-    /// Adds the unauthorized uses from the member's own records.
-    #[must_use]
-    pub fn with_uses(
-        mut self,
-        state: &SettledState<'_>,
-        uses: Result<&UseCounts, &io::Error>,
-    ) -> Self {
-        self.unauthorized = match uses {
-            Ok(uses) => UnauthorizedUse::all(state, uses),
-            Err(error) => vec![UnauthorizedUse::unknown(self.at, error)],
-        };
-        self
-    }
 }
 
 /// A heading with its items, worded the same in the terminal, the pages and the feed.
@@ -211,18 +196,6 @@ impl fmt::Display for StatusSubject {
 }
 
 impl StatusItem {
-    /// Returns whether the item's time has passed, so that it needs no further action.
-    #[must_use]
-    pub fn is_over(&self, now: Timestamp) -> bool {
-        self.time.is_some_and(|(_, at)| at <= now)
-    }
-
-    /// The time and the remark, worded relative to now.
-    #[must_use]
-    pub fn note(&self, now: Timestamp) -> String {
-        self.said(|at| format!(", {}", distance(now, at)))
-    }
-
     /// The time and the remark, worded to stay correct when read later.
     #[must_use]
     pub fn lasting_note(&self) -> String {

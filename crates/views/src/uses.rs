@@ -6,9 +6,8 @@ use std::io;
 use serde::Serialize;
 
 use super::SettledState;
-use super::status::{StatusItem, StatusSection, StatusSubject};
+use super::status::{StatusItem, StatusSubject};
 use super::text::csv_line;
-use crate::model::sections::Section;
 pub use crate::model::standing::DayStanding;
 use crate::model::standing::charted;
 #[doc(inline)]
@@ -54,13 +53,6 @@ pub struct DeniedDay {
 }
 
 impl UnauthorizedUse {
-    /// The models and agents that were used without authorization in the last 30 days, the most used first, except
-    /// those authorized since. Older uses count if they were recorded in the last 30 days.
-    #[must_use]
-    pub fn all(state: &SettledState<'_>, uses: &UseCounts) -> Vec<Self> {
-        Self::worded(state, Vocabulary::Ledger, uses)
-    }
-
     /// Like [`all`](Self::all), worded in the given vocabulary.
     #[doc(hidden)]
     #[must_use]
@@ -89,7 +81,8 @@ impl UnauthorizedUse {
 
         let found = recent.into_iter().filter_map(|(name, (daily, recorded_at))| {
             let mut found = Self::of(state, vocabulary, name, &daily, recorded_at)?;
-            if uses.last_local_denial(name) >= Some(since) {
+            let counted = uses.names.get(name);
+            if counted.is_some_and(|counted| counted.last_local_denial >= Some(since)) {
                 found.sentence += " Uses during a local block, or while authorization was unavailable, count as frozen.";
             }
             Some(found)
@@ -197,16 +190,6 @@ impl UnjudgedCalls {
         found
     }
 
-    /// The status section that lists these calls, or `None` if there are none.
-    #[must_use]
-    pub fn section(all: &[Self]) -> Option<StatusSection> {
-        (!all.is_empty()).then(|| StatusSection {
-            title: Section::Unjudged.heading(),
-            is_urgent: false,
-            items: all.iter().map(Self::item).collect(),
-        })
-    }
-
     #[doc(hidden)]
     #[must_use]
     pub fn item(&self) -> StatusItem {
@@ -302,12 +285,6 @@ pub fn sum<'a>(days: impl Iterator<Item = &'a UsesByReason>) -> UsesByReason {
         *all.entry(*why).or_default() += uses;
     }
     all
-}
-
-/// Numbers of uses with the reasons for which they were not allowed.
-#[must_use]
-pub fn in_words(denied: &UsesByReason) -> String {
-    by_reason(denied, "grant")
 }
 
 /// Like [`in_words`], with `grant` as the word for a grant.

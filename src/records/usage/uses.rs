@@ -87,6 +87,9 @@ pub struct DailyUses {
     pub days: BTreeMap<Timestamp, BTreeMap<CheckReason, u64>>,
     /// The time of the last use that was not allowed.
     pub last_denied: Option<Timestamp>,
+    /// The time of the last use during a local block or while authorization was unavailable. `days` counts such uses
+    /// as frozen.
+    pub last_local_denial: Option<Timestamp>,
 }
 
 /// All uses of the last 90 days, as far as the newest gigabyte of records goes back.
@@ -106,7 +109,8 @@ pub struct UseCounts {
     saved: u64,
     /// True once the files before the counted ones have been searched for lasting events.
     has_older_events: bool,
-    details: BTreeMap<UsedName, Details>,
+    /// Violations that were recorded late, by the day on which they happened. That may be before the counted days.
+    backfills: BTreeMap<UsedName, BTreeMap<Timestamp, Backfill>>,
     enforcement: BTreeMap<Subject, Enforcement>,
     set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
     retractions: Vec<Retraction>,
@@ -148,14 +152,6 @@ pub struct SetAside {
     pub after_stop: u64,
     /// When the last unjudged call was recorded.
     pub last_recorded: Option<Timestamp>,
-}
-
-/// Further data about a name. It is separate because the public [`DailyUses`] can't gain fields.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct Details {
-    /// Violations that were recorded late, by the day on which they happened.
-    backfilled: BTreeMap<Timestamp, Backfill>,
-    last_local_denial: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -222,18 +218,9 @@ impl UseCounts {
         Ok(())
     }
 
-    /// Counts the uses on every UTC day that overlaps `since..until`, however long ago.
-    /// This reads all records written since the start of the range.
-    ///
-    /// # Errors
-    /// If the records cannot be read.
-    pub fn between(ledger: &Path, since: Timestamp, until: Timestamp) -> io::Result<Self> {
-        Self::in_range(ledger, None, since, until)
-    }
-
     fn in_range(
         ledger: &Path,
-        state: Option<&State>,
+        state: &State,
         since: Timestamp,
         until: Timestamp,
     ) -> io::Result<Self> {
@@ -246,11 +233,9 @@ impl UseCounts {
         let recorded_since = day_before(since, 1);
         let days = day_before(since, 0)..until;
         counts.count_from(&files, &segments, recorded_since, &days)?;
-        if let Some(state) = state {
-            let first = first_of(&files, &segments, recorded_since)?;
-            counts.assess_from(first, &files, state)?;
-            counts = counts.corrected(&days);
-        }
+        let first = first_of(&files, &segments, recorded_since)?;
+        counts.assess_from(first, &files, state)?;
+        counts = counts.corrected(&days);
 
         counts.set_aside.retain(|_, counted| {
             counted.retain(|day, _| days.contains(day));
@@ -331,9 +316,9 @@ impl UseCounts {
         &self,
         since: Timestamp,
     ) -> impl Iterator<Item = (&UsedName, DailyUses, Timestamp)> {
-        self.details.iter().filter_map(move |(name, details)| {
+        self.backfills.iter().filter_map(move |(name, backfills)| {
             let (mut uses, mut recorded) = (DailyUses::default(), None);
-            for (day, backfill) in &details.backfilled {
+            for (day, backfill) in backfills {
                 if backfill.last_recorded >= Some(since) {
                     uses.days.insert(*day, backfill.reasons.clone());
                     uses.last_denied = backfill.last_happened;
@@ -342,13 +327,6 @@ impl UseCounts {
             }
             Some((name, uses, recorded?))
         })
-    }
-
-    /// Returns the latest use during a local block or while authorization was unavailable.
-    /// [`names`](Self::names) counts such uses as frozen.
-    #[must_use]
-    pub fn last_local_denial(&self, name: &UsedName) -> Option<Timestamp> {
-        self.details.get(name)?.last_local_denial
     }
 
     fn drop_set_aside_before(&mut self, first_day: Timestamp) {
@@ -367,11 +345,9 @@ impl UseCounts {
             uses.days = uses.days.split_off(&first_day);
         }
         self.names.retain(|_, uses| !uses.days.is_empty());
-        self.details.retain(|_, details| {
-            details
-                .backfilled
-                .retain(|_, day| day.last_recorded >= Some(first_day));
-            !details.backfilled.is_empty() || details.last_local_denial >= Some(first_day)
+        self.backfills.retain(|_, days| {
+            days.retain(|_, day| day.last_recorded >= Some(first_day));
+            !days.is_empty()
         });
     }
 
@@ -470,13 +446,9 @@ impl UseCounts {
         if !is_denied {
             self.note_use(used.grant, used.at);
         }
-        if used.is_local_denial {
-            let details = bounded_entry(&mut self.details, used.name.clone());
-            details.last_local_denial = details.last_local_denial.max(Some(used.at));
-        }
         if is_denied && used.backfilled_at.is_some() {
-            let details = bounded_entry(&mut self.details, used.name.clone());
-            let backfill = details.backfilled.entry(day).or_default();
+            let backfills = bounded_entry(&mut self.backfills, used.name.clone());
+            let backfill = backfills.entry(day).or_default();
             backfill.last_recorded = used.backfilled_at;
             backfill.last_happened = backfill.last_happened.max(Some(used.at));
             *backfill.reasons.entry(used.reason).or_default() += 1;
@@ -491,6 +463,9 @@ impl UseCounts {
                 .entry(used.reason)
                 .or_default() += 1;
             uses.last_denied = uses.last_denied.max(is_denied.then_some(used.at));
+            if used.is_local_denial {
+                uses.last_local_denial = uses.last_local_denial.max(Some(used.at));
+            }
         }
     }
 

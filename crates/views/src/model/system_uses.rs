@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use self::identity::Choice;
-pub use self::identity::{Identity, identify};
+pub use self::identity::Identity;
 pub use self::index::UseIndex;
 use super::defeat::Settlement;
 use super::facts::{SystemFacts, system_name};

@@ -59,29 +59,6 @@ fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
     }
 }
 
-/// The form that asks a server whether a subject may run. It is filled in from the previous answer, `why`, and the
-/// context that was `given` for it.
-#[must_use]
-pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
-    let subject = html! {
-        label { "Name " input type="text" name="subject" autocomplete="off" spellcheck="false"
-            required placeholder="triage" value=[why.map(|it| it.check.subject.as_str())]; }
-        label { "Kind " select name="kind" {
-            @for it in GrantKind::ALL {
-                option value=(it) selected[why.is_some_and(|why| why.check.kind == *it)] { (it) }
-            }
-        } }
-    };
-    let origins = why.into_iter().flat_map(|why| why.grants.iter().rev());
-    let grants = origins.flat_map(|it| it.parents.iter().chain([&it.grant]));
-    question_form(
-        &subject,
-        &Vec::from_iter(grants.map(|it| &it.terms.scope)),
-        given,
-        &html! {},
-    )
-}
-
 /// Like [`question`], but for the subject's own page: the subject is fixed, and the reader can choose a day.
 pub(super) fn question_about(
     kind: GrantKind,

@@ -21,16 +21,6 @@ pub struct BallotForm<'a> {
 }
 
 impl<'a> BallotForm<'a> {
-    /// The form for an open proposal, or `None` if the vote has ended.
-    #[must_use]
-    pub fn of(
-        state: &SettledState<'_>,
-        proposal: &'a ProposalView,
-        signer: Option<ServerSigner>,
-    ) -> Option<Self> {
-        Self::until_deadline(state, proposal, signer).filter(|form| !form.is_late())
-    }
-
     /// Like [`of`](Self::of), but also after an early decision, because ballots are recorded until the deadline.
     #[doc(hidden)]
     #[must_use]

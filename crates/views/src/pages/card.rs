@@ -189,13 +189,6 @@ impl Card {
         self
     }
 
-    pub fn waits_for(&self, member: Option<NodeId>) -> bool {
-        self.view
-            .votes
-            .iter()
-            .any(|vote| Some(vote.voter.id) == member && vote.is_awaited)
-    }
-
     /// Whether the proposal may be approved in bulk, unread. That excludes changes to members or the policy, and
     /// proposals with a question, an objection or a warning that must be read.
     pub fn allows_bulk_approval(&self) -> bool {

@@ -72,7 +72,6 @@ pub use login::login_to;
 pub use maud::Markup;
 #[doc(hidden)]
 pub use problem::ProblemPage;
-pub use problem::problem;
 pub use served::{LedgerHeading, PageShell, content_security_policy, served};
 #[doc(hidden)]
 pub use served::{Reader, served_to, served_to_anyone, titled};

@@ -72,12 +72,6 @@ impl<'a> ProblemPage<'a> {
     }
 }
 
-/// The body of a page that says what is wrong.
-#[must_use]
-pub fn problem(status: u16, code: &str, detail: &str, hint: Option<&str>) -> Markup {
-    ProblemPage::new(status, code, detail, hint).card()
-}
-
 /// Turns an error message into a sentence. Messages begin in lower case, and most have no full stop.
 fn sentence(message: &str) -> Markup {
     html! { (parts::prose(&capitalized(message))) @if !message.ends_with(['.', '?', '!']) { "." } }

@@ -2,10 +2,8 @@
 
 use maud::{Markup, html};
 
-use super::ballot::{self, BallotForm};
 use super::decision;
-use super::links::{LinkStyle, NavItem, proposal_anchor};
-use super::lists::ListPage;
+use super::links::{LinkStyle, proposal_anchor};
 
 use super::parts;
 use crate::model::outcome::Outcome;
@@ -35,37 +33,6 @@ pub fn page(proposals: &[ProposalView], links: LinkStyle) -> Markup {
     }
 }
 
-/// One page of a server's list of proposals, newest first, with a status filter and links to other pages.
-#[must_use]
-pub fn cut(
-    cut: &ListPage<'_, ProposalSummary>,
-    wanted: Option<ProposalStatus>,
-    links: LinkStyle,
-) -> Markup {
-    let page = links.place(NavItem::Proposals);
-
-    html! {
-        p.propose { a href="/propose" { "Propose something" } }
-        form.filters method="get" action=(page) aria-label="Filters" {
-            label { "Status " select name="status" {
-                option value="" { "any" }
-                @for status in ProposalStatus::ALL {
-                    option value=(status) selected[wanted == Some(*status)] { (status) @if *status == ProposalStatus::Rejected { " or lapsed" } }
-                }
-            } }
-            span.do { button type="submit" { "Show" } " "
-                @if wanted.is_some() { a href=(page) { "Everything" } } }
-        }
-
-        @match (cut.shown.is_empty(), wanted) {
-            (true, None) => p { "Nothing has been proposed yet." },
-            (true, Some(status)) => p { "No proposal is " (status) "." },
-            (false, _) => (list(cut.shown.iter(), links)),
-        }
-        (cut.steps("Other proposals"))
-    }
-}
-
 fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkStyle) -> Markup {
     html! {
         div.scroll.card tabindex="0" role="group" aria-label="List of proposals" {
@@ -90,18 +57,6 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
                     }
                 }
             }
-        }
-    }
-}
-
-/// The page of one proposal, with a form to vote where there is one.
-#[must_use]
-pub fn single(proposal: &ProposalView, vote: Option<&BallotForm<'_>>, links: LinkStyle) -> Markup {
-    let ballot = vote.map(ballot::form).unwrap_or_default();
-    html! {
-        article id=(proposal_anchor(proposal.summary.proposal_id)) {
-            h3 { (proposal.summary.preview.sentence) " " (parts::outcome(Outcome::of_summary(&proposal.summary))) }
-            (decision::detail(proposal, &ballot, links))
         }
     }
 }

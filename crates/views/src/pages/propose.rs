@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::links::LinkStyle;
-use super::signing::{ServerSigner, Signing};
+use super::signing::Signing;
 use super::{decision, inputs, parts};
 use crate::SettledState;
 use crate::forms::{NARROWS, ProposalForm, invitation};
@@ -85,27 +85,7 @@ struct CheckedDraft {
 }
 
 impl<'a> ProposalDesk<'a> {
-    /// Builds the form, and checks its draft against the rules.
-    #[must_use]
-    pub fn of(
-        state: &SettledState<'_>,
-        form: &'a ProposalForm,
-        signer: Option<ServerSigner>,
-    ) -> Self {
-        let names = Names::of(state);
-        let signing = Signing::new(state, signer);
-        Self::new(state, &names, form, |draft| {
-            check(state, draft, signing.server_member())?;
-            Ok(CheckedDraft::of(
-                state,
-                draft,
-                describe(state, &names, draft),
-                signing,
-            ))
-        })
-    }
-
-    /// Like [`of`](Self::of), but checked by an installation: `plan` returns the draft's plan, or why it is refused.
+    /// Builds the form, and has an installation check its draft: `plan` returns the draft's plan, or why it is refused.
     #[doc(hidden)]
     #[must_use]
     pub fn planned(

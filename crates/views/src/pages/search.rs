@@ -5,16 +5,10 @@ use maud::{Markup, html};
 use super::icons::Icon;
 use super::{effect, parts};
 use crate::model::outcome::Outcome;
-use crate::search::{FoundItem, Hit, excerpt, words_of};
+use crate::search::{Hit, excerpt, words_of};
 use crate::text::{escaped, plural};
 use crate::wording::effect::Effect;
 use crate::wording::words::capitalized;
-
-/// The page of results for the query `text`.
-#[must_use]
-pub fn page(text: &str, found: &[FoundItem]) -> Markup {
-    results(text, &Vec::from_iter(found.iter().cloned().map(Hit::from)))
-}
 
 /// Like [`page`], but with the passages that matched.
 #[doc(hidden)]

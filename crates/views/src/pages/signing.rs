@@ -72,12 +72,6 @@ impl Signing {
         self.is_for_secretary
     }
 
-    /// The member that the server signs for, if the reader may have it sign.
-    pub(super) fn server_member(&self) -> Option<NodeId> {
-        let (signer, _) = self.server.as_ref()?;
-        signer.is_reader.then_some(signer.node)
-    }
-
     /// The form with which a secretary leaves proposals for a member to sign.
     pub fn hand_over(path: &str, fields: &Markup) -> Markup {
         html! {

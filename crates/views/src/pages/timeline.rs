@@ -104,12 +104,6 @@ pub struct TimelinePart<'a> {
     pub looked_at: Option<(u64, u64)>,
 }
 
-/// Renders one page of the timeline, with its filter form.
-#[must_use]
-pub fn part(part: &TimelinePart<'_>, links: LinkStyle) -> Markup {
-    part_with(part, &str::to_owned, links)
-}
-
 /// As [`part`], with the display name of each of its `nodes`.
 #[doc(hidden)]
 #[must_use]

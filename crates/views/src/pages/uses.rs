@@ -1,23 +1,18 @@
-//! Uses of models and agents: by day as a chart, by name as a table.
+//! Uses of models and agents, as a chart by day and as a summary.
 
 use maud::{Markup, html};
 
-use super::links::LinkStyle;
 use super::parts::said;
-use crate::SettledState;
 use crate::uses::{
-    ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of, chart_of_denied, denied_of,
-    plural_uses, set_aside_of, sum,
+    ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of_denied, denied_of, plural_uses,
+    set_aside_of, sum,
 };
 use crate::wording::words;
+use althing::Timestamp;
 use althing::records::{UseCounts, UsedName};
-use althing::{GrantKind, Subject, Timestamp};
 
 /// The path of the CSV download of all uses.
 pub const TABLE: &str = "/uses.csv";
-
-/// The maximum number of rows in the table by name. The CSV file has the rest.
-const MOST: usize = 30;
 
 /// The width of a day in a chart.
 const DAY: usize = 10;
@@ -25,78 +20,11 @@ const DAY: usize = 10;
 /// The combined height of the tallest allowed bar and the tallest denied bar.
 const BARS: u64 = 100;
 
-/// A chart of one model's or agent's daily use, above a strip that shows when it was allowed. Empty if it was not used.
-#[must_use]
-pub fn subject(
-    state: &SettledState<'_>,
-    kind: GrantKind,
-    subject: &Subject,
-    uses: &UseCounts,
-) -> Markup {
-    let name = UsedName {
-        kind: match kind {
-            GrantKind::Model => GrantKind::Model,
-            GrantKind::Agent | GrantKind::Delegation => GrantKind::Agent,
-        },
-        name: subject.to_string(),
-    };
-
-    let Some(found) = uses.names.get(&name) else {
-        return html! {};
-    };
-
-    let (words, days) = (summary(&name, uses), chart_of(state, &name, found));
-    html! {
-        figure.uses {
-            p.label { "Use by day" }
-            (chart(&days, &words))
-            figcaption { (words) " Allowed use is above the line."
-                @if days.iter().any(|it| it.standing != Some(DayStanding::None)) {
-                    " The strip below is thick while it was approved, and thin while it was frozen."
-                }
-                " " a href=(TABLE) { "Download as CSV" } }
-        }
-    }
-}
-
 /// Everything that was used without being allowed, by day.
 pub(crate) fn denied(at: Timestamp, uses: &[UnauthorizedUse]) -> Markup {
     let total: u64 = uses.iter().map(|it| it.uses).sum();
     let words = format!("{total} uses in the last 30 days that the group had not allowed, by day");
     html! { @if total > 0 { figure.uses { (chart(&chart_of_denied(at, uses), &words)) } } }
-}
-
-/// A table of the models and agents that were used, starting with those that were denied most often.
-#[must_use]
-pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
-    let counted = uses.names.iter().map(|(name, uses)| {
-        let all = sum(uses.days.values());
-        let denied: u64 = denied_of(&all).values().sum();
-        (denied, all.values().sum::<u64>() - denied, name)
-    });
-    let mut counted: Vec<_> = counted.collect();
-    counted.sort_by(|one, other| other.cmp(one));
-
-    html! {
-        @if !counted.is_empty() {
-            h3 { "Used here in the last 90 days" }
-            div.scroll tabindex="0" role="group" aria-label="Used here" {
-                table {
-                    thead { tr { th scope="col" { "Name" } th.number scope="col" { "Not allowed" } th.number scope="col" { "Allowed" } } }
-                    tbody { @for (denied, allowed, name) in counted.iter().take(MOST) {
-                        tr {
-                            th scope="row" { a href=(links.uses(name.kind, &name.name)) { (said(&name.name)) } }
-                            td.number { (denied) }
-                            td.number { (allowed) }
-                        }
-                    } }
-                }
-            }
-            p { @if counted.len() > MOST { (counted.len() - MOST) " more are in the table of all days: " }
-                a href=(TABLE) { "uses.csv" } }
-        }
-        (set_aside(uses))
-    }
 }
 
 /// Lists the calls that count as neither allowed nor denied: those after a stop, those with an uncertain name or value,

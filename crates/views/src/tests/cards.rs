@@ -11,14 +11,10 @@ use althing::{Action, Command, Decision, Event, GrantTerms, Policy, ProposalId, 
 use serde_json::{Map, Value, json};
 
 use super::{approve, settled};
-use crate::feeds;
 use crate::forms::ProposalForm;
 use crate::model::register::same_again;
-use crate::pages::LinkStyle;
 use crate::pages::agenda::Today;
 use crate::pages::card::Card;
-use crate::search::search;
-use crate::status::StatusView;
 use crate::wording::names::{Names, PersonName};
 use althing::guards::Hazard;
 use althing::plan::outgrown::can_be_proposed_again;
@@ -235,19 +231,19 @@ fn a_review_comes_due_and_changes_facts_without_extending_the_grant() {
     let facts = json!({"system": {"owner": "Radiology", "review_date": "2026-03-01"}});
     let first = propose(&mut group, Action::AuthorizeModel(terms), facts);
     approve(&mut group, &[0, 1], first);
-    let calendar = |group: &TestGroup| {
-        feeds::calendar(&StatusView::of(&settled(group), None, None), &group.state)
-    };
-    assert!(calendar(&group).contains("DTSTART;VALUE=DATE:20260301\r\nSUMMARY:Review due: triage"));
+    assert!(
+        super::calendar(&group)
+            .contains("DTSTART;VALUE=DATE:20260301\r\nSUMMARY:Review due: triage")
+    );
     assert!(!today(&group).contains("due for review"));
     assert_eq!(
-        search(&settled(&group), "radiology", LinkStyle::Paths)[0].text,
+        super::search(&settled(&group), "radiology")[0].text,
         "triage"
     );
     group.wait_days(65);
     assert!(
         today(&group).contains("6 days overdue")
-            && calendar(&group).contains("Review overdue: triage")
+            && super::calendar(&group).contains("Review overdue: triage")
     );
 
     let form = ProposalForm::change_facts(&group.state, first).unwrap();

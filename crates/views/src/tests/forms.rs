@@ -2,7 +2,7 @@
 
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
-use althing::{Action, GrantTerms, Policy, ProposalKind};
+use althing::{Action, GrantTerms, ProposalKind};
 use serde_json::{Value, json};
 
 use super::{approve, settled};
@@ -150,8 +150,6 @@ fn a_renewal_has_the_terms_of_the_grant_that_it_replaces() {
     };
     let renewal = ProposalForm::renew(&grant).draft().unwrap();
     assert_eq!(renewal.action, Action::AuthorizeModel(expected));
-    let policy = ProposalForm::amend(&Policy::default());
-    assert!(policy.draft().is_err_and(|it| it.label == "Title"));
 }
 
 #[test]

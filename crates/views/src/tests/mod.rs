@@ -31,7 +31,9 @@ use althing::{Action, Command, Decision, ProposalId};
 use crate::SettledState;
 use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
+use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
+use crate::search::FoundItem;
 use crate::status::{StatusSection, StatusView};
 use crate::wording::names::Names;
 use crate::wording::warnings::Warnings;
@@ -43,6 +45,18 @@ fn settled(group: &TestGroup) -> SettledState<'_> {
 
 fn proposal(group: &TestGroup, id: ProposalId) -> ProposalView {
     ProposalView::of(&settled(group), group.proposal(id))
+}
+
+/// What a search for `text` finds.
+fn search(state: &SettledState<'_>, text: &str) -> Vec<FoundItem> {
+    let names = Names::of(state).for_people();
+    let hits = crate::search::hits(state, &names, &[], text, LinkStyle::Paths);
+    hits.into_iter().map(|hit| hit.item).collect()
+}
+
+fn calendar(group: &TestGroup) -> String {
+    let state = settled(group);
+    crate::feeds::calendar_of(&Timeline::of(&state), &Names::of(&state))
 }
 
 fn approve(group: &mut TestGroup, members: &[usize], on: ProposalId) {

@@ -9,10 +9,8 @@ use proptest::prelude::*;
 
 use super::{propose_as, settled};
 use crate::filter::EntryFilter;
-use crate::pages::lists::ListPage;
 use crate::pages::timeline::{GROUPS, group as group_of};
-use crate::pages::{LedgerDocument, LinkStyle, STYLE, file, proposals};
-use crate::proposals::{ProposalList, ProposalView};
+use crate::pages::{LedgerDocument, STYLE, file};
 use crate::timeline::TimelineReader;
 
 /// All pages of a group in one file.
@@ -34,24 +32,6 @@ pub(super) fn of(group: &TestGroup) -> String {
         .collect();
     let head = group.entries().last().unwrap().hash;
     file(&LedgerDocument::of(&state, head, Digest::ZERO, rows, None))
-}
-
-/// Every page that shows proposals: the list of a server, one for each, and the file from where they stand in it.
-pub(super) fn of_proposals(group: &TestGroup) -> Vec<String> {
-    let state = settled(group);
-    let list = ProposalList::of(&state, None).proposals;
-    let cut = ListPage {
-        shown: &list,
-        back: None,
-        on: None,
-    };
-    let views = state
-        .proposals
-        .iter()
-        .map(|it| ProposalView::of(&state, it));
-    let single = views.map(|it| proposals::single(&it, None, LinkStyle::Paths).into_string());
-    let list = proposals::cut(&cut, None, LinkStyle::Paths).into_string();
-    single.chain([list, of(group)]).collect()
 }
 
 /// The values of an attribute in the markup; text can't hold a quote.
@@ -88,13 +68,12 @@ fn text_from_a_ledger_is_never_markup() {
     let mut group = TestGroup::of(&[1, 1]);
     let description = format!("{MARKUP}\u{202e}\u{1b}[2J");
     propose_as(&mut group, actions::authorize("x"), MARKUP, &description);
-    for page in of_proposals(&group) {
-        assert!(page.contains("&lt;img src=x"), "the text is there");
-        assert!(
-            !page.contains("<img") && !page.contains(['\u{202e}', '\u{1b}']),
-            "{page}"
-        );
-    }
+    let page = of(&group);
+    assert!(page.contains("&lt;img src=x"), "the text is there");
+    assert!(
+        !page.contains("<img") && !page.contains(['\u{202e}', '\u{1b}']),
+        "{page}"
+    );
 }
 
 #[test]

@@ -210,10 +210,9 @@ fn a_title_that_lies_is_contradicted_by_the_first_line() {
             list["proposals"][0]["preview"]["sentence"],
             preview.sentence
         );
-        for page in super::pages::of_proposals(&group) {
-            let sentence = page.find(&preview.sentence).unwrap();
-            assert!(sentence < page.find("Our small partner").unwrap(), "{page}");
-        }
+        let page = super::pages::of(&group);
+        let sentence = page.find(&preview.sentence).unwrap();
+        assert!(sentence < page.find("Our small partner").unwrap(), "{page}");
         approve(&mut group, &[0, 1], id);
     }
 }

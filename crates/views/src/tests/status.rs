@@ -10,12 +10,23 @@ use althing::values::time::Seconds;
 use althing::{Action, GrantKind, GrantTerms};
 
 use super::{approve, contradict, propose_as, settled};
-use crate::feeds::{atom, calendar};
+use crate::feeds::atom_of;
+use crate::model::timeline::Timeline;
 use crate::nodes::NodeList;
 use crate::pages::{LinkStyle, today};
-use crate::search::search;
 use crate::status::StatusView;
 use crate::uses::UnauthorizedUse;
+use crate::wording::names::Names;
+use crate::wording::vocabulary::Vocabulary;
+
+fn atom(status: &StatusView, group: &TestGroup) -> String {
+    let state = settled(group);
+    let names = Names::of(&state);
+    let reader = status.node.as_ref().map(|node| node.id);
+    let mut notices = Timeline::for_notices(&state).notices(&names);
+    notices.retain(|notice| notice.is_listed() && notice.is_shown_to(reader));
+    atom_of(status, &state, &names, &notices)
+}
 
 #[test]
 fn a_member_sees_what_waits_for_its_vote() {
@@ -205,7 +216,7 @@ fn one_finds_what_has_all_the_words() {
         ("2", vec!["entry"]),
         ("0", vec![]),
     ] {
-        let found = search(&state, text, LinkStyle::Paths);
+        let found = super::search(&state, text);
         let mut sorts: Vec<_> = found.iter().map(|it| it.sort).collect();
         if text.parse::<u64>().is_ok() {
             // Ids have digits, too.
@@ -229,13 +240,20 @@ fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
             kind: GrantKind::Model,
             name: actions::model("triage").to_string(),
         };
-        uses.names.insert(name, DailyUses { days, last_denied });
+        uses.names.insert(
+            name,
+            DailyUses {
+                days,
+                last_denied,
+                last_local_denial: None,
+            },
+        );
         if is_granted {
             group.pass(&[0, 1], actions::authorize("triage"));
         }
         group.wait_days(waited);
         let state = settled(&group);
-        let found = UnauthorizedUse::all(&state, &uses).pop();
+        let found = UnauthorizedUse::worded(&state, Vocabulary::Ledger, &uses).pop();
         found.map(|it| it.sentence)
     };
     let sentence = |words: &str| {
@@ -278,7 +296,7 @@ fn an_open_freeze_says_that_it_is_not_in_force() {
     let line = "Not frozen yet. Needs one more approval, from member-1 or member-2. \
         Proposed by member-0: “Wrong doses”";
     assert_eq!(sections[0].items[0].remark, line);
-    let feed = atom(&status, &group.state);
+    let feed = atom(&status, &group);
     assert!(feed.contains(line), "{feed}");
 }
 
@@ -307,10 +325,12 @@ fn every_front_says_the_same_of_the_same_things() {
         used,
         DailyUses {
             days: days.into(),
+            last_local_denial: None,
             last_denied,
         },
     );
-    let status = StatusView::of(&state, Some(group.id(0)), None).with_uses(&state, Ok(&uses));
+    let mut status = StatusView::of(&state, Some(group.id(0)), None);
+    status.unauthorized = UnauthorizedUse::worded(&state, Vocabulary::Ledger, &uses);
     let sections = super::sections(&group, &status);
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [
@@ -323,8 +343,8 @@ fn every_front_says_the_same_of_the_same_things() {
     ];
     assert_eq!(titles, expected);
     let page = today::page(&status, LinkStyle::Paths).into_string();
-    let feed = atom(&status, &group.state);
-    let calendar = calendar(&status, &group.state);
+    let feed = atom(&status, &group);
+    let calendar = super::calendar(&group);
     let lines = calendar.split_terminator("\r\n");
     assert!(
         lines

@@ -72,6 +72,20 @@ fn uses(group: &TestGroup) -> Vec<String> {
         .collect()
 }
 
+/// The page of a form, at an installation that refuses every draft.
+fn unplanned_page(group: &TestGroup, form: &ProposalForm) -> String {
+    let state = settled(group);
+    let desk = pages::propose::ProposalDesk::planned(
+        &state,
+        &Names::of(&state),
+        form,
+        pages::signing::Signing::new(&state, None),
+        |_| Err("refused".to_owned()),
+        &crate::model::stopped_work::LedgerOnly,
+    );
+    pages::propose::page(&desk).into_string()
+}
+
 #[test]
 fn name_and_owner_identify_a_use() {
     for (name, owner, expected) in [
@@ -370,8 +384,7 @@ fn a_use_with_a_condition_never_reads_as_unlimited() {
     };
 
     let form = review(&group, Conclusion::Limit, first);
-    let desk = pages::propose::ProposalDesk::of(&settled(&group), &form, None);
-    let opened = pages::propose::page(&desk).0;
+    let opened = unplanned_page(&group, &form);
     assert!(opened.contains("To limit it") && !opened.contains("notice bad"));
 
     let limit = pass(&mut group, &form.and("scope", "Adults in ICU only"));
@@ -482,7 +495,7 @@ fn a_name_that_has_its_identifier_does_not_repeat_it_and_is_found_without_hyphen
     }
 
     for text in ["xray", "x-ray", "X ray"] {
-        let found = crate::search::search(&settled(&group), text, pages::LinkStyle::Paths);
+        let found = super::search(&settled(&group), text);
         assert!(found.iter().any(|item| item.sort == "model"), "{text}");
     }
 }
@@ -530,8 +543,7 @@ fn the_name_and_owner_are_read_only_when_a_use_is_proposed_again() {
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
     let previewed = ProposalForm::from_pairs(again.kind, posted);
     for (form, is_fixed) in [(previewed, true), (scribe(&[]), false)] {
-        let desk = pages::propose::ProposalDesk::of(&state, &form, None);
-        let page = pages::propose::page(&desk).into_string();
+        let page = unplanned_page(&group, &form);
         for field in [
             r#"value="Scribe" readonly"#,
             r#"value="Wards" readonly"#,

@@ -14,9 +14,7 @@ use althing::{Action, Context, Digest, GrantId, GrantKind, GrantTerms, Seconds};
 use super::{approve, propose_as, settled, warnings_in_list};
 use crate::layout::Text;
 use crate::model::versions::Versions;
-use crate::pages::LinkStyle;
 use crate::pages::board::versions::VersionList;
-use crate::search::search;
 use crate::terminal::VersionTable;
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
@@ -224,7 +222,7 @@ fn a_search_finds_a_revocation_by_whatever_is_pasted_from_its_label() {
         format!("env=prod, files {short},"),
         format!("sha256:{whole}"),
     ] {
-        let found = search(&settled(&group), &query, LinkStyle::Paths);
+        let found = super::search(&settled(&group), &query);
         let are_found = revocations
             .each_ref()
             .map(|id| found.iter().any(|it| it.link.contains(id)));

@@ -30,7 +30,8 @@ impl UseCounts {
         Ok(assessed)
     }
 
-    /// As [`between`](Self::between), with each call counted by its [assessment](crate::records::Assessment).
+    /// Counts the uses on every UTC day that overlaps `since..until`, however long ago, by their
+    /// [assessments](crate::records::Assessment). This reads all records written since the start of the range.
     ///
     /// # Errors
     /// If the records cannot be read.
@@ -40,7 +41,7 @@ impl UseCounts {
         since: Timestamp,
         until: Timestamp,
     ) -> io::Result<Self> {
-        Self::in_range(ledger, Some(state), since, until)
+        Self::in_range(ledger, state, since, until)
     }
 
     /// Brings the corrections of the counted records from `first` on up to date. Returns how many records it has read.
@@ -111,11 +112,11 @@ impl UseCounts {
             }
         }
         if correction.is_late
-            && let Some(details) = counted_under(&mut self.details, &group.name)
-            && let Some(backfill) = details.backfilled.get_mut(day)
+            && let Some(backfills) = counted_under(&mut self.backfills, &group.name)
+            && let Some(backfill) = backfills.get_mut(day)
         {
             subtract(&mut backfill.reasons, stored, series.count);
-            details.backfilled.retain(|_, day| !day.reasons.is_empty());
+            backfills.retain(|_, day| !day.reasons.is_empty());
         }
 
         if group.outcome != Outcome::Cleared {
@@ -140,8 +141,8 @@ impl UseCounts {
             uses.last_denied =
                 last_day.map(|(day, _)| last_violation.map_or(*day, |at| at.max(*day)));
         }
-        if let Some(details) = self.details.get_mut(name) {
-            for (day, backfill) in &mut details.backfilled {
+        if let Some(backfills) = self.backfills.get_mut(name) {
+            for (day, backfill) in backfills {
                 backfill.last_happened = backfill.last_happened.min(last_violation).or(Some(*day));
             }
         }

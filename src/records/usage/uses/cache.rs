@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::corrections::Corrections;
-use super::{DailyUses, Details, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
+use super::{Backfill, DailyUses, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
 use crate::records::store::completeness::Omissions;
 use crate::records::store::disk;
 use crate::records::usage::refusals::Refusals;
@@ -23,6 +23,13 @@ const FILE: &str = "uses.json";
 
 type Days = BTreeMap<Timestamp, Reasons>;
 
+/// What the file has about a name beside its days.
+#[derive(Default, Serialize, Deserialize)]
+struct SavedDenials {
+    backfilled: BTreeMap<Timestamp, Backfill>,
+    last_local_denial: Option<Timestamp>,
+}
+
 #[derive(Serialize, Deserialize)]
 struct Saved {
     first_day: Timestamp,
@@ -31,7 +38,7 @@ struct Saved {
     last: u64,
     last_hash: Digest,
     names: Vec<(GrantKind, String, Days, Option<Timestamp>)>,
-    details: Vec<(GrantKind, String, Details)>,
+    details: Vec<(GrantKind, String, SavedDenials)>,
     enforcement: BTreeMap<Subject, Enforcement>,
     /// Earlier releases count these calls as violations. Their files lack this field, and so are ignored.
     set_aside: Vec<(GrantKind, String, BTreeMap<Timestamp, SetAside>)>,
@@ -55,18 +62,27 @@ pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts>
     let saved: Saved = disk::load(&log.dir().join(FILE), REBUILT).ok()??;
     let matches = saved.first_day <= first_day && hash_of(log, saved.last)? == saved.last_hash;
 
-    let names = saved
-        .names
-        .into_iter()
-        .map(|(kind, name, days, last_denied)| {
-            (UsedName { kind, name }, DailyUses { days, last_denied })
-        });
-    let details = saved.details.into_iter();
+    let mut names = BTreeMap::new();
+    for (kind, name, days, last_denied) in saved.names {
+        let uses = DailyUses {
+            days,
+            last_denied,
+            last_local_denial: None,
+        };
+        names.insert(UsedName { kind, name }, uses);
+    }
+    let mut backfills = BTreeMap::new();
+    for (kind, name, denials) in saved.details {
+        let name = UsedName { kind, name };
+        if let Some(uses) = names.get_mut(&name) {
+            uses.last_local_denial = denials.last_local_denial;
+        }
+        backfills.insert(name, denials.backfilled);
+    }
+
     matches.then(|| UseCounts {
-        names: names.collect(),
-        details: details
-            .map(|(kind, name, details)| (UsedName { kind, name }, details))
-            .collect(),
+        names,
+        backfills,
         enforcement: saved.enforcement,
         set_aside: (saved.set_aside.into_iter())
             .map(|(kind, name, days)| (UsedName { kind, name }, days))
@@ -94,7 +110,7 @@ pub(super) fn save(
 ) -> Option<()> {
     let UseCounts {
         names,
-        details,
+        backfills,
         enforcement,
         set_aside,
         retractions,
@@ -111,16 +127,25 @@ pub(super) fn save(
         ..
     } = counts.clone();
 
-    let (names, details) = (names.into_iter(), details.into_iter());
+    let mut details = BTreeMap::<UsedName, SavedDenials>::new();
+    for (name, backfilled) in backfills {
+        details.entry(name).or_default().backfilled = backfilled;
+    }
+    for (name, uses) in &names {
+        if uses.last_local_denial.is_some() {
+            details.entry(name.clone()).or_default().last_local_denial = uses.last_local_denial;
+        }
+    }
+
     let saved = Saved {
         first_day,
         first,
         last: next - 1,
         last_hash: hash_of(log, next - 1)?,
-        names: names
+        names: (names.into_iter())
             .map(|(used, uses)| (used.kind, used.name, uses.days, uses.last_denied))
             .collect(),
-        details: details
+        details: (details.into_iter())
             .map(|(used, details)| (used.kind, used.name, details))
             .collect(),
         enforcement,

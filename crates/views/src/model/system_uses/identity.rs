@@ -10,7 +10,7 @@ use crate::model::subjects::short_name;
 use crate::model::subjects::slug;
 use althing::guards::{NEW_USE, USE, UseKey};
 use althing::ledger::signing::ProposalDraft;
-use althing::{GrantId, GrantKind, ProposalStatus, State, Subject};
+use althing::{GrantId, GrantKind, ProposalStatus, Subject};
 
 /// The use that a proposal says it is for.
 #[derive(Clone, Copy)]
@@ -61,17 +61,6 @@ impl Identity {
             facts.insert("name".to_owned(), self.name.clone().into());
         }
     }
-}
-
-/// Looks up one use. To look up many, reuse a [`UseIndex`].
-pub fn identify(
-    state: &State,
-    kind: GrantKind,
-    subject: &Subject,
-    name: &str,
-    owner: &str,
-) -> Identity {
-    UseIndex::of(state).identify(kind, subject, name, owner)
 }
 
 /// Whether two owners may be the same. An empty owner matches any other.
