@@ -20,13 +20,6 @@ impl BatchAssembler {
         }
     }
 
-    /// The former name of [`after`](Self::after).
-    #[deprecated(since = "0.1.5", note = "use `after`")]
-    #[must_use]
-    pub const fn behind(tip: DatedHead) -> Self {
-        Self::after(tip)
-    }
-
     /// The last accepted line.
     #[must_use]
     pub const fn tip(&self) -> DatedHead {

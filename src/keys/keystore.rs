@@ -14,7 +14,7 @@ use crate::values::key::{KeyAlgorithm, PublicKey};
 use super::export::{ExportError, PublicKeyExport};
 use super::pem::{self, PemError, PrivateKeyPem};
 use super::private_files::{self, NewFiles, PrivateFileError};
-use super::{JournalError, SigningJournal, SigningKey, SigningKeyError, signer};
+use super::{JournalError, SigningJournal, SigningKey, SigningKeyError};
 
 /// The ending of private key files.
 const SECRET_SUFFIX: &str = ".pem";
@@ -58,6 +58,7 @@ pub enum StoredSecret {
 
 /// A key can't be stored or read.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum KeyStoreError {
     /// The name is not a portable file name.
     #[error(
@@ -102,6 +103,14 @@ pub enum KeyStoreError {
     /// The key can't be made, written or used.
     #[error("{0}")]
     Crypto(String),
+    /// A signer program gave no signature.
+    #[error("{}: {source}", program.display())]
+    Signer {
+        /// The program.
+        program: PathBuf,
+        /// How it failed.
+        source: super::SignerError,
+    },
     /// The system refused to read or write, or a signer program failed.
     #[error("{}: {source}", path.display())]
     Io {
@@ -127,7 +136,8 @@ impl KeyStoreError {
             Self::Malformed { .. } => "key.malformed",
             Self::Mismatch(_) => "key.mismatch",
             Self::Crypto(_) => "key.crypto",
-            Self::Io { source, .. } => signer::code_or("key.io", source),
+            Self::Signer { .. } => codes::KEY_SIGNER,
+            Self::Io { source, .. } => files::code_or("key.io", source),
         }
     }
 }

@@ -30,5 +30,6 @@ pub use export::{ExportError, PublicKeyExport};
 pub use journal::{ConsensusJournal, ConsensusRecord, ConsensusSlot, JournalError, SigningJournal};
 pub use keystore::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
 pub use secret::SecretError;
+pub use signer::SignerError;
 pub use signing_key::{SEED_BYTES, SigningKey, SigningKeyError};
 pub use verifier::MlDsaVerifier;

@@ -16,8 +16,6 @@ use shake::Shake256;
 use shake::digest::{ExtendableOutput as _, Update as _};
 
 use super::MlDsaVerifier;
-use crate::codes;
-use crate::storage::files;
 use crate::values::key::{KeyAlgorithm, PublicKey, Signature, SignatureVerifier as _};
 
 /// The longest excerpt of a program's standard error that an error repeats, in characters.
@@ -33,7 +31,9 @@ pub(super) struct SignerProgram {
 
 /// Why a program gave no signature.
 #[derive(Debug, thiserror::Error)]
-enum SignerError {
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages say what each variant means")]
+pub enum SignerError {
     #[error("could not run the signer program: {0}")]
     Run(io::Error),
     #[error("the signer program did not finish within {} s", .0.as_secs())]
@@ -63,14 +63,7 @@ enum SignerError {
 
 impl SignerProgram {
     /// Has the program sign, and verifies the result.
-    ///
-    /// The released error types can't gain a variant, so a failure travels as an I/O error of the program's path.
-    /// [`code_or`] tells it from the others.
-    pub(super) fn sign(&self, key: &PublicKey, message: &[u8]) -> io::Result<Signature> {
-        self.ask(key, message).map_err(io::Error::other)
-    }
-
-    fn ask(&self, key: &PublicKey, message: &[u8]) -> Result<Signature, SignerError> {
+    pub(super) fn sign(&self, key: &PublicKey, message: &[u8]) -> Result<Signature, SignerError> {
         let mut command = Command::new(&self.path);
         command
             .arg(&self.key_name)
@@ -99,14 +92,6 @@ impl SignerProgram {
             });
         }
         Ok(signature)
-    }
-}
-
-/// The code of an I/O error that may be a signer program's failure.
-pub(super) fn code_or(otherwise: &'static str, error: &io::Error) -> &'static str {
-    match error.get_ref() {
-        Some(inner) if inner.is::<SignerError>() => codes::KEY_SIGNER,
-        _ => files::code_or(otherwise, error),
     }
 }
 

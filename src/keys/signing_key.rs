@@ -170,8 +170,8 @@ impl SigningKey {
             SignatureSource::Program(program) => {
                 program
                     .sign(&self.public_key, message)
-                    .map_err(|source| JournalError::Io {
-                        path: program.path.clone(),
+                    .map_err(|source| JournalError::Signer {
+                        program: program.path.clone(),
                         source,
                     })
             }

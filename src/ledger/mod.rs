@@ -22,8 +22,6 @@ mod threads;
 mod time_control;
 mod trouble;
 
-#[allow(deprecated)]
-pub use crate::ledger_files::dating::time_behind;
 pub use crate::ledger_files::dating::{
     ClockError, MAX_CLOCK_JUMP, MAX_CLOCK_LEAD, MAX_SILENCE, time_after,
 };

@@ -116,19 +116,6 @@ pub fn time_after(
     Ok(now.max(head))
 }
 
-/// The former name of [`time_after`].
-///
-/// # Errors
-/// As `time_after`.
-#[deprecated(since = "0.1.5", note = "use `time_after`")]
-pub fn time_behind(
-    head: Timestamp,
-    now: Timestamp,
-    expected: Option<Timestamp>,
-) -> Result<Timestamp, ClockError> {
-    time_after(head, now, expected)
-}
-
 /// The first trusted reading of the wall clock, and the monotonic time at that moment. They reveal later clock jumps.
 #[derive(Debug, Default)]
 pub(crate) struct ClockBaseline(OnceLock<(Timestamp, Duration)>);

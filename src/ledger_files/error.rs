@@ -8,6 +8,7 @@ use crate::storage::{AppendError, OpenError, io_code};
 
 /// Why an operation on a ledger failed.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum LedgerError {
     /// The rules refuse the command. Nothing was recorded.
     #[error(transparent)]

@@ -192,16 +192,4 @@ impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
         let replayed = replay.finish_with(store.reader_after(offset))?;
         Ok(Self::of(store, replayed, verifier))
     }
-
-    /// The former name of [`open_after`](Self::open_after).
-    #[deprecated(since = "0.1.5", note = "use `open_after`")]
-    #[doc(hidden)]
-    pub fn open_behind(
-        view: &LedgerView,
-        files: &LedgerFiles<S>,
-        wait: LockTimeout,
-        verifier: SharedVerifier,
-    ) -> Result<Self, LedgerError> {
-        Self::open_after(view, files, wait, verifier)
-    }
 }

@@ -13,6 +13,7 @@ use crate::storage::{AppendError, OpenError};
 
 /// Why records can't be written, found or verified.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum RecordsError {
     /// There are no records yet.
     #[error("{} holds no records yet", .0.display())]

@@ -33,7 +33,7 @@ use crate::values::time::{Seconds, Timestamp};
 
 pub use error::RecordsError;
 pub use import::log_form::{LogForm, LogMember};
-pub use import::log_line::{flat, wrong_form};
+pub use import::log_line::flat;
 pub use import::mapping::{Mapping, MappingError};
 pub use import::older_log::{OlderLog, OlderLogError};
 pub use import::options::LogOptions;
@@ -48,7 +48,7 @@ pub use import::report::{CallGroup, LogReport, LogWarning};
 pub use import::times::Offsets;
 pub use predictions::log::{PredictionLog, RecordedPrediction};
 pub use predictions::{AnswerMismatch, Prediction};
-pub use privacy::persons::{forget, pseudonym};
+pub use privacy::persons::pseudonym;
 pub use privacy::sealing::{OpenedRecord, RecordKey};
 pub use store::completeness::Completeness;
 pub use store::deletion::RecordDeletion;

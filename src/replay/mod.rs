@@ -113,19 +113,6 @@ impl<'v> Replay<'v> {
         }
     }
 
-    /// The former name of [`after`](Self::after).
-    #[deprecated(since = "0.1.5", note = "use `after`")]
-    #[must_use]
-    pub const fn behind(
-        verifier: &'v dyn SignatureVerifier,
-        state: Arc<State>,
-        merkle: MerkleAccumulator,
-        tip: DatedHead,
-        offset: u64,
-    ) -> Self {
-        Self::after(verifier, state, merkle, tip, offset)
-    }
-
     /// Accepts state records without computing them, for entries that this machine has verified before.
     pub(crate) const fn trust_records(&mut self, trusts: bool) {
         self.trusts_records = trusts;

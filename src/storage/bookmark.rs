@@ -67,13 +67,6 @@ impl Bookmark {
         reached(self) > reached(other)
     }
 
-    /// The former name of [`is_after`](Self::is_after): true means *further along*.
-    #[deprecated(since = "0.1.5", note = "use `is_after`")]
-    #[must_use]
-    pub fn is_behind(&self, other: &Self) -> bool {
-        self.is_after(other)
-    }
-
     /// The bookmark's offset from the ledger's first byte.
     pub(crate) const fn offset(&self) -> u64 {
         self.before.saturating_add(self.segment.bytes)
@@ -204,18 +197,6 @@ impl<S: Storage> LedgerFiles<S> {
             segments: found.segments,
             end,
         }))
-    }
-
-    /// The former name of [`after`](Self::after).
-    ///
-    /// # Errors
-    /// As `after`.
-    #[deprecated(since = "0.1.5", note = "use `after`")]
-    pub fn behind<'a>(
-        &'a self,
-        from: &'a Bookmark,
-    ) -> Result<Option<AppendedBatches<'a, S>>, OpenError> {
-        self.after(from)
     }
 }
 

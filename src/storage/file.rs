@@ -243,13 +243,6 @@ impl<S: Storage> FileStore<S> {
         SegmentReader::skipping(&self.storage, self.contents.segments(), bytes)
     }
 
-    /// The former name of [`reader_after`](Self::reader_after).
-    #[deprecated(since = "0.1.5", note = "use `reader_after`")]
-    #[must_use]
-    pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
-        self.reader_after(bytes)
-    }
-
     /// Its files, for reading lines by number.
     #[must_use]
     pub fn files(&self) -> LedgerFiles<S>

@@ -161,13 +161,6 @@ impl<S: Storage> LedgerReader<S> {
         SegmentReader::skipping(&self.storage, self.segments.iter().collect(), bytes)
     }
 
-    /// The former name of [`reader_after`](Self::reader_after).
-    #[deprecated(since = "0.1.5", note = "use `reader_after`")]
-    #[must_use]
-    pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
-        self.reader_after(bytes)
-    }
-
     /// Returns how many bytes [`reader`](Self::reader) yields.
     #[must_use]
     pub fn bytes(&self) -> u64 {

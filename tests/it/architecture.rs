@@ -326,8 +326,6 @@ fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
         "Ledger::with_writer",
         "LedgerWriter::open",
         "LedgerCopy",
-        "Follower::builder",
-        "set_followed_host",
         "submit_all",
     ];
     for dir in ["crates/app/src", "crates/cli/src", "crates/server/src"] {

@@ -22,7 +22,7 @@ use althing::chain::line::Line;
 use althing::ledger::LedgerOptions;
 use althing::records::{
     LogForm, LogMember, Prediction, PredictionLog, RecordDeletion, RecordKind, RecordLog,
-    RecordQuery, RecordsError, StoredRecord, forget, pseudonym, verify,
+    RecordQuery, RecordsError, StoredRecord, pseudonym, verify,
 };
 use althing::storage::LockTimeout;
 use althing::testing::{
@@ -160,7 +160,9 @@ fn a_running_writer_forgets_those_who_were_forgotten_and_nobody_else() {
                 .any(|it| Digest::of(it) == known)
         };
         assert!(has_key());
-        forget(machine.path(), &person, WAIT).unwrap();
+        RecordLog::at(machine.path())
+            .forget(&person, WAIT, machine.ledger.now())
+            .unwrap();
         assert!(!has_key());
         assert_eq!(pseudonym(machine.path(), &person).unwrap(), None);
     }

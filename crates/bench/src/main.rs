@@ -46,11 +46,11 @@ use std::thread;
 use std::time::Instant;
 
 use althing::chain::line::Line;
-use althing::ledger::{LedgerOptions, LedgerWriter, WriteTime};
-use althing::storage::{FileStore, LedgerFiles};
+use althing::ledger::{LedgerOptions, WriteTime};
+use althing::storage::LedgerFiles;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Command, Decision, KeyAlgorithm, Ledger, Policy};
-use althing_server::{ServerConfig, serve};
+use althing_server::{ServerConfig, serve_node};
 use tempfile::TempDir;
 
 const USAGE: &str = "\
@@ -192,16 +192,19 @@ fn filled(entries: usize) -> Outcome<TempDir> {
 }
 
 /// Serves a ledger in this process until it ends.
-fn served(dir: &Path, writer: LedgerWriter<FileStore>) -> Outcome<SocketAddr> {
+fn served(dir: &Path) -> Outcome<SocketAddr> {
     let config = ServerConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         ..ServerConfig::new(dir.to_owned())
     };
     let (told, address) = channel();
     thread::spawn(move || {
-        serve(config, writer, |address| {
+        let node = althing_hosting::Node::builder(&config.ledger);
+        let open = |serving| -> Outcome<_> { Ok(node.serve(serving)?) };
+        serve_node(config, open, |address| {
             told.send(address).unwrap_or_default();
         })
+        .is_ok()
     });
     Ok(address.recv()?)
 }

@@ -18,7 +18,8 @@ const LONGEST: usize = 100_000;
 pub fn show() -> Outcome {
     let dir = filled(VOTES)?;
     let writer = LedgerWriter::open_dir(dir.path(), LockTimeout::default())?;
-    let address = served(dir.path(), writer)?;
+    drop(writer);
+    let address = served(dir.path())?;
 
     let list = page(address, "/proposals")?;
     let decision = list

@@ -432,7 +432,7 @@ impl From<JournalError> for CliError {
 
         let failure = Self::caused(exit, error.code(), &error);
         match &error {
-            JournalError::Io { .. } if error.code() == codes::KEY_SIGNER => failure.hint(
+            JournalError::Signer { .. } => failure.hint(
                 "run the command again once the program works; its path and timeout are in the key's .signer.json file",
             ),
             JournalError::Io { source, .. } if matches!(source.kind(), StorageFull | QuotaExceeded) => failure.hint(

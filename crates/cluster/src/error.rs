@@ -99,6 +99,7 @@ impl From<NodeError> for ClusterError {
         let hint = error.hint().map(|hint| format!("; {hint}"));
         let message = match &error {
             NodeError::Copy(CopyError::Host(HostError::Refused { detail, .. })) => detail.clone(),
+            NodeError::Copy(CopyError::Local(error)) => error.to_string(),
             error => error.to_string(),
         };
         Self {

@@ -5,7 +5,6 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -14,15 +13,11 @@ use crate::error::CopyError;
 use crate::protocol::election::{add_signatures, is_won, next_term};
 use crate::protocol::facts::Facts;
 use crate::store::place;
-use crate::store::queue;
 use crate::transport::connection::{Connection, HostConnection};
-use crate::transport::http::HttpHost;
 use althing::keys::JournalError;
-use althing::ledger::clock::system_time;
 use althing::ledger::proofs::{consistency, root_at};
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::ledger::{LedgerError, LedgerView};
-use althing::rules::Command;
 use althing::rules::statement::Statement;
 use althing::rules::statements::{Host, HostChange, HostElection};
 use althing::side_files::{CANDIDACY, ELECTION, SUCCESSION};
@@ -162,23 +157,6 @@ impl Candidacy {
         CANDIDACY.remove(dir)
     }
 
-    /// Records a won election: `dir` becomes the host's ledger, and `old` is to be notified. Returns the statements
-    /// that the old host did not record.
-    ///
-    /// # Errors
-    /// If that can't be stored.
-    pub fn take_over(dir: &Path, election: &HostElection, old: &Host) -> io::Result<Vec<Command>> {
-        Self::finish(dir, election, old)?;
-        queue::change(dir, |queue| {
-            queue.enter_term(election.statement.content().term, system_time());
-            let waiting = queue.waiting_commands();
-            for command in &waiting {
-                queue.answered(command);
-            }
-            waiting
-        })
-    }
-
     /// Makes `dir` the host's directory. The candidacy is removed last, so that after a crash it shows that the
     /// takeover is unfinished.
     pub(crate) fn finish(dir: &Path, election: &HostElection, old: &Host) -> io::Result<()> {
@@ -192,17 +170,6 @@ impl Candidacy {
         }
         place::change_role(dir, None)?;
         Self::withdraw(dir)
-    }
-
-    /// Notifies the old host of the election, unless it has already acknowledged it.
-    ///
-    /// # Errors
-    /// If the pending notification can't be read.
-    pub fn tell_old_host(
-        dir: &Path,
-        connect: impl FnOnce(&str) -> Result<HttpHost, CopyError>,
-    ) -> Result<(), CopyError> {
-        Self::announce(dir, |url| Ok(Arc::new(connect(url)?)))
     }
 
     /// Sends the won election to the old host. The notification stays stored until that host accepts or refuses it.
@@ -261,6 +228,6 @@ fn sign(
     };
 
     let JournaledKey { key, journal } = key;
-    let signature = journal.sign_host_change_with(key, change, required, proof);
+    let signature = journal.sign_host_change(key, change, required, proof);
     Ok(signature.map_err(SignError::from)?)
 }

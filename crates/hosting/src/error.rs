@@ -3,6 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
+use crate::local_error::LocalError;
+use crate::node::NodeError;
 use crate::protocol::codes;
 use crate::transport::connection::HostError;
 use althing::keys::KeyStoreError;
@@ -11,10 +13,14 @@ use althing::{LedgerError, LedgerId, State, Timestamp};
 
 /// Why a replica is not up to date, or its host can't be trusted.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum CopyError {
     /// A request to the host failed.
     #[error(transparent)]
     Host(#[from] HostError),
+    /// This installation has found a problem by itself.
+    #[error("{0} [{code}]", code = .0.code())]
+    Local(LocalError),
     /// The replica's ledger can't be used.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
@@ -101,7 +107,7 @@ pub enum CopyError {
         "the statement is signed and kept: it will be sent as soon as the {writer} accepts writes ({0})",
         writer = if .0.code().starts_with(codes::CLUSTER_PREFIX) { "cluster" } else { "host" }
     )]
-    Kept(#[source] HostError),
+    Kept(#[source] Box<NodeError>),
     /// A file beside the replica can't be read or written.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -109,11 +115,19 @@ pub enum CopyError {
 
 impl CopyError {
     /// Returns whether a request got no reply.
-    pub(crate) const fn is_unreachable(&self) -> bool {
-        matches!(
-            self,
-            Self::Host(HostError::Unreachable { .. }) | Self::Kept(HostError::Unreachable { .. })
-        )
+    pub(crate) fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Host(HostError::Unreachable { .. }) => true,
+            Self::Kept(cause) => {
+                matches!(&**cause, NodeError::Copy(cause) if cause.is_unreachable())
+            }
+            _ => false,
+        }
+    }
+
+    /// The statements are stored, because `cause` has kept them out of the ledger for now.
+    pub(crate) fn kept(cause: impl Into<NodeError>) -> Self {
+        Self::Kept(Box::new(cause.into()))
     }
 
     pub(crate) fn former(state: &State) -> Self {
@@ -128,6 +142,7 @@ impl CopyError {
     pub fn code(&self) -> &str {
         match self {
             Self::Host(error) => error.code(),
+            Self::Local(error) => error.code(),
             Self::Ledger(error) => error.code(),
             Self::OtherGroup { .. } => "host.other-group",
             Self::FormerHost { .. } => "host.former",
@@ -159,9 +174,7 @@ impl CopyError {
                 | Self::Backdated(_)
         )
     }
-}
 
-impl CopyError {
     /// An invalid reply that the host has not signed. Anyone on the network could have sent it, so it is not
     /// misconduct.
     pub(crate) fn unverified(problem: impl ToString) -> Self {
@@ -170,15 +183,10 @@ impl CopyError {
             problem: problem.to_string(),
         })
     }
+}
 
-    /// An error with its own code. This type is exhaustive and can't gain variants, so the error is wrapped as a
-    /// refusal.
-    pub(crate) fn coded(code: &str, detail: impl ToString, hint: &str) -> Self {
-        Self::Host(HostError::Refused {
-            url: String::new(),
-            code: code.to_owned(),
-            detail: detail.to_string(),
-            hint: Some(hint.to_owned()),
-        })
+impl From<LocalError> for CopyError {
+    fn from(error: LocalError) -> Self {
+        Self::Local(error)
     }
 }

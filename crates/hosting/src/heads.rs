@@ -228,19 +228,6 @@ pub(crate) fn sign_head(
     Ok(checkpoint)
 }
 
-/// Merges checkpoints of one head, keeping each member's latest valid signature.
-///
-/// # Errors
-/// [`SignError`] if the head is not a valid tree head.
-#[deprecated(since = "0.1.1", note = "`Node` merges checkpoints when it syncs")]
-pub fn merged(
-    head: &TreeHead,
-    checkpoints: &[Checkpoint],
-    state: &State,
-) -> Result<Checkpoint, SignError> {
-    merge(head, None, checkpoints, state, Timestamp::MAX)
-}
-
 /// Merges checkpoints of `head`, keeping each member's latest valid signature. The signatures in `verified` are not
 /// verified again. A signature dated in the future never displaces another, or it would stay the latest long after the
 /// clock was corrected.

@@ -22,6 +22,7 @@ mod error;
 mod heads;
 mod history;
 mod keyring;
+mod local_error;
 mod login;
 mod machine_key;
 mod node;
@@ -42,12 +43,11 @@ mod witness;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use candidacy::Candidacy;
-pub use driver::follower::{Follower, FollowerBuilder};
+pub use driver::follower::Follower;
 pub use error::CopyError;
 pub use heads::SignedHeads;
-#[allow(deprecated, reason = "released")]
-pub use heads::merged;
 pub use history::RestoredEntries;
+pub use local_error::LocalError;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
 pub use node::{
@@ -59,11 +59,9 @@ pub use published::compare_published;
 pub use replica::copy::{CopyStatus, LedgerCopy};
 pub use service_client::ServiceClient;
 pub use store::place::{followed_host, known_checkpoint};
-#[allow(deprecated, reason = "released")]
-pub use store::place::{set_followed_host, vouched_until};
 pub use store::statements::{DroppedStatement, SentStatement, dropped_statements, sent};
 pub use transport::HttpReceiver;
-pub use transport::connection::{HostConnection, HostError};
+pub use transport::connection::{HostConnection, HostError, SeenSigners};
 pub use transport::http::HttpHost;
 
 /// Shared with Althing's own server and CLI. Not part of the stable API.

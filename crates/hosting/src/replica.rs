@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 use crate::candidacy::Candidacy;
 use crate::discarded::Discarded;
 use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::machine_key::MachineKey;
 use crate::peers::AddressBook;
 use crate::protocol::role::Reason;
@@ -187,13 +188,7 @@ impl Replica {
     }
 
     pub(crate) fn followed(&mut self) -> Result<(String, Connection), CopyError> {
-        let url = followed_host(&self.settings.dir)?.ok_or_else(|| {
-            CopyError::coded(
-                "replica.no-host",
-                "this ledger follows no host",
-                "run `althing join URL`",
-            )
-        })?;
+        let url = followed_host(&self.settings.dir)?.ok_or(LocalError::NoHost)?;
         let connection = match self.connection.take() {
             Some((known, connection)) if known == url => connection,
             _ => self.settings.connect(&url)?,
@@ -221,11 +216,8 @@ impl Replica {
         let (dir, local) = (self.settings.dir.clone(), self.copy.local());
         if local.role() == Role::ClusterNode {
             // Only an election ends a cluster.
-            if host.checkpoint()?.head().origin.term <= self.copy.current()?.state.term {
-                let detail =
-                    "this is a cluster node's ledger, and that server knows of no election";
-                let hint = "to keep a replica too, join with another --ledger directory";
-                return Err(CopyError::coded(Reason::ClusterNode.code(), detail, hint));
+            if host.checkpoint(None)?.head().origin.term <= self.copy.current()?.state.term {
+                return Err(LocalError::ClusterNodeCannotJoin.into());
             }
             change_role(&dir, Some(url))?;
         }
@@ -262,15 +254,10 @@ impl Replica {
     /// ahead of a database that is still the group's ledger.
     fn check_failover(&mut self, server: &dyn HostConnection) -> Result<(), CopyError> {
         let term = self.copy.existing()?.map_or(0, |view| view.state.term);
-        if server.checkpoint()?.head().origin.term > term {
+        if server.checkpoint(None)?.head().origin.term > term {
             return Ok(());
         }
-        Err(CopyError::coded(
-            "join.database",
-            "this ledger is in a database, which joins a server only after another member has become the host",
-            "if the database has lost entries, keep `althing serve` running here, and a replica returns them; or run \
-             `althing export --format segments DIR` at a member, and `althing import DIR` here",
-        ))
+        Err(LocalError::DatabaseCannotJoin.into())
     }
 
     /// Ends the wait after a restore, and clears the faults of the history that the operator has just discarded.
@@ -318,8 +305,9 @@ impl Replica {
             (_, host) = self.followed()?;
             synced = self.copy.refresh(host.as_ref(), now);
         }
-        if synced.is_err() {
-            self.is_host_waiting = host.is_waiting_after_restore();
+        if let Err(error) = &synced {
+            self.is_host_waiting =
+                matches!(error, CopyError::Host(cause) if cause.is_waiting_after_restore());
             // Nothing is wrong with a connection that has only used up its allowance.
             if self.settings.allowance.is_none() || !host.has_given_up() {
                 self.disconnect();

@@ -7,8 +7,7 @@ use std::path::Path;
 
 use crate::error::CopyError;
 use crate::history::RestoredEntries;
-use crate::protocol::codes;
-use crate::protocol::role::BEHIND_HINT;
+use crate::local_error::LocalError;
 use crate::store::installation::restored;
 use crate::store::place::known_checkpoint;
 use crate::transport::connection::HostConnection;
@@ -31,17 +30,18 @@ fn send_chunks(
 ) -> Option<()> {
     let (known, files) = (known_checkpoint(dir)?, LedgerFiles::of_dir(dir));
     let size = known.head().tree.size;
-    let mut at_host = host.restore(&RestoredEntries::none_of(&known)).ok()??;
+    let mut at_host = host.restore(&RestoredEntries::none_of(&known)).ok()?;
 
     // Another replica may already have returned the entries.
     *has_grown = at_host >= view.head.seq;
 
     while at_host < size {
         let request = RestoredEntries::covered_by(&known, &files, at_host, view.head.seq)?;
-        at_host = host
-            .restore(&request)
-            .ok()?
-            .filter(|entries| *entries > at_host)?;
+        let restored = host.restore(&request).ok()?;
+        if restored <= at_host {
+            return None;
+        }
+        at_host = restored;
         *has_grown = true;
     }
     Some(())
@@ -69,7 +69,7 @@ pub(crate) fn check_may_report(
     }
 
     // A host that serves a checkpoint is not waiting. Its new entries may be revocations, so fetch them.
-    let Err(error) = host.checkpoint() else {
+    let Err(error) = host.checkpoint(None) else {
         return Ok(());
     };
 
@@ -79,8 +79,5 @@ pub(crate) fn check_may_report(
 }
 
 pub(crate) fn host_is_behind(at_host: u64, here: u64) -> CopyError {
-    let detail = format!(
-        "the server has only {at_host} of this replica's {here} entries; it may have been restored from a backup"
-    );
-    CopyError::coded(codes::HOST_BEHIND, detail, BEHIND_HINT)
+    LocalError::ServerBehind { at_host, here }.into()
 }

@@ -85,6 +85,7 @@ impl ServiceClient {
         let unreachable = |error: ureq::Error| HostError::Unreachable {
             url: self.url.clone(),
             problem: error.to_string(),
+            cause: None,
         };
         let mut response = sent.map_err(unreachable)?;
         let bytes = response.body_mut().read_to_vec().map_err(unreachable)?;

@@ -104,7 +104,11 @@ impl HttpReceiver {
 
     fn unreachable(&self, problem: String) -> HostError {
         let url = self.url.clone();
-        HostError::Unreachable { url, problem }
+        HostError::Unreachable {
+            url,
+            problem,
+            cause: None,
+        }
     }
 }
 

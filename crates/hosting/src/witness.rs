@@ -19,24 +19,11 @@ impl HttpHost {
     /// Asks the witness at this address to cosign a checkpoint. `proof` returns the consistency proof from the size that
     /// the witness last cosigned. The cosignature is not verified: that takes the witness's key.
     ///
-    /// This sends every signature. Prefer [`witness_for_host`](Self::witness_for_host).
+    /// It sends only the signature of `host`, because witnesses commonly limit requests to 16 KiB, which five ML-DSA
+    /// signatures exceed. The result keeps all signatures.
     ///
     /// # Errors
     /// [`HostError`], with the code `witness.fork` if the witness has cosigned a conflicting history.
-    pub fn witness(
-        &self,
-        checkpoint: &Checkpoint,
-        proof: impl Fn(u64) -> Option<ConsistencyProof>,
-    ) -> Result<Checkpoint, HostError> {
-        let reply = self.add_checkpoint(&checkpoint.to_string(), proof)?;
-        self.with_cosignatures(checkpoint, &reply)
-    }
-
-    /// As [`witness`](Self::witness), but sends only the signature of `host`. Witnesses commonly limit requests to
-    /// 16 KiB, which five ML-DSA signatures exceed. The result keeps all signatures.
-    ///
-    /// # Errors
-    /// As [`witness`](Self::witness).
     pub fn witness_for_host(
         &self,
         checkpoint: &Checkpoint,

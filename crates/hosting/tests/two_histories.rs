@@ -117,7 +117,14 @@ fn a_witness_gets_the_proof_that_it_asks_for() {
     let files = althing::storage::LedgerFiles::of_dir(&ledger);
     let witness = HttpHost::new(&url, Vec::new()).unwrap();
     let proof = |from| althing::ledger::proofs::consistency(&files, from, 3);
-    let signed = witness.witness(&checkpoint, proof).unwrap();
+    let host = althing::Ledger::open(&ledger)
+        .unwrap()
+        .view()
+        .unwrap()
+        .state
+        .host
+        .node;
+    let signed = witness.witness_for_host(&checkpoint, host, proof).unwrap();
     assert_eq!(signed.to_string(), format!("{checkpoint}{line}"));
     let [first, second] = asked.join().unwrap();
     assert_eq!(first, format!("old 0\n\n{checkpoint}"));

@@ -169,28 +169,44 @@ const fn status_of(reason: Reason) -> StatusCode {
     }
 }
 
+/// The starts of the codes after which the same request may succeed: a server was down, busy or misconfigured, and the
+/// rules refused nothing.
+const TRANSIENT: [&str; 13] = [
+    codes::ACCESS_TOKEN_PREFIX,
+    "clock.",
+    "file.",
+    codes::HOST_BEHIND,
+    codes::HOST_KEPT,
+    codes::HOST_STANDING,
+    codes::HOST_STARTING,
+    codes::HOST_TROUBLE,
+    "ledger.",
+    "limit.",
+    "server.",
+    codes::SESSION_PREFIX,
+    codes::STATEMENT_FUTURE,
+];
+
+/// This only picks a status. The node has already decided what to keep.
+fn refusal(code: &str, detail: &str, hint: Option<&str>) -> HttpError {
+    let detail = format!("{detail} [{code}]");
+    let mut problem = if TRANSIENT.iter().any(|start| code.starts_with(start)) {
+        HttpError::busy(codes::HOST_TROUBLE, detail)
+    } else {
+        HttpError::conflict("host.refused", detail)
+    };
+    problem.hint = hint.map(str::to_owned);
+    problem
+}
+
 impl From<&CopyError> for HttpError {
     fn from(error: &CopyError) -> Self {
         match error {
-            CopyError::Host(
-                refusal @ HostError::Refused {
-                    code, detail, hint, ..
-                },
-            ) => {
-                let detail = format!("{detail} [{code}]");
-                #[allow(
-                    deprecated,
-                    reason = "it only picks a status; the node has decided what to keep"
-                )]
-                let problem = if refusal.is_transient() {
-                    Self::busy(codes::HOST_TROUBLE, detail)
-                } else {
-                    Self::conflict("host.refused", detail)
-                };
-                Self {
-                    hint: hint.clone(),
-                    ..problem
-                }
+            CopyError::Host(HostError::Refused {
+                code, detail, hint, ..
+            }) => refusal(code, detail, hint.as_deref()),
+            CopyError::Local(error) => {
+                refusal(error.code(), &error.to_string(), Some(error.hint()))
             }
             CopyError::Kept(_) => Self::busy(codes::HOST_KEPT, error),
             _ => Self::busy(codes::HOST_TROUBLE, error),

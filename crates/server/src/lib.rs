@@ -8,7 +8,7 @@
 //! Every response reflects all writes that were acknowledged before the request, by any process. Clients submit signed
 //! statements. Optionally, the server holds one member's key and signs for clients whose tokens allow it.
 //!
-//! [`serve`] runs a server until SIGTERM or SIGINT. [`tokens`] manages its access tokens.
+//! [`serve_node`] runs a server until SIGTERM or SIGINT. [`tokens`] manages its access tokens.
 
 #![allow(
     clippy::disallowed_methods,
@@ -24,7 +24,6 @@ mod codes;
 mod error;
 mod following;
 mod http;
-mod options;
 mod pages;
 mod service;
 mod tasks;
@@ -38,11 +37,10 @@ use std::time::Duration;
 
 use althing::LedgerError;
 use althing::ledger::signing::JournaledKey;
-use althing::ledger::{LedgerOptions, LedgerWriter};
-use althing::storage::{FileStore, LockTimeout};
+use althing::values::time::Seconds;
 use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::internal::Serving;
-use althing_hosting::{CopyError, HostError, MachineKey, Node};
+use althing_hosting::{HostError, MachineKey, Node};
 use http::listen::Listener;
 use tokio::runtime::Runtime;
 
@@ -54,7 +52,6 @@ pub use auth::tokens;
 pub use board::drafts::addresses::{Addressee, keep_imported_addresses, keep_owner_addresses};
 pub use board::founding;
 pub use http::public_url::PublicUrl;
-pub use options::ServerOptions;
 pub use tasks::mail::{MailAddress, MailSettings, SmtpRelay};
 
 /// A server's settings.
@@ -74,8 +71,6 @@ pub struct ServerConfig {
     pub machine: Option<MachineKey>,
     /// The member that proposes, votes and withdraws for clients with the scope `sign`, if any.
     pub signer: Option<JournaledKey>,
-    /// The timeout for the write lock.
-    pub wait: LockTimeout,
     /// The maximum number of open connections.
     pub connections: usize,
     /// The timeout for a client to send a request or read a response, and for a queued request.
@@ -88,6 +83,21 @@ pub struct ServerConfig {
     pub webhook: Option<String>,
     /// Mail notifications.
     pub mail: Option<MailSettings>,
+    /// The sender of mail, which is otherwise the relay's user if that is an address, or the first recipient.
+    pub mail_from: Option<MailAddress>,
+    /// An SMTP server to send mail through, instead of the program in `mail`. The first TLS connection makes aws-lc-rs
+    /// the process's default provider for rustls, unless there is one already.
+    pub smtp_relay: Option<SmtpRelay>,
+    /// True if the webhook gets notices too, such as reminders and the end of a freeze, and not only entries.
+    pub webhook_notices: bool,
+    /// An authenticating proxy whose identities are accepted. Everyone else then needs a token or a member's key.
+    pub proxy_login: Option<ProxyLogin>,
+    /// True if the other members are told which grants are in use or down here, so that voters see what they would stop.
+    pub shares_use: bool,
+    /// How often new records are anchored.
+    pub anchor_interval: Seconds,
+    /// The user's state directory, so that the status counts what the Python package has spooled there.
+    pub state_directory: Option<PathBuf>,
 }
 
 impl ServerConfig {
@@ -102,13 +112,19 @@ impl ServerConfig {
             access: AccessMode::Open,
             machine: None,
             signer: None,
-            wait: LockTimeout::default(),
             connections: 2_048,
             patience: Duration::from_secs(15),
             grace: Duration::from_secs(20),
             url: PublicUrl::default(),
             webhook: None,
             mail: None,
+            mail_from: None,
+            smtp_relay: None,
+            webhook_notices: false,
+            proxy_login: None,
+            shares_use: false,
+            anchor_interval: Seconds::DAY,
+            state_directory: None,
         }
     }
 }
@@ -124,6 +140,7 @@ pub struct TlsFiles {
 
 /// Why a server can't run.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ServeError {
     /// Other machines could connect without TLS.
     #[error(
@@ -149,9 +166,6 @@ pub enum ServeError {
     /// The ledger can't be used.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// The member's machine key can't be used.
-    #[error(transparent)]
-    Key(CopyError),
     /// The webhook can't be used.
     #[error("the webhook can't be used: {0}")]
     Webhook(HostError),
@@ -165,7 +179,6 @@ impl ServeError {
     #[must_use]
     pub fn code(&self) -> &str {
         match self {
-            Self::Key(error) => error.code(),
             Self::Webhook(_) => "server.webhook",
             Self::Insecure(_) => "server.insecure",
             Self::Address { .. } => "server.address",
@@ -176,63 +189,17 @@ impl ServeError {
     }
 }
 
-/// Runs a server until SIGTERM or SIGINT, finishes open requests, and returns. `listening` is called with the address
-/// once it is bound. On a replica, the server follows the host instead of writing the ledger.
+/// Runs a server on the node that `open` returns, until SIGTERM or SIGINT, and finishes open requests. `listening` is
+/// called with the address once it is bound. On a replica, the server follows the host instead of writing the ledger.
 ///
 /// # Errors
-/// [`ServeError`].
-pub fn serve(
-    config: ServerConfig,
-    writer: impl Into<Option<LedgerWriter<FileStore>>>,
-    listening: impl FnOnce(SocketAddr),
-) -> Result<(), ServeError> {
-    serve_with(config, ServerOptions::default(), writer, listening)
-}
-
-/// As [`serve`], with further settings.
-///
-/// # Errors
-/// [`ServeError`].
-pub fn serve_with(
-    config: ServerConfig,
-    options: ServerOptions,
-    writer: impl Into<Option<LedgerWriter<FileStore>>>,
-    listening: impl FnOnce(SocketAddr),
-) -> Result<(), ServeError> {
-    let mut node = Node::builder(&config.ledger)
-        .ledger_options(LedgerOptions {
-            wait: config.wait,
-            ..LedgerOptions::default()
-        })
-        .max_staleness(options.max_staleness)
-        .pinned_heads(options.pinned_heads.clone());
-    if let Some(machine) = &config.machine {
-        node = node.keys(machine.key_store().clone());
-    }
-
-    let open = |serving| {
-        let opened = node.serve(Serving {
-            writer: writer.into(),
-            ..serving
-        });
-        opened.map_err(|error| match error.into_copy_error() {
-            CopyError::Ledger(error) => ServeError::Ledger(error),
-            error => ServeError::Key(error),
-        })
-    };
-
-    serve_node(config, options, open, listening)
-}
-
-/// As [`serve_with`], on the node that `open` returns.
-#[doc(hidden)]
+/// [`ServeError`], or the error of `open`.
 pub fn serve_node<E: From<ServeError>>(
     config: ServerConfig,
-    options: ServerOptions,
     open: impl FnOnce(Serving) -> Result<Arc<Node>, E>,
     listening: impl FnOnce(SocketAddr),
 ) -> Result<(), E> {
-    let server = BoundServer::bind(config, options)?;
+    let server = BoundServer::bind(config)?;
     let (news, serving) = service::LedgerNews::new(&server.config);
     let node = open(serving)?;
     Ok(server.run(node, news, Box::new(listening))?)
@@ -243,11 +210,10 @@ struct BoundServer {
     listener: Listener,
     runtime: Runtime,
     config: ServerConfig,
-    options: ServerOptions,
 }
 
 impl BoundServer {
-    fn bind(config: ServerConfig, options: ServerOptions) -> Result<Self, ServeError> {
+    fn bind(config: ServerConfig) -> Result<Self, ServeError> {
         // One core is left to the threads that write.
         let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -255,10 +221,9 @@ impl BoundServer {
             .enable_all()
             .build()?;
         Ok(Self {
-            listener: runtime.block_on(Listener::bind(&config, &options))?,
+            listener: runtime.block_on(Listener::bind(&config))?,
             runtime,
             config,
-            options,
         })
     }
 
@@ -270,7 +235,7 @@ impl BoundServer {
     ) -> Result<(), ServeError> {
         let ended = self.runtime.block_on(async {
             let _replay = BackgroundReplay::start(&node, log_replay)?;
-            let service = service::Service::start(self.config, &self.options, node, news)?;
+            let service = service::Service::start(self.config, node, news)?;
             self.listener.run(service, listening).await
         });
         // Any blocking tasks that are still running only read, so there is no need to wait for them.

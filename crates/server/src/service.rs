@@ -23,7 +23,7 @@ use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
 use crate::pages::LoginCookies;
 use crate::tasks::mail::{Outbox, SmtpRelay};
-use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions};
+use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig};
 use althing::authorization::{Authorizer, Unavailable};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
@@ -122,7 +122,6 @@ impl LedgerNews {
         let serving = Serving {
             url: config.url.of(""),
             key: config.machine.clone(),
-            writer: None,
             observer: Some(Arc::clone(&news) as Arc<dyn LedgerObserver>),
             on_news: Some(Box::new(move || for_peers.send_replace(()))),
         };
@@ -152,7 +151,6 @@ impl LedgerObserver for LedgerNews {
 impl Service {
     pub(crate) fn start(
         config: ServerConfig,
-        server_options: &ServerOptions,
         node: Arc<Node>,
         news: Arc<LedgerNews>,
     ) -> Result<Self, ServeError> {
@@ -171,18 +169,18 @@ impl Service {
             files,
             news,
             // Behind a proxy, every client appears to be local, so tokens are required.
-            access: if server_options.proxy_login.is_some() {
+            access: if config.proxy_login.is_some() {
                 AccessMode::Tokens
             } else {
                 config.access
             },
-            proxy_login: server_options.proxy_login.clone(),
-            anchor_interval: server_options.anchor_interval.unwrap_or(Seconds::DAY),
-            shares_use: server_options.shares_use,
-            state_directory: server_options.state_directory.clone(),
-            mail_from: server_options.mail_from.clone(),
+            proxy_login: config.proxy_login,
+            anchor_interval: config.anchor_interval,
+            shares_use: config.shares_use,
+            state_directory: config.state_directory,
+            mail_from: config.mail_from,
             sends_mail: config.mail.is_some(),
-            smtp_relay: server_options.smtp_relay.clone(),
+            smtp_relay: config.smtp_relay,
             outbox: Outbox::open(&config.ledger, config.mail.is_some()),
             tokens: TokenFile::of_ledger(&config.ledger),
             token_uses: TokenUses::default(),

@@ -3,13 +3,16 @@
 use std::io;
 use std::path::PathBuf;
 
+use crate::codes;
 use crate::keys::private_files::PrivateFileError;
-use crate::keys::{SigningKeyError, signer};
+use crate::keys::{SignerError, SigningKeyError};
 use crate::rules::statement::StatementError;
+use crate::storage::files;
 use crate::values::merkle::TreeRoot;
 
 /// Why nothing was signed.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum JournalError {
     /// The key has signed something else in this scope.
     #[error(
@@ -89,10 +92,18 @@ pub enum JournalError {
     /// Signing failed.
     #[error(transparent)]
     Key(#[from] SigningKeyError),
-    /// The system refused to read or write, or a signer program failed; nothing was signed.
+    /// A signer program gave no signature.
+    #[error("{}: {source}", program.display())]
+    Signer {
+        /// The program.
+        program: PathBuf,
+        /// How it failed.
+        source: SignerError,
+    },
+    /// The system refused to read or write; nothing was signed.
     #[error("{}: {source}", path.display())]
     Io {
-        /// The file, directory or program.
+        /// The file or directory.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,
@@ -113,7 +124,8 @@ impl JournalError {
             Self::Permissions { .. } => "journal.permissions",
             Self::Statement(_) => "statement.malformed",
             Self::Key(_) => "key.crypto",
-            Self::Io { source, .. } => signer::code_or("journal.io", source),
+            Self::Signer { .. } => codes::KEY_SIGNER,
+            Self::Io { source, .. } => files::code_or("journal.io", source),
         }
     }
 }

@@ -98,23 +98,12 @@ impl SigningJournal {
     /// Signs a failover, if its history extends everything that the key has signed of this ledger, and the key has not
     /// voted for another host in this or a later term (CON-28).
     ///
-    /// # Errors
-    /// As [`sign_tree_head`](Self::sign_tree_head).
-    pub fn sign_host_change(
-        &mut self,
-        key: &SigningKey,
-        change: &HostChange,
-        consistency: impl Fn(u64) -> Option<ConsistencyProof>,
-    ) -> Result<Signature, JournalError> {
-        self.sign_host_change_with(key, change, |signed| signed, consistency)
-    }
-
-    /// As [`sign_host_change`](Self::sign_host_change), but the change has to continue the tree that `required` returns
-    /// for the last signed one. This is for a member whose operator has accepted the loss of a history that it signed.
+    /// The change has to continue the tree that `required` returns for the last signed one. That is another tree only
+    /// if the member's operator has accepted the loss of a history that it signed.
     ///
     /// # Errors
     /// As [`sign_tree_head`](Self::sign_tree_head).
-    pub fn sign_host_change_with(
+    pub fn sign_host_change(
         &mut self,
         key: &SigningKey,
         change: &HostChange,

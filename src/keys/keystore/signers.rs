@@ -87,7 +87,10 @@ impl KeyStore {
         let signer = file.into_program(name);
         signer
             .sign(&key, TEST_MESSAGE)
-            .map_err(private_files::io_error(&signer.path))?;
+            .map_err(|source| KeyStoreError::Signer {
+                program: signer.path.clone(),
+                source,
+            })?;
 
         let machine_key = SigningKey::generate(KeyAlgorithm::MlDsa44)?;
         let text = text + "\n";

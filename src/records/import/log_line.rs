@@ -31,20 +31,6 @@ pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     })
 }
 
-/// Explains why a log that begins with `start` does not have one record per line, or returns `None` if it may. The
-/// fields of such a log would not be found, so names in it would be recorded unprotected.
-#[must_use]
-pub fn wrong_form(start: &[u8]) -> Option<&'static str> {
-    if matches!(start, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-        return Some("expected UTF-8, found UTF-16: `iconv -f UTF-16 -t UTF-8` converts it");
-    }
-    let only_opens = lines_of(start)
-        .next()?
-        .bytes()
-        .all(|it| b"[{ ".contains(&it));
-    only_opens.then_some("expected one JSON value a line, found one over several lines: `jq -c .` converts objects, `jq -c '.[]'` a list")
-}
-
 pub(crate) struct LoggedField<'a> {
     pub(crate) name: Cow<'a, str>,
     /// The name and the value as raw JSON from the line.

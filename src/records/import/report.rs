@@ -9,7 +9,6 @@ use crate::chain::line::Head;
 use crate::codes;
 use crate::records::usage::obeyed::{self, Disregarded};
 use crate::records::{RecordKind, RecordedLog};
-use crate::rules::grants::CheckReason;
 
 /// Names come from the log, so the number of warnings of one kind must be bounded.
 const MAX_WARNINGS: usize = 64;
@@ -249,23 +248,6 @@ impl LogReport {
     #[must_use]
     pub fn mapping(&self) -> Option<&str> {
         self.mapping.as_deref()
-    }
-
-    /// Returns the number of calls for each kind, subject and verdict of a
-    /// [`dry_run`](crate::records::LogOptions::dry_run). A call without a subject is listed under its name in the log.
-    /// Only [`totals`](Self::totals) has the calls without a verdict.
-    pub fn verdicts(&self) -> impl Iterator<Item = (RecordKind, &str, CheckReason, u64)> {
-        let mut verdicts = BTreeMap::new();
-        for (group, count) in self.totals() {
-            if let Ok(reason) = group.reason.parse::<CheckReason>() {
-                *verdicts
-                    .entry((group.kind, group.subject.as_str(), reason))
-                    .or_default() += count;
-            }
-        }
-        verdicts
-            .into_iter()
-            .map(|((kind, name, reason), count)| (kind, name, reason, count))
     }
 
     /// Returns all calls of a [`dry_run`](crate::records::LogOptions::dry_run) in groups, each with its size.

@@ -12,11 +12,10 @@ use super::key_file::KeyFile;
 use super::recent_keys::RecentKeys;
 use super::tombstones::{Tag, Tombstone, Tombstones};
 use crate::keys::secret::SecretError;
-use crate::ledger::clock::system_time;
 use crate::records::import::spelling;
-use crate::records::store::book::{RecordBook, check_directory, records_dir};
+use crate::records::store::book::records_dir;
 use crate::records::{RecordQuery, RecordsError};
-use crate::storage::{LockTimeout, files};
+use crate::storage::files;
 use crate::values::digest::Digest;
 use crate::values::time::{Seconds, Timestamp};
 
@@ -29,21 +28,6 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
         .pseudonyms(person)?
         .first()
         .copied())
-}
-
-/// Durably destroys a person's key, so that their records can no longer be linked to them. Rows from before now are
-/// erased on arrival, and later rows get a new pseudonym, whichever program writes them.
-/// [`RecordLog::forget`](crate::records::RecordLog::forget) also records the erasure.
-///
-/// # Errors
-/// [`RecordsError`] if the directory has neither a ledger nor records, the keys can't be written, or another process
-/// holds the write lock for longer than `wait`.
-pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
-    check_directory(ledger)?;
-    let until = erased_until(ledger, person, system_time());
-    let _lock = RecordBook::open(ledger, wait)?;
-    super::erasures::destroy(ledger, person, until)?;
-    Ok(())
 }
 
 /// Returns the time that an erasure at `now` has to cover. A source whose clock or time zone is ahead can have dated a

@@ -2,8 +2,8 @@
 
 use althing::authorization::{Answer, Question};
 use althing::records::{
-    Prediction, PredictionLog, RecordDeletion, RecordLog, RecordQuery, RecordsError, forget,
-    pseudonym, verify,
+    Prediction, PredictionLog, RecordDeletion, RecordLog, RecordQuery, RecordsError, pseudonym,
+    verify,
 };
 use althing::testing::{TestGroup, actions};
 use althing::{Command, Context, Decision, Digest, GrantKind, Seconds};
@@ -203,7 +203,6 @@ fn an_erasure_or_a_search_needs_a_directory_with_a_ledger_or_records() {
         assert_eq!(found.is_ok(), expected, "{name}");
         let recorded = RecordLog::at(&dir).forget("ana", WAIT, machine.ledger.now());
         assert_eq!(recorded.is_ok(), expected, "{name}");
-        assert_eq!(forget(&dir, "ana", WAIT).is_ok(), expected, "{name}");
         assert_eq!(dir.join("records").exists(), expected, "{name}");
     }
 }

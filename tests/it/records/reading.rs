@@ -184,7 +184,7 @@ fn a_key_under_an_earlier_spelling_is_found_and_destroyed_too() {
         ),
         (2, 2)
     );
-    forget(machine.path(), name, WAIT).unwrap();
+    log.forget(name, WAIT, machine.ledger.now()).unwrap();
     assert_eq!(log.pseudonyms(name).unwrap(), []);
 }
 

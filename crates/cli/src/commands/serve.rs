@@ -22,7 +22,7 @@ use althing_hosting::internal::codes;
 use althing_server::tokens::TokenFile;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
-    ServerConfig, ServerOptions, SmtpRelay, TlsFiles, serve_node,
+    ServerConfig, SmtpRelay, TlsFiles, serve_node,
 };
 use althing_views::layout::{Text, bold, escaped};
 
@@ -227,22 +227,18 @@ fn run_server(
         output.report(&ServeReport { url, takes_tokens });
     };
 
-    let options = ServerOptions::default()
-        .with_proxy_login(proxy_login(serve)?)
-        .with_webhook_notices(serve.webhook_notices)
-        .with_shared_use(serve.share_use)
-        .with_mail_from(serve.mail_from.clone())
-        .with_anchor_interval(serve.anchor_every)
-        .with_state_directory(session.memory().dir().map(PathBuf::from))
-        .with_smtp_relay(smtp_relay);
-
+    let config = ServerConfig {
+        proxy_login: proxy_login(serve)?,
+        smtp_relay,
+        ..config
+    };
     let open = |serving| {
         session
             .builder()
             .serve(serving)
             .map_err(|error| session.unless_gone(error.into()))
     };
-    serve_node(config, options, open, listening)
+    serve_node(config, open, listening)
 }
 
 fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {
@@ -309,7 +305,6 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
         access,
         machine: session.machine_key()?,
         signer,
-        wait: session.wait(),
         connections: serve.max_connections.max(1),
         patience: Duration::from_secs(serve.patience.max(1)),
         grace: Duration::from_secs(serve.grace),
@@ -319,6 +314,11 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
             to: serve.mail.clone(),
             program: serve.sendmail.clone(),
         }),
+        mail_from: serve.mail_from.clone(),
+        webhook_notices: serve.webhook_notices,
+        shares_use: serve.share_use,
+        anchor_interval: serve.anchor_every,
+        state_directory: session.memory().dir().map(PathBuf::from),
         ..ServerConfig::new(session.dir()?.to_owned())
     })
 }

@@ -16,11 +16,11 @@ use crate::options::GlobalArgs;
 use crate::output::CliOutput;
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::read_text;
-use althing::{Digest, Timestamp};
-use althing::chain::note::SignedNote;
-use althing::values::merkle::TreeRoot;
 use althing::chain::line::Line;
+use althing::chain::note::SignedNote;
 use althing::ledger::past::{AsOf, HistoryPoint};
+use althing::values::merkle::TreeRoot;
+use althing::{Digest, Timestamp};
 use althing_legacy::History;
 use althing_views::layout::{Column, Table, escaped, fields};
 

@@ -95,11 +95,9 @@ impl From<CopyError> for CliError {
             CopyError::Ledger(error) => error.into(),
             CopyError::Sign(error) => error.into(),
             CopyError::Key(error) => error.into(),
-            CopyError::Host(HostError::Refused { hint, detail, code, url }) => {
-                // An empty URL means that this machine found the problem itself, so don't report it as a refusal by the
-                // host.
-                let exit = if url.is_empty() { exit } else { ExitReason::Refused };
-                let mut refused = Self::new(exit, code, detail);
+            CopyError::Local(error) => Self::new(exit, code, error.to_string()).hint(error.hint()),
+            CopyError::Host(HostError::Refused { hint, detail, code, .. }) => {
+                let mut refused = Self::new(ExitReason::Refused, code, detail);
                 refused.hint = hint;
                 refused
             }

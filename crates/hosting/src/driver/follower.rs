@@ -1,43 +1,25 @@
 //! Following a host in the background.
 
-use std::path::Path;
+use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fmt, slice};
-
-use zeroize::Zeroizing;
 
 use super::relay;
 use crate::error::CopyError;
-use crate::node::{HEARTBEAT, Node, NodeBuilder, NodeError, SyncOptions};
+use crate::node::{HEARTBEAT, Node, NodeError, SyncOptions};
 use crate::protocol::stops::split_approvers;
 use crate::protocol::timers::head_start;
-use crate::store::place::followed_host;
 use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
 use crate::transport::connection::{Connection, HostError};
-use althing::authorization::{Installation, Role};
 use althing::storage::stalls::Receiving;
-use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
 
 /// The pause after a failure, and between a host's steps.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// Keeps a [`Node`] up to date and in touch with its peers, until this value is dropped. [`Node::follow`] starts one,
-/// and so does the builder here. Dropping it interrupts its requests and waits for its threads, which can take a few
-/// seconds if a name is just being looked up.
-///
-/// ```no_run
-/// use althing::{Context, GrantKind};
-/// use althing_hosting::Follower;
-///
-/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let token = std::env::var("ALTHING_TOKEN")?;
-/// let follower = Follower::builder("replica").host("https://ledger.example").token(token).start()?;
-/// let verdict = follower.ledger().check(GrantKind::Model, &"urn:model:triage".parse()?, &Context::default())?;
-/// # Ok(())
-/// # }
-/// ```
+/// Keeps a [`Node`] up to date and in touch with its peers, until this value is dropped. [`Node::follow`] starts one.
+/// Dropping it interrupts its requests and waits for its threads, which can take a few seconds if a name is just being
+/// looked up.
 #[must_use = "following stops when this is dropped"]
 pub struct Follower {
     // Dropped first, so that the threads have ended before the node does.
@@ -47,139 +29,11 @@ pub struct Follower {
     _registration: Option<Arc<()>>,
 }
 
-/// The options of a [`Follower`].
-#[must_use]
-pub struct FollowerBuilder {
-    dir: std::path::PathBuf,
-    keys: Option<KeyStore>,
-    host: Option<String>,
-    token: Option<Zeroizing<String>>,
-    group: Option<LedgerId>,
-    ledger: Option<Ledger>,
-}
-
 impl Follower {
-    /// Prefer [`NodeBuilder::open_or_join`]. This follows into the directory `dir`, which need not exist, but pins no
-    /// head, so it notices no rollback and replays everything when it starts.
-    pub fn builder(dir: impl AsRef<Path>) -> FollowerBuilder {
-        FollowerBuilder {
-            dir: dir.as_ref().to_owned(),
-            keys: None,
-            host: None,
-            token: None,
-            group: None,
-            ledger: None,
-        }
-    }
-
     /// The node that is kept up to date.
     #[must_use]
     pub const fn node(&self) -> &Arc<Node> {
         &self.node
-    }
-
-    /// The replica, for checks and subscriptions. Its health shows whether following works.
-    #[must_use]
-    pub fn ledger(&self) -> &Ledger {
-        self.node.ledger()
-    }
-
-    /// Prefer [`Node::submit`]. Has the host record a signed statement, and returns the entries that followed from it.
-    ///
-    /// # Errors
-    /// [`CopyError::Kept`] if the host can't take it now: it is stored and sent later. Otherwise the host's refusal.
-    pub fn submit(&self, command: &Command) -> Result<Vec<Entry>, CopyError> {
-        self.node
-            .submit(slice::from_ref(command))
-            .map_err(NodeError::into_copy_error)
-    }
-}
-
-impl FollowerBuilder {
-    /// The host's address. By default, a replica follows the server that it followed before, and a host's directory
-    /// follows none.
-    pub fn host(mut self, url: impl Into<String>) -> Self {
-        self.host = Some(url.into());
-        self
-    }
-
-    /// A token with the scope `read`. It is stored in the directory and sent to this host only.
-    pub fn token(mut self, token: impl Into<String>) -> Self {
-        self.token = Some(Zeroizing::new(token.into()));
-        self
-    }
-
-    /// A member's keys, to log in and cosign with.
-    pub fn keys(mut self, keys: KeyStore) -> Self {
-        self.keys = Some(keys);
-        self
-    }
-
-    /// The only ledger to accept. Without it, the first ledger that the address serves is trusted.
-    pub const fn group(mut self, ledger: LedgerId) -> Self {
-        self.group = Some(ledger);
-        self
-    }
-
-    /// An open handle of the same directory, to update instead of opening another.
-    pub fn ledger(mut self, ledger: Ledger) -> Self {
-        self.ledger = Some(ledger);
-        self
-    }
-
-    /// Syncs once, unless it was only given an open ledger, and starts the thread.
-    ///
-    /// # Errors
-    /// If the directory can't be used or holds another group's ledger, or if the first join fails. An existing
-    /// replica starts even while its host is down.
-    pub fn start(self) -> Result<Follower, CopyError> {
-        self.open()
-            .and_then(|node| node.start_following(|_| {}))
-            .map_err(NodeError::into_copy_error)
-    }
-
-    fn open(&self) -> Result<Arc<Node>, NodeError> {
-        let (followed, token) = (
-            followed_host(&self.dir)?,
-            self.token.as_ref().map(|token| token.as_str()),
-        );
-        let exists = althing::storage::LedgerReader::open(&self.dir).is_ok();
-        if self.host.is_some() && exists && Installation::at(&self.dir).role() == Role::Host {
-            // Another group's ledger is the more useful error.
-            self.builder().open()?;
-            let detail = format!("{} is a host's own ledger", self.dir.display());
-            return Err(CopyError::coded(
-                "replica.is-host",
-                detail,
-                "follow into another directory",
-            )
-            .into());
-        }
-
-        match (self.host.as_ref().or(followed.as_ref()), &followed) {
-            (Some(url), Some(followed)) if exists => {
-                if url == followed {
-                    self.builder().settings.store_token(url, token)?;
-                } else if let Ok(joined) = self.builder().join(url, token) {
-                    return Ok(joined);
-                }
-                // After a failover, the configured address may be the old host's, so keep following the stored address.
-                let node = self.builder().open()?;
-                if self.ledger.is_none() {
-                    // The ledger's health reports a failure, and the thread retries.
-                    let _ = node.sync();
-                }
-                Ok(node)
-            }
-            (Some(url), _) => self.builder().join(url, token),
-            (None, _) => self.builder().open(),
-        }
-    }
-
-    fn builder(&self) -> NodeBuilder {
-        let mut builder = Node::builder(&self.dir).group(self.group);
-        (builder.settings.keys, builder.ledger) = (self.keys.clone(), self.ledger.clone());
-        builder
     }
 }
 
@@ -309,7 +163,7 @@ fn interruptibly<T>(
     signal.interrupting(interrupt, || work(host))
 }
 
-fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<String> {
+fn problems(node: &Node, outcome: &Result<Option<NodeError>, NodeError>) -> Vec<String> {
     // Every other problem would follow from this one.
     if let Err(error) = node.check_cache() {
         return vec![with_hint(&error)];
@@ -359,14 +213,6 @@ impl fmt::Debug for Follower {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Follower")
             .field("dir", &self.node.dir())
-            .finish_non_exhaustive()
-    }
-}
-
-impl fmt::Debug for FollowerBuilder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FollowerBuilder")
-            .field("host", &self.host)
             .finish_non_exhaustive()
     }
 }

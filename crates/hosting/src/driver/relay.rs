@@ -356,7 +356,10 @@ impl Relay {
         let connection = self.node.connect_to_peer(&peer, SHORT_TIMEOUT).ok()?;
         self.request(connection, move |node, connection, _| {
             // No summary has this tag, so the peer answers at once.
-            let found = connection.news(member, ticket, Digest::of(b"")).ok()?;
+            let found = connection
+                .poll(member, ticket, None, Digest::of(b""))
+                .ok()?
+                .summary;
             node.note_contact(peer.member, found.term);
             Some(RelayEvent::Input(Input::Probed {
                 peer,
@@ -390,6 +393,7 @@ fn pause_after(error: NodeError) -> Timer {
         {
             Timer::Refused
         }
+        NodeError::Copy(CopyError::Local(_)) => Timer::Refused,
         _ => Timer::Failed,
     }
 }

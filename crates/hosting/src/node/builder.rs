@@ -19,9 +19,9 @@ use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
-use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
+use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, OnProgress};
 use althing::storage::closing::is_closed;
-use althing::storage::{FileStore, OpenError, Upstream, check_exists};
+use althing::storage::{OpenError, Upstream, check_exists};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
 /// The options of a [`Node`].
@@ -71,8 +71,6 @@ pub struct Serving {
     pub url: Option<String>,
     /// The machine key to start with.
     pub key: Option<MachineKey>,
-    /// A writer that the caller has opened.
-    pub writer: Option<LedgerWriter<FileStore>>,
     /// Notified of new entries and of failed writes.
     pub observer: Option<Arc<dyn LedgerObserver>>,
     /// Called whenever peers or replicas with a token have something new to fetch.
@@ -466,7 +464,7 @@ impl NodeBuilder {
         Ok((
             node.into_shared(),
             SyncReport {
-                warning: synced.warning,
+                warning: synced.warning.map(NodeError::from),
                 has_switched,
             },
         ))
@@ -479,18 +477,8 @@ impl NodeBuilder {
             self.ledger_options.observer = observer;
         }
 
-        let has_writer = serving.writer.is_some();
-        if let Some(writer) = serving.writer {
-            let ledger = Ledger::with_writer(writer, self.ledger_options.clone())?;
-            ledger.pause_deadlines(true);
-            self.ledger = Some(ledger);
-        }
-
         let replica = self.replica()?;
         let mut node = self.open_from(replica)?;
-        node.owns_ledger |= has_writer;
-        // A caller that opened the writer vouches for the directory.
-        node.is_entitled = has_writer.into();
 
         lock(&node.heads).key = match serving.key.map(|key| key.open()).transpose() {
             // A replica can follow without signing.

@@ -7,6 +7,7 @@ use super::parts::ClusterRole;
 use super::submit::SubmitResult;
 use super::{Node, NodeError};
 use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
@@ -64,12 +65,8 @@ impl ClusterRole<'_> {
         if self.node.role() == Role::Replica {
             self.node.sync()?;
             let (url, server) = lock(&self.node.follower).followed()?;
-            let not_a_node = |error: HostError| {
-                let detail = format!("{url} is not the server of a running cluster node ({error})");
-                let hint = "the host runs `althing cluster setup` and `althing serve` first";
-                CopyError::coded("cluster.none", detail, hint)
-            };
-            return Ok(server.cluster_start().map_err(not_a_node)?);
+            let start = server.cluster_start();
+            return start.map_err(|cause| LocalError::NotAClusterNode { url, cause }.into());
         }
 
         let state = &self.node.ledger.view()?.state;
@@ -97,11 +94,7 @@ impl ClusterRole<'_> {
         let signed =
             (self.node.settings.keys.as_ref()).and_then(|keys| guards::signed_beyond(keys, &view));
         match signed.filter(|(head, _)| head.origin.term > view.state.term) {
-            Some((_, detail)) => {
-                let detail = format!("an election has ended this cluster: {detail}");
-                let hint = "run `althing join` with the new host's address";
-                Err(CopyError::coded("cluster.ended", detail, hint).into())
-            }
+            Some((_, signed)) => Err(LocalError::ClusterEnded { signed }.into()),
             None => Ok(()),
         }
     }
@@ -211,8 +204,8 @@ impl Node {
 
         let submit = |command: &Command| {
             cluster::submit(self.dir(), command).map_err(|error| match signed.is_empty() {
-                true => CopyError::Host(error),
-                false => CopyError::Kept(error),
+                true => CopyError::Local(error),
+                false => CopyError::kept(error),
             })
         };
 
@@ -241,7 +234,7 @@ impl Node {
                     if prospect(command, now, &[], Facts::new(&view.state, now))
                         == StatementProspect::Deferred
                     {
-                        outcomes.push(Err(CopyError::Kept(refusal).into()));
+                        outcomes.push(Err(CopyError::kept(refusal).into()));
                         continue;
                     }
                     Err(refusal.into())

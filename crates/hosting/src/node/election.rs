@@ -184,7 +184,7 @@ impl Elections<'_> {
             // The winner's ledger is the proof, and shows who the members are by now.
             let synced = replica.follow_winner(self.node.now())?.and_then(Result::ok);
             let synced = synced.map(|synced| SyncReport {
-                warning: synced.warning,
+                warning: synced.warning.map(NodeError::from),
                 has_switched: replica.copy.has_switched,
             });
             let electorate = replica.electorate(&election)?;

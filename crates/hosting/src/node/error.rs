@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::protocol::queue::GuardRefusal;
 use crate::protocol::role::Reason;
 use crate::transport::connection::HostError;
@@ -109,10 +110,9 @@ impl NodeError {
         match self {
             Self::Declined(declined) => declined.reason.hint(),
             Self::Unavailable(error) => Some(error.hint()),
-            Self::Copy(
-                CopyError::Host(HostError::Refused { hint, .. })
-                | CopyError::Kept(HostError::Refused { hint, .. }),
-            ) => hint.as_deref(),
+            Self::Copy(CopyError::Host(HostError::Refused { hint, .. })) => hint.as_deref(),
+            Self::Copy(CopyError::Local(error)) => Some(error.hint()),
+            Self::Copy(CopyError::Kept(cause)) => cause.hint(),
             _ => None,
         }
     }
@@ -133,32 +133,9 @@ impl NodeError {
         }
     }
 
-    /// Converts the error for the released functions that return a [`CopyError`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn into_copy_error(self) -> CopyError {
-        match self {
-            Self::Copy(error) => error,
-            Self::Ledger(shared) => match Arc::try_unwrap(shared) {
-                Ok(error) => error.into(),
-                Err(shared) => CopyError::Host(Self::Ledger(shared).as_local_refusal()),
-            },
-            other => CopyError::Host(other.as_local_refusal()),
-        }
-    }
-
     /// Wraps this error as the reason why the statements were kept instead of recorded.
-    pub(super) fn kept(&self) -> Self {
-        CopyError::Kept(self.as_local_refusal()).into()
-    }
-
-    fn as_local_refusal(&self) -> HostError {
-        HostError::Refused {
-            url: String::new(),
-            code: self.code().to_owned(),
-            detail: self.to_string(),
-            hint: self.hint().map(str::to_owned),
-        }
+    pub(super) fn kept(self) -> Self {
+        CopyError::kept(self).into()
     }
 }
 
@@ -194,6 +171,12 @@ impl From<LedgerError> for NodeError {
 impl From<RecordsError> for NodeError {
     fn from(error: RecordsError) -> Self {
         Self::Records(error.into())
+    }
+}
+
+impl From<LocalError> for NodeError {
+    fn from(error: LocalError) -> Self {
+        Self::Copy(error.into())
     }
 }
 

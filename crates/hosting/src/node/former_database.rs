@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
 use super::{Node, NodeError, Replication};
-use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::{history, lock, threads};
 use althing::State;
@@ -143,12 +143,9 @@ impl Node {
             return Ok(());
         };
         match examine(&*database, &self.files(), state) {
-            Ok(Standing::Abandoned | Standing::Closed) => Err(CopyError::coded(
-                "host.former-database",
-                format!("the group has left {}, so it can't host again", database.name()),
-                "move this installation into a directory with `althing backup FILE --final` and `althing restore \
-                 FILE --moved --ledger DIR`, and stand there",
-            )
+            Ok(Standing::Abandoned | Standing::Closed) => Err(LocalError::FormerDatabase {
+                name: database.name().to_owned(),
+            }
             .into()),
             // The database may be back by the end of the election.
             Ok(Standing::Current) | Err(_) => Ok(()),

@@ -13,6 +13,7 @@ use serde_json::value::to_raw_value;
 use super::exchange::{ExchangeMode, summary};
 use super::{Node, NodeError, Replication, UseLists};
 use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::peers::{
     self, AddressBook, Announcement, Arrivals, CachedBook, CachedStops, OpenPolls, PeerRequest,
     Publication, Published, RequestHeader, StopFeed, SyncMessage,
@@ -380,7 +381,7 @@ impl Node {
 
     /// Warns if a member reports a later term whose election can't be verified here, as when a key rotation or a change
     /// of members was recorded during the election. One member's claim must not depose a host, so the operator decides.
-    pub(super) fn unconfirmed_term(&self) -> Option<CopyError> {
+    pub(super) fn unconfirmed_term(&self) -> Option<NodeError> {
         let state = &self.ledger.last_view()?.state;
         let (member, term) = lock(&self.peers.terms)
             .iter()
@@ -391,13 +392,8 @@ impl Node {
             .max_by_key(|(_, term)| *term)?;
 
         let is_verified = self.stored_book().elections.contains_key(&term);
-        let detail = format!(
-            "{} reports a failover to term {term}, which the members and keys in this ledger don't confirm; if the group has \
-             elected a new host, run `althing join` with its address",
-            state.members.name_of(member)
-        );
-        let hint = "ask the other members who the host is";
-        (!is_verified).then(|| CopyError::coded("host.former", detail, hint))
+        let member = state.members.name_of(member);
+        (!is_verified).then(|| LocalError::UnconfirmedFailover { member, term }.into())
     }
 
     /// The first message of an exchange. The arguments are those of [`exchange_with`](Self::exchange_with).

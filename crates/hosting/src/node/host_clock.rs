@@ -51,7 +51,7 @@ impl Node {
         }
 
         let host = self.settings.within(BRIEF).connect(url)?;
-        if host.checkpoint().is_err() {
+        if host.checkpoint(None).is_err() {
             return Ok(None);
         }
         self.note_host_clock(url, &host);

@@ -8,6 +8,7 @@ use super::gate::is_overdue;
 use super::submit::SubmitResult;
 use super::{Node, NodeError};
 use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
@@ -21,7 +22,6 @@ use crate::replica::Replica;
 use crate::store::installation::guards;
 use crate::store::place;
 use crate::store::queue;
-use crate::transport::connection::HostError;
 use althing::authorization::Role;
 use althing::ledger::ClockError;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
@@ -198,19 +198,11 @@ impl Node {
             return refusal;
         }
 
-        CopyError::Kept(HostError::Refused {
-            url: String::new(),
+        let deferred = LocalError::EvidenceDeferred {
+            accused: view.state.members.name_of(accused),
             code: refusal.code().to_owned(),
-            detail: format!(
-                "it is evidence against {}, who has used up today's statements",
-                view.state.members.name_of(accused)
-            ),
-            hint: Some(
-                "the evidence enters the ledger before any other statement tomorrow (UTC)"
-                    .to_owned(),
-            ),
-        })
-        .into()
+        };
+        CopyError::kept(deferred).into()
     }
 
     /// Records the statements in this host's own queue. Anchors and other members' complete stops are recorded only if

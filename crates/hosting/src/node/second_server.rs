@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::{ExchangeMode, Node, Replication};
-use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::lock;
+use crate::node::NodeError;
 use crate::protocol::links::Peer;
 use crate::store::place::Lock;
 use althing::side_files::SERVER_LOCK;
@@ -44,7 +45,7 @@ impl Replication<'_> {
 
 impl Node {
     /// On a server whose ledger is in a database, looks for a second one now and then. Returns the warning.
-    pub(super) fn check_for_second_server(&self) -> Option<CopyError> {
+    pub(super) fn check_for_second_server(&self) -> Option<NodeError> {
         let server = self.server.as_ref().filter(|_| self.is_cache)?;
         let mut second = lock(&server.second_server);
         if second.asked_at.is_none_or(|at| at.elapsed() >= INTERVAL) {
@@ -61,11 +62,7 @@ impl Node {
         }
 
         second.answered_at?;
-        Some(CopyError::coded(
-            "server.second",
-            "a second server answers at this host's address, and the two share no logins, tokens or blocks",
-            "keep one server active, and stop the other",
-        ))
+        Some(LocalError::SecondServer.into())
     }
 
     /// Asks this server's own address, and the host's address in the ledger.

@@ -371,9 +371,10 @@ impl Node {
         let is_in_flight = |sent: &SentStatement| commands.contains(&sent.command);
         if self.sender.try_lock().is_err() && sent(self.dir())?.iter().any(is_in_flight) {
             // Waiting for the lock would deadlock two servers that follow each other.
-            return Err(CopyError::Kept(HostError::Unreachable {
+            return Err(CopyError::kept(HostError::Unreachable {
                 url: "the host".to_owned(),
                 problem: "the statement is already being forwarded; if no server is hosting, run `althing host stand`".to_owned(),
+                cause: None,
             })
             .into());
         }

@@ -8,6 +8,7 @@ use super::submit::BRIEF;
 use super::{ExchangeMode, Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
@@ -38,7 +39,7 @@ const JUDGING_PERIOD: u64 = 10;
 #[non_exhaustive]
 pub struct SyncReport {
     /// Why this member did not cosign, or could not deliver its statements.
-    pub warning: Option<CopyError>,
+    pub warning: Option<NodeError>,
     /// True if a failover replaced this replica's last entries. See [`dropped_statements`](crate::dropped_statements).
     pub has_switched: bool,
 }
@@ -120,7 +121,7 @@ impl Node {
     /// Delivers what a database has not taken yet, and adds a failure to the report.
     fn after_delivery(&self, mut report: SyncReport) -> SyncReport {
         if let Err(error) = self.deliver_kept() {
-            report.warning.get_or_insert(error.into_copy_error());
+            report.warning.get_or_insert(error);
         }
         report
     }
@@ -253,7 +254,7 @@ impl Node {
                 self.note_host_clock(url, host);
             }
             Ok(SyncReport {
-                warning,
+                warning: warning.map(NodeError::from),
                 has_switched: replica.copy.has_switched,
             })
         })?)
@@ -277,7 +278,7 @@ impl Node {
     ///
     /// # Errors
     /// As [`sync`](Self::sync).
-    pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
+    pub fn step(&self) -> Result<Option<NodeError>, NodeError> {
         let _receiving = Receiving::begin();
         let read = self.read_database();
         self.check_cache()?;
@@ -286,7 +287,7 @@ impl Node {
     }
 
     /// As [`step`](Self::step), for a follower, which reads a database on another thread.
-    pub(crate) fn step_with_host(&self) -> Result<Option<CopyError>, NodeError> {
+    pub(crate) fn step_with_host(&self) -> Result<Option<NodeError>, NodeError> {
         let mut replica = lock(&self.follower);
         if let Some(server) = &self.server {
             lock(&self.gate)
@@ -305,7 +306,7 @@ impl Node {
             }
             // The follower reports the outage, and a write could only wait for it to end.
             (true, None) if self.ledger.database_outage().is_some() => Ok(None),
-            (true, None) => Ok(self.deliver_kept().err().map(NodeError::into_copy_error)),
+            (true, None) => Ok(self.deliver_kept().err()),
             _ if self.role() == Role::ClusterNode => self.cluster_step(&mut replica).map(|()| None),
             (false, _) => self.replica_step(&mut replica),
         };
@@ -332,14 +333,16 @@ impl Node {
         last != current || queue::has_unsaved(self.dir()) || self.local().has_unstored_stop()
     }
 
-    fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {
+    fn replica_step(&self, replica: &mut Replica) -> Result<Option<NodeError>, NodeError> {
         self.stop_hosting();
         self.ledger.require_database(false)?;
         self.leave_self(replica)?;
         let synced = self.sync_host(replica);
         self.review_keys(&synced);
         let warning = synced?.warning;
-        if self.ledger.view().is_err() && !matches!(warning, Some(CopyError::Silent(_))) {
+        if self.ledger.view().is_err()
+            && !matches!(warning, Some(NodeError::Copy(CopyError::Silent(_))))
+        {
             // Another process replaced the files, and the host has just vouched for what they hold now.
             self.ledger.begin_anew(self.dir())?;
         }
@@ -373,14 +376,10 @@ impl Node {
         if let Some(other) = earlier.find(|other| !is_same_url(other, &url)) {
             return Ok(change_role(self.dir(), Some(&other))?);
         }
-        let detail = "this replica follows its own server";
+        let error = LocalError::FollowsItself;
         self.local()
-            .report(Fault::Unreachable, &view.tree_head(), detail);
-        Err(CopyError::coded(
-            "host.address",
-            detail,
-            "run `althing join` with the host's address",
-        ))
+            .report(Fault::Unreachable, &view.tree_head(), &error.to_string());
+        Err(error.into())
     }
 
     fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {

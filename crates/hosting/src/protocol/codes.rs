@@ -6,6 +6,7 @@ pub const ACCESS_SCOPE: &str = "access.scope";
 pub const ACCESS_TOKEN_INVALID: &str = "access.token-invalid";
 pub const ACCESS_TOKEN_MISSING: &str = "access.token-missing";
 pub const BODY_MALFORMED: &str = "body.malformed";
+pub const CLOCK_SKEWED: &str = "clock.skewed";
 pub const ENTRIES_AFTER: &str = "entries.after";
 pub const HOST_KEPT: &str = "host.kept";
 pub const HOST_NO_CANDIDATE: &str = "host.no-candidate";
@@ -14,6 +15,7 @@ pub const HOST_STARTING: &str = "host.starting";
 pub const HOST_TROUBLE: &str = "host.trouble";
 pub const PLAN_CHANGED: &str = "plan.changed";
 pub const STOP_UNDELIVERED: &str = "stop.undelivered";
+pub const REPLICA_REMOVED: &str = "replica.removed";
 pub const REQUEST_QUERY: &str = "request.query";
 pub const REQUEST_UNKNOWN_PATH: &str = "request.unknown-path";
 pub const SESSION_CLOCK: &str = "session.clock";
@@ -25,4 +27,4 @@ pub(crate) const ACCESS_PREFIX: &str = "access.";
 /// The start of the codes for a token that is missing or not valid.
 pub const ACCESS_TOKEN_PREFIX: &str = "access.token-";
 /// The start of every code for a refused login.
-pub(crate) const SESSION_PREFIX: &str = "session.";
+pub const SESSION_PREFIX: &str = "session.";

@@ -30,7 +30,7 @@ use althing::ledger::{LedgerView, LedgerWriter, ViewLoader};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{Checkpoint, LedgerId, MlDsaVerifier, Timestamp};
 
-pub(crate) use cosign::{SKEWED, check_not_future, check_offset};
+pub(crate) use cosign::{check_not_future, check_offset};
 
 /// A replica of a ledger that another member writes. It stores no entry that the rules refuse, and never drops an entry
 /// that a majority has cosigned.

@@ -10,10 +10,9 @@ use super::Replica;
 use crate::candidacy::{Candidacy, Endorsed};
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
-use crate::protocol::codes;
+use crate::local_error::LocalError;
 use crate::protocol::election::{CandidacyStatus, candidacy_status};
 use crate::protocol::restore::Awaited;
-use crate::protocol::role::BEHIND_HINT;
 use crate::replica::copy::{LedgerCopy, Synced, check_offset};
 use crate::store::installation::{guards, restored};
 use crate::store::place::{self, change_role, followed_host};
@@ -88,7 +87,7 @@ impl Replica {
 
         let candidate = self.settings.connect(&vote.url)?;
         let claimed = candidate
-            .checkpoint()
+            .checkpoint(None)
             .map_or(0, |shown| shown.head().origin.term);
         let mut outcome = None;
         if claimed >= vote.term.max(term) {
@@ -211,9 +210,8 @@ impl Replica {
         }
         self.check_can_host(now)?;
         let keys = self.settings.keys.as_ref();
-        if let Some((_, detail)) = keys.and_then(|keys| guards::signed_beyond(keys, &view)) {
-            let detail = format!("the host lacks entries: {detail}");
-            return Err(CopyError::coded(codes::HOST_BEHIND, detail, BEHIND_HINT));
+        if let Some((_, signed)) = keys.and_then(|keys| guards::signed_beyond(keys, &view)) {
+            return Err(LocalError::HostLacksEntries { signed }.into());
         }
 
         self.stop_following()?;
@@ -229,13 +227,8 @@ impl Replica {
     pub(crate) fn check_can_host(&mut self, now: Timestamp) -> Result<(), CopyError> {
         let view = self.copy.current()?;
         let key = self.host_key(&view.state).ok_or_else(|| {
-            let name = view.state.members.name_of(view.state.host.node);
-            let detail = format!("the host is {name}, and its machine key is not here");
-            CopyError::coded(
-                "key.no-machine",
-                detail,
-                "name its key directory with --keys, or run `althing host stand`",
-            )
+            let host = view.state.members.name_of(view.state.host.node);
+            LocalError::NoHostKey { host }
         })?;
         key.open()?
             .sign_head(&view.tree_head(), &view.state, &self.copy.files(), now)?;

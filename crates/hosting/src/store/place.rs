@@ -34,18 +34,6 @@ pub fn followed_host(dir: &Path) -> io::Result<Option<String>> {
     Ok(host.filter(|_| !CLUSTER.exists(dir)).map(|host| host.url))
 }
 
-/// Makes the ledger in `dir` a replica of the server at `url`; with `None`, the host's.
-///
-/// # Errors
-/// If that can't be stored.
-#[deprecated(
-    since = "0.1.1",
-    note = "use `NodeBuilder::join`, which verifies the server first"
-)]
-pub fn set_followed_host(dir: &Path, url: Option<&str>) -> io::Result<()> {
-    change_role(dir, url)
-}
-
 /// Makes `dir` a replica of the server at `followed`, or with `None` the host's directory. Only a join, a failover and
 /// a resume call this.
 pub(crate) fn change_role(dir: &Path, followed: Option<&str>) -> io::Result<()> {
@@ -116,15 +104,6 @@ pub(crate) fn is_same_url(one: &str, other: &str) -> bool {
 #[must_use]
 pub fn known_checkpoint(dir: &Path) -> Option<Checkpoint> {
     checkpoint(dir, CHECKPOINT)
-}
-
-/// The time of the host's last signature, if the ledger in `dir` is a replica.
-#[must_use]
-#[deprecated(since = "0.1.1", note = "use `Health::host_age`")]
-pub fn vouched_until(dir: &Path, state: &State) -> Option<Timestamp> {
-    // A directory that can't be read counts as a replica of which nothing is known.
-    let is_host = matches!(followed_host(dir), Ok(None));
-    (!is_host).then(|| last_signed(dir, state).unwrap_or(state.now))
 }
 
 /// Returns whether `shown` lacks a cluster's attestations, although the stored checkpoint of the same term has them.

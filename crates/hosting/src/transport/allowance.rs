@@ -51,6 +51,7 @@ impl Allowance {
             Some(limit) if *lock(&self.spent) >= *limit => Err(HostError::Unreachable {
                 url: self.url.clone(),
                 problem: "it is slow, and a stop does not wait for it".to_owned(),
+                cause: None,
             }),
             _ => Ok(()),
         }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::transport::connection::{ClusterStart, HostError};
+use crate::local_error::LocalError;
+use crate::transport::connection::ClusterStart;
 use althing::Command;
 use althing::ledger::cluster::{QuorumCount, RunningNodes};
 use althing::side_files::NODE_SOCKET;
@@ -60,11 +61,11 @@ struct Problem {
     message: String,
 }
 
-pub(crate) fn status(dir: &Path) -> Result<ClusterStatus, HostError> {
+pub(crate) fn status(dir: &Path) -> Result<ClusterStatus, LocalError> {
     ask(dir, "\"status\"", STATUS)
 }
 
-pub(crate) fn submit(dir: &Path, command: &Command) -> Result<Ordered, HostError> {
+pub(crate) fn submit(dir: &Path, command: &Command) -> Result<Ordered, LocalError> {
     // Only `RecordState` can't be serialized.
     let request = serde_json::to_string(command).map_or_else(
         |_| RECORD_STATE.to_owned(),
@@ -73,17 +74,9 @@ pub(crate) fn submit(dir: &Path, command: &Command) -> Result<Ordered, HostError
     ask(dir, &request, DECISION)
 }
 
-fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Result<T, HostError> {
-    let failed = |code: &str, detail: String, hint: &str| HostError::Refused {
-        url: String::new(),
-        code: code.to_owned(),
-        detail,
-        hint: Some(hint.to_owned()),
-    };
-    let mut stream = UnixStream::connect(NODE_SOCKET.path(dir)).map_err(|error| {
-        let detail = format!("this member's cluster node is not running: {error}");
-        failed("cluster.not-running", detail, "`althing serve` starts it")
-    })?;
+fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Result<T, LocalError> {
+    let mut stream =
+        UnixStream::connect(NODE_SOCKET.path(dir)).map_err(LocalError::ClusterNodeDown)?;
 
     let mut exchange = || -> io::Result<Result<T, Problem>> {
         stream.set_read_timeout(Some(timeout))?;
@@ -94,16 +87,15 @@ fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Res
         Ok(serde_json::from_str(&answer)?)
     };
 
-    let hint = "see `althing cluster status`, and the node's log";
     match exchange() {
-        Ok(answer) => answer.map_err(|Problem { code, message }| failed(&code, message, hint)),
+        Ok(answer) => answer
+            .map_err(|Problem { code, message }| LocalError::ClusterNodeFailed { code, message }),
         Err(error) => {
             let cause = match error.kind() {
                 io::ErrorKind::WouldBlock => format!("timed out after {} s", timeout.as_secs()),
                 _ => error.to_string(),
             };
-            let detail = format!("this member's cluster node did not answer: {cause}");
-            Err(failed("cluster.no-answer", detail, hint))
+            Err(LocalError::ClusterNodeSilent { cause })
         }
     }
 }

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::history::RestoredEntries;
 use crate::peers::{PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::codes;
-use crate::protocol::exchange::Summary;
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
 use althing::receipts::confirmation::Confirmation;
@@ -32,6 +31,15 @@ pub struct ClusterStart {
     pub first_height: Option<u64>,
 }
 
+/// The checkpoint that a caller has already.
+#[derive(Debug, Clone, Copy)]
+pub struct SeenSigners {
+    /// The caller's member, if it has one.
+    pub caller: Option<NodeId>,
+    /// A hash of the head and its signers.
+    pub tag: Digest,
+}
+
 /// A connection to a host. Its responses are untrusted, and callers verify them.
 pub trait HostConnection {
     /// The lines after an entry, in whole batches; empty if nothing is recorded within `wait`.
@@ -40,28 +48,12 @@ pub trait HostConnection {
     /// [`HostError`], as for every method of this trait.
     fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError>;
 
-    /// The host's last signed head, with its cosignatures.
-    fn checkpoint(&self) -> Result<Checkpoint, HostError>;
+    /// The host's last signed head, with its cosignatures. If the head and its signers still have the tag in `seen`,
+    /// the server may send only the host's signature and the caller's.
+    fn checkpoint(&self, seen: Option<SeenSigners>) -> Result<Checkpoint, HostError>;
 
-    /// As [`checkpoint`](Self::checkpoint), for a caller that has the head and signers with the tag `seen`. If they are
-    /// still the same, the server may send only the host's signature and the caller's.
-    #[doc(hidden)]
-    fn checkpoint_for(
-        &self,
-        _caller: Option<NodeId>,
-        _seen: Digest,
-    ) -> Result<Checkpoint, HostError> {
-        self.checkpoint()
-    }
-
-    /// Adds signatures to the host's head, and returns it with all of them.
-    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError>;
-
-    /// As [`cosign`](Self::cosign), but the server may return only the host's signature and the caller's.
-    #[doc(hidden)]
-    fn cosign_as(&self, _caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
-        self.cosign(checkpoint)
-    }
+    /// Adds signatures to the host's head, and returns it with at least the host's signature and the caller's.
+    fn cosign(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError>;
 
     /// Submits a statement, and returns the numbers of the entries that it produced.
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError>;
@@ -78,10 +70,8 @@ pub trait HostConnection {
     /// Submits signatures for that candidacy. The failover happens once there are enough.
     fn elect(&self, election: &HostElection) -> Result<HostElection, HostError>;
 
-    /// Returns entries to a host that lost them, and learns how many it has now. `None` if it doesn't support that.
-    fn restore(&self, _entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
-        Ok(None)
-    }
+    /// Returns entries to a host that lost them, and learns how many it has now.
+    fn restore(&self, entries: &RestoredEntries) -> Result<u64, HostError>;
 
     /// The random id of the server process that answers, if it states one.
     fn instance(&self) -> Option<String> {
@@ -104,13 +94,6 @@ pub trait HostConnection {
         None
     }
 
-    /// Whether the server's last error said that it is waiting after a restore. That counts as
-    /// [`HostError::Unreachable`], which has no field for a code.
-    #[doc(hidden)]
-    fn is_waiting_after_restore(&self) -> bool {
-        false
-    }
-
     /// Makes the requests that are under way fail, and all later ones.
     #[doc(hidden)]
     fn shut_down(&self) {}
@@ -127,22 +110,17 @@ pub trait HostConnection {
         Err(unsupported())
     }
 
-    /// Waits until the peer's summary no longer has the tag `seen`. `ticket` is from the last exchange.
-    #[doc(hidden)]
-    fn news(&self, _member: NodeId, _ticket: Digest, _seen: Digest) -> Result<Summary, HostError> {
-        Err(unsupported())
-    }
-
-    /// As [`news`](Self::news), with the new statements if the last exchange has also given a `token`.
+    /// Waits until the peer's summary no longer has the tag `seen`. `ticket` and `token` are from the last exchange.
+    /// With the token, the reply also has the new statements.
     #[doc(hidden)]
     fn poll(
         &self,
-        member: NodeId,
-        ticket: Digest,
+        _member: NodeId,
+        _ticket: Digest,
         _token: Option<Digest>,
-        seen: Digest,
+        _seen: Digest,
     ) -> Result<PollReply, HostError> {
-        self.news(member, ticket, seen).map(PollReply::from)
+        Err(unsupported())
     }
 
     /// The complete pending stops. With `seen`, it waits until they no longer have that tag. `now` is the caller's time.
@@ -184,6 +162,7 @@ fn unsupported() -> HostError {
 
 /// Why a request to a host failed.
 #[derive(Debug, Clone, thiserror::Error)]
+#[non_exhaustive]
 pub enum HostError {
     /// The host can't be reached.
     #[error("{url} can't be reached: {problem}")]
@@ -192,9 +171,11 @@ pub enum HostError {
         url: String,
         /// The problem.
         problem: String,
+        /// The stable error code in its response, if it answered that it can't serve now.
+        cause: Option<String>,
     },
     /// The host refused the request.
-    #[error("{url}{}{detail} [{code}]", if url.is_empty() { "" } else { " says: " })]
+    #[error("{url} says: {detail} [{code}]")]
     Refused {
         /// The address.
         url: String,
@@ -235,38 +216,14 @@ impl HostError {
         }
     }
 
-    /// Returns whether the same request may succeed later: the host was down, busy or misconfigured, and the rules
-    /// refused nothing.
-    #[must_use]
-    #[deprecated(
-        since = "0.1.1",
-        note = "`Node::submit` keeps a statement unless the rules refuse it"
-    )]
-    pub fn is_transient(&self) -> bool {
-        const TRANSIENT: [&str; 13] = [
-            codes::ACCESS_TOKEN_PREFIX,
-            "clock.",
-            "file.",
-            codes::HOST_BEHIND,
-            codes::HOST_KEPT,
-            codes::HOST_STANDING,
-            codes::HOST_STARTING,
-            codes::HOST_TROUBLE,
-            "ledger.",
-            "limit.",
-            "server.",
-            codes::SESSION_PREFIX,
-            codes::STATEMENT_FUTURE,
-        ];
-        match self {
-            Self::Refused { code, .. } => TRANSIENT.iter().any(|start| code.starts_with(start)),
-            _ => true,
-        }
-    }
-
     /// Returns whether the server read the request and turned it down, as opposed to being out of reach.
     pub(crate) const fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. })
+    }
+
+    /// Returns whether the server answered that it was restored, and is waiting for its peers.
+    pub(crate) fn is_waiting_after_restore(&self) -> bool {
+        matches!(self, Self::Unreachable { cause: Some(code), .. } if code == codes::RESTORE_WAITING)
     }
 
     pub(crate) fn is_token_invalid(&self) -> bool {

@@ -15,14 +15,14 @@ use crate::history::RestoredEntries;
 use crate::login::{self, HostLogin};
 use crate::peers::{self, PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::codes;
-use crate::protocol::exchange::{self, Summary};
+use crate::protocol::exchange;
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
 use crate::time::seconds;
 use crate::transport::allowance::Allowance;
 use crate::transport::breaker::{Breaker, Contact, FIRST_REPLY};
 use crate::transport::cluster::ClusterStatus;
-use crate::transport::connection::{ClusterStart, HostConnection, HostError};
+use crate::transport::connection::{ClusterStart, HostConnection, HostError, SeenSigners};
 use crate::transport::liveness::{Hung, Liveness};
 use crate::transport::{self, CONNECT, REQUEST_TIMEOUT, connect};
 use crate::{keyring, lock};
@@ -66,7 +66,6 @@ pub struct HttpHost {
     session: Mutex<Option<Zeroizing<String>>>,
     clock_offset: Mutex<Option<i64>>,
     isolation: Mutex<Option<Duration>>,
-    is_waiting_after_restore: AtomicBool,
 }
 
 impl std::fmt::Debug for HttpHost {
@@ -151,7 +150,6 @@ impl HttpHost {
             session: Mutex::default(),
             clock_offset: Mutex::default(),
             isolation: Mutex::default(),
-            is_waiting_after_restore: AtomicBool::new(false),
             breaker: None,
             is_patient: false,
             allowance: None,
@@ -189,11 +187,6 @@ impl HttpHost {
 
     fn refusal(&self, answer: &HttpResponse) -> HostError {
         let problem = serde_json::from_slice::<Problem>(&answer.body);
-        let is_waiting = problem
-            .as_ref()
-            .is_ok_and(|problem| problem.code == codes::RESTORE_WAITING);
-        self.is_waiting_after_restore.store(is_waiting, SeqCst);
-
         let url = self.url.clone();
         // Overload and failures say nothing about the request, so it must not count as refused.
         let is_outage = matches!(answer.status, 408 | 429 | 500..);
@@ -203,11 +196,15 @@ impl HttpHost {
             }) if is_outage => {
                 let hint = match hint {
                     // A restored server's hint is for its own operator, and would advise this member to stand.
-                    Some(hint) if !is_waiting => format!("; {hint}"),
+                    Some(hint) if code != codes::RESTORE_WAITING => format!("; {hint}"),
                     _ => String::new(),
                 };
                 let problem = format!("{detail} [{code}]{hint}");
-                HostError::Unreachable { url, problem }
+                HostError::Unreachable {
+                    url,
+                    problem,
+                    cause: Some(code),
+                }
             }
             Ok(Problem {
                 code, detail, hint, ..
@@ -221,6 +218,7 @@ impl HttpHost {
             Err(_) if is_outage => HostError::Unreachable {
                 url,
                 problem: format!("status {}", answer.status),
+                cause: None,
             },
             Err(_) => HostError::Malformed {
                 url,
@@ -297,6 +295,7 @@ impl HttpHost {
             Err(HostError::Unreachable {
                 url: self.url.clone(),
                 problem: "it stopped responding in the middle of a request".to_owned(),
+                cause: None,
             })
         })
     }
@@ -345,6 +344,7 @@ impl HttpHost {
         let failed = |error: ureq::Error| HostError::Unreachable {
             url: self.url.clone(),
             problem: error.to_string(),
+            cause: None,
         };
         let mut response = sent.map_err(failed)?;
         let status = response.status().as_u16();
@@ -424,15 +424,6 @@ impl HttpHost {
         self.send(path, Some(&self.text(&signed)?), Duration::ZERO)
     }
 
-    fn post_checkpoint(
-        &self,
-        path: &str,
-        checkpoint: &Checkpoint,
-    ) -> Result<Checkpoint, HostError> {
-        let body = json!({"checkpoint": checkpoint.to_string()}).to_string();
-        self.note(&self.ask(path, Some(&body), Duration::ZERO)?)
-    }
-
     pub(crate) fn malformed(&self, problem: &dyn ToString) -> HostError {
         HostError::Malformed {
             url: self.url.clone(),
@@ -487,26 +478,19 @@ impl HostConnection for HttpHost {
         }
     }
 
-    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
-        self.note(&self.ask(CHECKPOINT, None, Duration::ZERO)?)
-    }
-
-    fn checkpoint_for(
-        &self,
-        caller: Option<NodeId>,
-        seen: Digest,
-    ) -> Result<Checkpoint, HostError> {
-        let member = caller.map(|id| id.to_string()).unwrap_or_default();
-        let path = format!("{CHECKPOINT}?member={member}&seen={seen}");
+    fn checkpoint(&self, seen: Option<SeenSigners>) -> Result<Checkpoint, HostError> {
+        let mut path = CHECKPOINT.to_owned();
+        if let Some(SeenSigners { caller, tag }) = seen {
+            let member = caller.map(|id| id.to_string()).unwrap_or_default();
+            path += &format!("?member={member}&seen={tag}");
+        }
         self.note(&self.ask(&path, None, Duration::ZERO)?)
     }
 
-    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
-        self.post_checkpoint(CHECKPOINT, checkpoint)
-    }
-
-    fn cosign_as(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
-        self.post_checkpoint(&format!("{CHECKPOINT}?member={caller}"), checkpoint)
+    fn cosign(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        let path = format!("{CHECKPOINT}?member={caller}");
+        let body = json!({"checkpoint": checkpoint.to_string()}).to_string();
+        self.note(&self.ask(&path, Some(&body), Duration::ZERO)?)
     }
 
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
@@ -548,13 +532,13 @@ impl HostConnection for HttpHost {
         self.read(&self.ask("/v1/candidacy", Some(&body), Duration::ZERO)?)
     }
 
-    fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+    fn restore(&self, entries: &RestoredEntries) -> Result<u64, HostError> {
         #[derive(Deserialize)]
         struct Restored {
             entries: u64,
         }
         let answer = self.ask("/v1/restore", Some(&self.text(entries)?), Duration::ZERO)?;
-        Ok(Some(self.read::<Restored>(&answer)?.entries))
+        Ok(self.read::<Restored>(&answer)?.entries)
     }
 
     fn instance(&self) -> Option<String> {
@@ -581,10 +565,6 @@ impl HostConnection for HttpHost {
         *lock(&self.isolation)
     }
 
-    fn is_waiting_after_restore(&self) -> bool {
-        self.is_waiting_after_restore.load(SeqCst)
-    }
-
     fn shut_down(&self) {
         self.has_given_up.store(true, SeqCst);
         lock(&self.agent).clone().shutdown();
@@ -604,10 +584,6 @@ impl HostConnection for HttpHost {
             Some(&self.text(request)?),
             Duration::ZERO,
         )?)
-    }
-
-    fn news(&self, member: NodeId, ticket: Digest, seen: Digest) -> Result<Summary, HostError> {
-        Ok(self.poll(member, ticket, None, seen)?.summary)
     }
 
     fn poll(
@@ -718,7 +694,7 @@ mod tests {
                 .into_bytes();
             let error = host.refusal(&HttpResponse { status: 503, body });
             assert!(!error.is_refusal(), "{error}");
-            assert_eq!(host.is_waiting_after_restore(), expected, "{code}");
+            assert_eq!(error.is_waiting_after_restore(), expected, "{code}");
         }
     }
 

@@ -44,7 +44,7 @@ fn stop(world: &World, member: usize) -> StopOutcome {
 #[track_caller]
 fn assert_result(outcome: &StopOutcome, is_stopped: bool, is_delivered: bool) {
     assert_eq!(
-        (outcome.is_stopped(), outcome.is_delivered()),
+        (outcome.is_stopped(), outcome.outlasts_program()),
         (is_stopped, is_delivered),
         "{outcome}"
     );
@@ -122,7 +122,7 @@ fn a_host_that_accepts_the_ballot_without_recording_it_has_not_acknowledged_it()
 }
 
 #[test]
-fn a_follower_goes_on_sending_only_while_it_runs() {
+fn a_stop_that_only_a_follower_goes_on_sending_does_not_outlast_the_program() {
     let world = group(Usage::CommandLine);
     stop(&world, FIRST);
     let node = world.open(DECIDING).unwrap();
@@ -130,10 +130,8 @@ fn a_follower_goes_on_sending_only_while_it_runs() {
     world.cut_off(DECIDING, true);
 
     let followed = sign(&world, DECIDING, &node).unwrap();
-    assert_result(&followed, true, true);
-    assert!(!followed.outlasts_program());
+    assert_result(&followed, true, false);
     drop(follower);
-    assert!(!sign(&world, DECIDING, &node).unwrap().is_delivered());
 }
 
 #[test]
@@ -145,9 +143,8 @@ fn a_server_in_the_directory_goes_on_sending_only_while_it_runs() {
 
     let outcome = stop_with(&world, DECIDING, || world.cut_off(DECIDING, true));
     assert_result(&outcome, true, true);
-    assert!(outcome.outlasts_program());
     drop(lock);
-    assert!(!stop(&world, DECIDING).is_delivered());
+    assert!(!stop(&world, DECIDING).outlasts_program());
 }
 
 #[test]

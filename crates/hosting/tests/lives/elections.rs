@@ -22,6 +22,7 @@ use althing::values::merkle::{ConsistencyProof, TreeRoot};
 use althing::values::time::Seconds;
 use althing::{Checkpoint, Command, Digest, Genesis, KeyAlgorithm, Policy, SigningKey, Timestamp};
 use althing_hosting::{Candidacy, HostConnection, HostError, LedgerCopy, SignedHeads};
+use althing_hosting::{RestoredEntries, SeenSigners};
 use tempfile::TempDir;
 
 /// A generator of numbers that is the same on every machine (SplitMix64).
@@ -55,6 +56,7 @@ fn lost() -> HostError {
     HostError::Unreachable {
         url: String::new(),
         problem: String::new(),
+        cause: None,
     }
 }
 
@@ -89,11 +91,11 @@ impl HostConnection for Host {
         self.answer(lines)
     }
 
-    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
+    fn checkpoint(&self, _: Option<SeenSigners>) -> Result<Checkpoint, HostError> {
         self.answer(self.shown.clone())
     }
 
-    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+    fn cosign(&self, _: althing::NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
         self.answer(checkpoint.clone())
     }
 
@@ -107,6 +109,10 @@ impl HostConnection for Host {
 
     fn consistency(&self, from: u64, to: u64) -> Result<ConsistencyProof, HostError> {
         consistency(&LedgerFiles::of_dir(&self.dir), from, to).ok_or_else(lost)
+    }
+
+    fn restore(&self, _: &RestoredEntries) -> Result<u64, HostError> {
+        Err(lost())
     }
 
     fn candidacy(&self) -> Result<HostElection, HostError> {

@@ -270,7 +270,7 @@ impl Life {
         if !self.is_host(host) || world.lost_reply.load(SeqCst) > 0 {
             return None;
         }
-        let signed = world.connect(machine, host).checkpoint().ok()?;
+        let signed = world.connect(machine, host).checkpoint(None).ok()?;
         let view = world.view(host);
         let is_honest = *signed.head() == view.tree_head() && !world.has_forked.load(SeqCst);
         (is_honest && view.state.term >= world.view(machine).state.term).then(|| view.state.clone())

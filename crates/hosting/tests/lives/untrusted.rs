@@ -10,6 +10,7 @@ use althing::testing::actions::{authorize, revoke};
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, Ledger};
 use althing_hosting::{CopyError, HostConnection, HostError, LedgerCopy};
+use althing_hosting::{RestoredEntries, SeenSigners};
 use serde_json::json;
 
 use crate::network::unreachable;
@@ -33,12 +34,12 @@ impl HostConnection for Scripted {
             })
     }
 
-    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
+    fn checkpoint(&self, _: Option<SeenSigners>) -> Result<Checkpoint, HostError> {
         Ok(self.1.clone())
     }
 
-    fn cosign(&self, _: &Checkpoint) -> Result<Checkpoint, HostError> {
-        self.checkpoint()
+    fn cosign(&self, _: althing::NodeId, _: &Checkpoint) -> Result<Checkpoint, HostError> {
+        self.checkpoint(None)
     }
 
     fn submit(&self, _: &Command) -> Result<Vec<u64>, HostError> {
@@ -51,6 +52,10 @@ impl HostConnection for Scripted {
 
     fn consistency(&self, _: u64, _: u64) -> Result<ConsistencyProof, HostError> {
         Err(unreachable("no proofs"))
+    }
+
+    fn restore(&self, _: &RestoredEntries) -> Result<u64, HostError> {
+        Err(unreachable("read-only"))
     }
 
     fn candidacy(&self) -> Result<HostElection, HostError> {

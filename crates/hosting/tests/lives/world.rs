@@ -19,7 +19,7 @@ use althing::{
 use althing_hosting::internal::{
     Original, Replication, SyncOptions, mark_moved, mark_restored, set_original,
 };
-use althing_hosting::{CopyError, MachineKey, NodeError};
+use althing_hosting::{MachineKey, NodeError};
 use althing_simulator::machines::{self, Machines};
 
 use crate::network::{self, Tampering, Usage, url};
@@ -173,7 +173,7 @@ impl World {
     }
 
     /// A round of a server's background work, or `althing status` where there is no server.
-    pub fn step(&self, member: usize) -> Result<Option<CopyError>, NodeError> {
+    pub fn step(&self, member: usize) -> Result<Option<NodeError>, NodeError> {
         self.wait(1);
         let Some(node) = self.node(member) else {
             return Ok(None);

@@ -25,7 +25,6 @@ impl<V: View> Shown<V> {
             view: PhantomData,
         }
     }
-
 }
 
 impl Shown<StatusDocument<'_>> {

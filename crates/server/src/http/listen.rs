@@ -33,7 +33,7 @@ use crate::tasks::resources;
 use crate::tasks::shared_use;
 use crate::tasks::webhook;
 use crate::tasks::webhook::Webhook;
-use crate::{MailSettings, ServeError, ServerConfig, ServerOptions, following};
+use crate::{MailSettings, ServeError, ServerConfig, following};
 use althing::storage::{files, shared_volume};
 use althing_hosting::internal::Replication;
 
@@ -65,10 +65,7 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    pub(crate) async fn bind(
-        config: &ServerConfig,
-        options: &ServerOptions,
-    ) -> Result<Self, ServeError> {
+    pub(crate) async fn bind(config: &ServerConfig) -> Result<Self, ServeError> {
         let address = config.listen;
         if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
             return Err(ServeError::Insecure(address));
@@ -85,7 +82,7 @@ impl Listener {
             interrupted: signal(SignalKind::interrupt())?,
             connections: Connections::new(allowed(config.connections)),
             webhook: webhook
-                .map(|url| Webhook::open(&config.ledger, url, options.webhook_notices))
+                .map(|url| Webhook::open(&config.ledger, url, config.webhook_notices))
                 .transpose()
                 .map_err(ServeError::Webhook)?,
             mail: config.mail.clone(),

@@ -16,7 +16,6 @@ use crate::error::HttpError;
 use crate::http::shares::ShareGuard;
 use crate::http::slow_bodies::BodyTimeout;
 use crate::service::{Asker, Service};
-use althing::ProposalStatus;
 
 /// A request's query parameters. The handler takes those that it knows, and any that remain are an error. A parameter
 /// with an empty value counts as absent, like a form field that was left blank.

@@ -102,6 +102,7 @@ impl Webhook {
         let failed = |error: io::Error| HostError::Unreachable {
             url: redacted(url),
             problem: format!("{}: {error}", dir.join(SECRET).display()),
+            cause: None,
         };
         Ok(Self {
             receiver: HttpReceiver::new(url).map_err(|_| HostError::Address {

@@ -11,7 +11,7 @@ use althing::keys::{KeyStore, MlDsaVerifier};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::ledger::{LedgerOptions, LedgerWriter};
-use althing::storage::{FileStore, LockTimeout};
+use althing::storage::FileStore;
 use althing::testing::{SignatureMode, TestGroup, actions, genesis};
 use althing::{
     Action, Command, Decision, Digest, KeyAlgorithm, Ledger, Policy, ProposalId, SigningKey,
@@ -19,7 +19,7 @@ use althing::{
 };
 use althing_hosting::{HostLogin, MachineKey};
 use althing_server::tokens::TokenFile;
-use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScope, serve_with};
+use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScope, serve_node};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -198,10 +198,8 @@ fn serve_in_this_process() {
         group.open(actions::authorize("other"));
         fs::write(dir.join("token"), group.token(&TokenScope::ALL)).unwrap();
     }
-    let writer = LedgerWriter::open_dir(&ledger, LockTimeout::default()).unwrap();
     let mut config = ServerConfig::new(ledger);
     config.listen.set_port(0);
-    let mut more = althing_server::ServerOptions::default();
     let options = env::var("ALTHING_OPTIONS").unwrap_or_default();
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "0")) {
@@ -218,14 +216,14 @@ fn serve_in_this_process() {
             }
             ("proxy", _) => {
                 let rules = super::board::PROXY_RULES.map(|rule| rule.parse().unwrap());
-                more = more.with_proxy_login(
+                config.proxy_login = Some(
                     althing_server::ProxyLogin::new(super::board::PROXY_SECRET, rules.into())
                         .unwrap(),
                 );
             }
             ("url", url) => config.url = url.parse().unwrap(),
             ("webhook", url) => config.webhook = Some(url.to_owned()),
-            ("notices", _) => more = more.with_webhook_notices(true),
+            ("notices", _) => config.webhook_notices = true,
             ("mail", program) => {
                 config.mail = Some(MailSettings {
                     to: vec!["board@clinic.example".parse().unwrap()],
@@ -241,7 +239,12 @@ fn serve_in_this_process() {
             _ => panic!("{option}"),
         }
     }
-    serve_with(config, more, writer, |address| {
+    let mut node = althing_hosting::Node::builder(&config.ledger);
+    if let Some(machine) = &config.machine {
+        node = node.keys(machine.key_store().clone());
+    }
+    let open = |serving| Ok::<_, althing_server::ServeError>(node.serve(serving).unwrap());
+    serve_node(config, open, |address| {
         fs::write(dir.join("address.new"), address.to_string()).unwrap();
         fs::rename(dir.join("address.new"), dir.join("address")).unwrap();
     })

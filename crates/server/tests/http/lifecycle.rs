@@ -5,10 +5,8 @@ use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 
 use althing::Decision;
-use althing::ledger::LedgerWriter;
-use althing::storage::LockTimeout;
 use althing::testing::actions;
-use althing_server::{ServerConfig, serve};
+use althing_server::{ServeError, ServerConfig, serve_node};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject as _};
@@ -152,11 +150,11 @@ fn other_machines_are_listened_to_with_tls_alone() {
             .is_none()
     );
 
-    let writer = LedgerWriter::open_dir(&group.dir.join("ledger"), LockTimeout::default());
     let config = ServerConfig {
         listen: "0.0.0.0:0".parse().unwrap(),
         ..ServerConfig::new(group.dir.join("ledger"))
     };
-    let refused = serve(config, writer.unwrap(), |_| panic!("it listens"));
+    let refused =
+        serve_node::<ServeError>(config, |_| panic!("it opens"), |_| panic!("it listens"));
     assert_eq!(refused.unwrap_err().code(), "server.insecure");
 }

@@ -301,4 +301,3 @@ fn the_answers_to_a_peer_fit_their_schemas() {
     ));
     assert!(news["entries"].as_u64().unwrap() >= view.head.seq);
 }
-

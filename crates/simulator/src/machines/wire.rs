@@ -1,16 +1,15 @@
 //! The simulated transport: instead of using HTTP, calls go straight to the other machine's [`Node`].
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use althing::codes;
 use althing::ledger::proofs::consistency;
 use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, Digest, LedgerError, NodeId, Timestamp};
+use althing_hosting::SeenSigners;
 use althing_hosting::internal::{
     Elections, EnforcementPoints, Lease, PeerRequest, ReplicaId, ReplicaReport, Replication,
     StopFeed, SyncMessage,
@@ -83,6 +82,7 @@ pub fn unreachable(problem: &str) -> HostError {
     HostError::Unreachable {
         url: "there".to_owned(),
         problem: problem.to_owned(),
+        cause: None,
     }
 }
 
@@ -100,17 +100,11 @@ pub struct Wire<F> {
     pub from: usize,
     /// The server.
     pub to: usize,
-    is_waiting_after_restore: AtomicBool,
 }
 
 impl<F: Faults> Wire<F> {
     pub(super) const fn new(network: Arc<Network<F>>, from: usize, to: usize) -> Self {
-        Self {
-            network,
-            from,
-            to,
-            is_waiting_after_restore: AtomicBool::new(false),
-        }
+        Self { network, from, to }
     }
 
     /// Makes a request that needs a token or a login.
@@ -133,18 +127,20 @@ impl<F: Faults> Wire<F> {
         }
 
         reply.map_err(|error| {
-            let is_waiting = error.code() == codes::RESTORE_WAITING;
-            self.is_waiting_after_restore.store(is_waiting, SeqCst);
-
             let is_refusal = match &error {
                 NodeError::Ledger(error) => matches!(**error, LedgerError::Refused(_)),
                 NodeError::Copy(CopyError::Host(error)) => {
                     matches!(error, HostError::Refused { .. })
                 }
+                NodeError::Copy(CopyError::Local(_)) => true,
                 error => error.reason().is_some_and(|reason| !reason.is_temporary()),
             };
             if !is_refusal {
-                return unreachable(&format!("{error} [{}] {:?}", error.code(), error.hint()));
+                return HostError::Unreachable {
+                    url: url(self.to),
+                    problem: format!("{error} [{}] {:?}", error.code(), error.hint()),
+                    cause: Some(error.code().to_owned()),
+                };
             }
             HostError::Refused {
                 url: url(self.to),
@@ -170,10 +166,6 @@ impl<F: Faults> Wire<F> {
             },
         }
     }
-
-    fn signed(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, HostError> {
-        self.call(|node| Ok(F::shown_checkpoint(self, node.checkpoint(cosigned)?)))
-    }
 }
 
 impl<F: Faults> HostConnection for Wire<F> {
@@ -190,26 +182,16 @@ impl<F: Faults> HostConnection for Wire<F> {
         })
     }
 
-    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
-        self.signed(None)
-    }
-
-    fn checkpoint_for(
-        &self,
-        caller: Option<NodeId>,
-        seen: Digest,
-    ) -> Result<Checkpoint, HostError> {
+    fn checkpoint(&self, seen: Option<SeenSigners>) -> Result<Checkpoint, HostError> {
+        let caller = seen.and_then(|seen| seen.caller);
+        let tag = seen.map(|seen| seen.tag);
         self.call(|node| {
-            let checkpoint = Replication::of(node).checkpoint_for(caller, Some(seen))?;
+            let checkpoint = Replication::of(node).checkpoint_for(caller, tag)?;
             Ok(F::shown_checkpoint(self, checkpoint))
         })
     }
 
-    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
-        self.signed(Some(checkpoint.clone()))
-    }
-
-    fn cosign_as(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+    fn cosign(&self, caller: NodeId, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
         self.call(|node| {
             let reply = Replication::of(node).cosign(Some(caller), checkpoint.clone())?;
             Ok(F::shown_checkpoint(self, reply))
@@ -242,8 +224,8 @@ impl<F: Faults> HostConnection for Wire<F> {
         self.call(|node| Elections::of(node).elect(election))
     }
 
-    fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
-        self.call(|node| Replication::of(node).restore(entries).map(Some))
+    fn restore(&self, entries: &RestoredEntries) -> Result<u64, HostError> {
+        self.call(|node| Replication::of(node).restore(entries))
     }
 
     fn instance(&self) -> Option<String> {
@@ -277,10 +259,6 @@ impl<F: Faults> HostConnection for Wire<F> {
             let clocks = Some((now, node.ledger().now()));
             EnforcementPoints::of(node).receive(Some(&self.caller()), leases, report, clocks)
         })
-    }
-
-    fn is_waiting_after_restore(&self) -> bool {
-        self.is_waiting_after_restore.load(SeqCst)
     }
 
     fn isolation(&self) -> Option<Duration> {

@@ -27,7 +27,7 @@ use althing::records::{EventKind, RecordEvent};
 use althing::values::time::Seconds;
 use althing::{Digest, Timestamp};
 use althing_server::tokens::{TokenBinding, TokenFile};
-use althing_server::{ServerConfig, ServerOptions, TokenScope};
+use althing_server::{ServerConfig, TokenScope};
 use althing_views::forms::ProposalForm;
 use althing_views::layout::bold;
 use althing_views::uses::date;
@@ -143,6 +143,7 @@ pub(super) fn serve(
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         machine: session.machine_key()?,
         signer: Some(session.signer("visitor")?),
+        shares_use: true,
         ..ServerConfig::new(session.dir()?.to_owned())
     };
     let open = |serving| Ok::<_, CliError>(session.builder().serve(serving)?);
@@ -179,8 +180,7 @@ pub(super) fn serve(
             let _ = ended.recv();
             live.map(drop)
         });
-        let options = ServerOptions::default().with_shared_use(true);
-        althing_server::serve_node(config, options, open, move |address| {
+        althing_server::serve_node(config, open, move |address| {
             // The receiver is blocked on this message, so the send can't fail.
             let _ = listening.send(address);
         })?;

@@ -12,7 +12,6 @@ use crate::session::CliSession;
 use althing::plan::outcome::ProposalOutcome;
 use althing::plan::request::GrantRequest;
 use althing::{Digest, GrantId, ProposalId};
-use althing_hosting::internal::codes;
 use althing_views::layout::Text;
 
 /// A kind of proposal that a pipeline can ask for.

@@ -46,7 +46,8 @@ impl Server {
     }
 
     fn require_fresh(&self, decision: &Decision) -> Result<(), CliError> {
-        let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness_seconds) else {
+        let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness_seconds)
+        else {
             return Ok(());
         };
         // The age is rounded down, so an age equal to the limit is already past it.

@@ -1,7 +1,5 @@
 //! Every interface gives the same answer, and an unhealthy installation says so.
 
-#![allow(deprecated, reason = "these tests follow a host without joining it")]
-
 mod delegations;
 mod entrances;
 mod operator;
@@ -26,6 +24,7 @@ use althing::side_files::CONFIRMING;
 use althing::storage::files;
 use althing::{Checkpoint, KeyStore};
 
+use crate::harness::follow_unchecked;
 use crate::harness::{LEDGER, Place, Ran, copy_dir, ran};
 use crate::server::Server;
 use crate::support::http::mock;
@@ -96,7 +95,7 @@ impl Machine {
         // A host's server notes here that it has enrolled, soon after its start. With that note, the copy would count as
         // a member's installation that has lost its machine key. `join` never copies this file.
         files::remove_if_there(&CONFIRMING.path(&replica.dir())).unwrap();
-        althing_hosting::set_followed_host(&replica.dir(), Some(url)).unwrap();
+        follow_unchecked(&replica.dir(), url);
         replica
     }
 

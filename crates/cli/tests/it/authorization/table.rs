@@ -1,7 +1,5 @@
 //! Every cause of a denial, at every entrance, in every role and situation of `docs/reference/authorization.md`.
 
-#![allow(deprecated, reason = "these tests follow a host without joining it")]
-
 use std::fs;
 use std::io::Write as _;
 
@@ -14,6 +12,7 @@ use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};
 use super::entrances::{Case, Entrances};
 use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM};
 use crate::harness::Place;
+use crate::harness::follow_unchecked;
 use crate::server::Server;
 use crate::support::http::{mock, response_with};
 use crate::support::is_full_sweep;
@@ -347,7 +346,7 @@ fn removed_member(host: &Machine) -> Machine {
             }
         }
     }
-    althing_hosting::set_followed_host(&machine.dir(), Some(DEAD_HOST.as_str())).unwrap();
+    follow_unchecked(&machine.dir(), DEAD_HOST.as_str());
     machine
 }
 
@@ -395,7 +394,7 @@ fn every_entrance_gives_the_same_answer_for_every_cause_in_every_situation() {
         ))
     };
     let member = host.twin();
-    althing_hosting::set_followed_host(&member.dir(), Some(DEAD_HOST.as_str())).unwrap();
+    follow_unchecked(&member.dir(), DEAD_HOST.as_str());
 
     let rows = [
         row("host", host.twin(), CURRENT)

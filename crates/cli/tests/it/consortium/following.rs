@@ -1,8 +1,6 @@
 //! Replication between real processes: logins, proxies, timeouts and certificates. The incidents that don't depend on
 //! HTTP are tested in `althing-hosting`.
 
-#![allow(deprecated, reason = "these tests follow a host without joining it")]
-
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::sync::Arc;
@@ -11,6 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::harness::Says as _;
+use crate::harness::follow_unchecked;
 use althing::authorization::{PinnedHeads, Question};
 use althing::side_files::CANDIDACY;
 use althing::{Context, GrantKind, KeyStore};
@@ -38,8 +37,7 @@ pub(super) fn group() -> Year {
 }
 
 pub(super) fn redirect(group: &Year, name: &str, url: &str) {
-    althing_hosting::set_followed_host(&group.one(name).home.join("althing-ledger"), Some(url))
-        .unwrap();
+    follow_unchecked(&group.one(name).home.join("althing-ledger"), url);
 }
 
 pub(super) fn read_token(group: &Year, name: &str) -> String {
@@ -245,19 +243,15 @@ fn a_read_token_is_enough_for_the_cli_and_for_a_follower() {
     .exits(0);
 
     let start = || {
-        Follower::builder(home.join("embedded"))
-            .host(&url)
-            .token(&token)
-            .start()
-            .unwrap()
+        let builder = Node::builder(home.join("embedded"));
+        let node = builder.open_or_join(&url, Some(&token)).unwrap();
+        (node.follow().unwrap(), node)
     };
     let subject = "urn:m:x".parse().unwrap();
-    let allows = |follower: &Follower| {
-        follower
-            .ledger()
-            .check(GrantKind::Model, &subject, &Context::default())
-            .unwrap()
-            .is_allowed()
+    let allows = |(_, node): &(Follower, Arc<Node>)| {
+        let question = Context::default();
+        let verdict = node.ledger().check(GrantKind::Model, &subject, &question);
+        verdict.unwrap().is_allowed()
     };
     let follower = start();
     assert!(allows(&follower));

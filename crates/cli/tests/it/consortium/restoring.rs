@@ -173,7 +173,7 @@ fn a_follower_repeats_its_report_to_a_waiting_host() {
     // Unlike the command, this tells the host nothing, as if the command's one exchange had timed out.
     let home = &group.one("c").home;
     let dir = home.join("althing-ledger");
-    let view = follower.ledger().view().unwrap();
+    let view = follower.node().ledger().view().unwrap();
     let keys = KeyStore::new(home.join(KEYS));
     discard_history(&dir, &view, Some(&keys), None, system_time()).unwrap();
     eventually(|| group.run("a", CHECK).code == 0);

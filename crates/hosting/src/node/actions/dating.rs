@@ -1,8 +1,9 @@
 //! Chooses the date of a new statement, and refuses to sign while the clock is known to be wrong.
 
 use crate::node::{Node, NodeError};
+use crate::protocol::codes;
 use crate::protocol::role::{Admission, Reason};
-use crate::replica::copy::{SKEWED, check_offset};
+use crate::replica::copy::check_offset;
 use crate::store::installation::guards::has_replicas;
 use crate::store::place;
 use crate::time::{age, from_seconds, seconds};
@@ -54,7 +55,9 @@ impl Node {
     /// Otherwise a host could prevent a stop by stating a different time.
     fn stop_time(&self) -> Result<Timestamp, NodeError> {
         let now = match self.signing_time() {
-            Err(error) if error.code() == SKEWED || error.reason() == Some(Reason::Clock) => {
+            Err(error)
+                if error.code() == codes::CLOCK_SKEWED || error.reason() == Some(Reason::Clock) =>
+            {
                 self.ledger.now()
             }
             // A restore must not prevent a stop either: the peer that it waits for may be the reason for the stop.

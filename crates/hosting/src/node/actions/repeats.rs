@@ -3,9 +3,8 @@
 //! The planner applies this rule to proposals, ballots and withdrawals. Key rotations and anchors have no plan.
 
 use super::Plans;
-use crate::error::CopyError;
+use crate::local_error::LocalError;
 use crate::node::NodeError;
-use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{keys_rotated_to, proposal_of};
 use crate::store::queue;
@@ -42,15 +41,8 @@ impl Plans<'_> {
             ),
             None => "this repeats an earlier statement".to_owned(),
         };
-        let detail = format!(
-            "{earlier}, but this machine can't sync to see what has happened since, so nothing was signed"
-        );
-        let hint = if step.is_some_and(|step| step.action.is_stop()) {
-            "to stop it now, run `althing block NAME` where it is served. To ask the group again, propose it with another title"
-        } else {
-            "try again once `althing status` says that this machine is up to date"
-        };
-        Err(CopyError::coded(codes::HOST_TROUBLE, detail, hint).into())
+        let is_stop = step.is_some_and(|step| step.action.is_stop());
+        Err(LocalError::RepeatWithoutSync { earlier, is_stop }.into())
     }
 
     /// Reads a shared store, which may have recorded an earlier attempt whose reply was lost. A stop does not wait for that,
@@ -61,10 +53,10 @@ impl Plans<'_> {
             return Ok(());
         }
         node.read_database().map_err(|error| {
-            let detail = format!(
-                "this may repeat an earlier attempt, but the store can't be read, so nothing was signed: {error}"
-            );
-            CopyError::coded(codes::HOST_TROUBLE, detail, "try again once the store answers").into()
+            LocalError::RepeatWithoutStore {
+                cause: error.to_string(),
+            }
+            .into()
         })
     }
 

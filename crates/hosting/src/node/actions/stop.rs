@@ -4,11 +4,11 @@ use super::commit::Log;
 use super::{Committed, StopOutcome};
 use crate::node::{Node, NodeError};
 use crate::protocol::statements::proposal_of;
-use crate::protocol::stops::{StopProgress, stops_to_sign};
+use crate::protocol::stops::StopProgress;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
-use althing::{Action, Command, ProposalId, SubjectName};
+use althing::{Command, ProposalId, SubjectName};
 
 /// What a member asks [`Node::stop`] for.
 #[derive(Debug, Clone)]
@@ -80,23 +80,6 @@ impl Node {
                 Ok(())
             })?;
         Ok(outcome)
-    }
-
-    /// What [`stop`](Self::stop) would ask the group to decide. It is empty if the ledger has stopped the subject
-    /// already. [`prepare`](Self::prepare) also says what follows from it.
-    ///
-    /// # Errors
-    /// If the name is ambiguous, or the ledger has never been read.
-    pub fn stop_actions(&self, request: &StopRequest) -> Result<Vec<Action>, NodeError> {
-        let state = &self.latest_view()?.state;
-        let (kind, subject) = request.subject.resolve(state)?;
-        Ok(stops_to_sign(
-            kind,
-            &subject,
-            request.revokes,
-            state,
-            self.ledger.now(),
-        ))
     }
 
     pub(super) fn submit_stop(

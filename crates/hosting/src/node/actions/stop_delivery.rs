@@ -5,14 +5,13 @@ use super::stop_wording::Headline;
 use super::{Committed, Plans};
 use crate::error::CopyError;
 use crate::history;
+use crate::local_error::LocalError;
 use crate::node::{Node, NodeError, Replication};
-use crate::protocol::codes;
 use crate::protocol::delivery::{Delivery, Selection, UnrecordedStop};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, proposal_of};
 use crate::protocol::stops::StopState;
 use crate::store::queue;
-use crate::transport::connection::HostError;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::Plan;
 use althing::rules::action::FreezeTarget;
@@ -245,12 +244,7 @@ impl Node {
             return Ok(());
         }
         if self.is_only_in_memory(&stops) {
-            return Err(CopyError::coded(
-                codes::STOP_UNDELIVERED,
-                "your approval could be neither stored nor passed on, so it stops nothing on other machines",
-                "free space on the ledger's disk and repeat the stop, or sign it on another machine",
-            )
-            .into());
+            return Err(LocalError::StopOnlyInMemory.into());
         }
         match &committed.kept {
             Some(failure) if self.situation().is_database_client() => {
@@ -271,20 +265,14 @@ impl Node {
 
     fn not_in_database(&self, failure: &NodeError) -> NodeError {
         let cause = match failure {
-            NodeError::Copy(CopyError::Kept(HostError::Refused { detail, .. })) => detail.clone(),
             NodeError::Copy(CopyError::Kept(cause)) => cause.to_string(),
             other => other.to_string(),
         };
-        let hint = if Replication::of(self).doubts_clock() {
-            "if this machine's clock is right, run `althing host confirm-time` or call `Node::confirm_time`; otherwise correct it. Then repeat the stop"
-        } else {
-            "repeat the stop until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it"
-        };
-        CopyError::coded(
-            codes::STOP_UNDELIVERED,
-            format!("your approval is signed and kept, but it has not left this machine: {cause}"),
-            hint,
-        )
+        let doubts_clock = Replication::of(self).doubts_clock();
+        LocalError::StopNotInDatabase {
+            cause,
+            doubts_clock,
+        }
         .into()
     }
 }

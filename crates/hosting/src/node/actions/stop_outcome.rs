@@ -53,24 +53,16 @@ impl StopOutcome {
     /// Returns whether enough members have signed. This installation then denies the subject, recorded or not.
     ///
     /// It is false if the stop was complete before this call, and the node can't learn whether it still holds. That
-    /// doubt does not arise while the member's own ballot is not [delivered](Self::is_delivered).
+    /// doubt does not arise while the member's own ballot is not delivered.
     #[must_use]
     pub const fn is_stopped(&self) -> bool {
         self.summary.stopped
     }
 
-    /// Returns whether the ballots will reach the other members without another call: the ledger or a server has them, or
-    /// a server, a cluster node or this program's [`Follower`](crate::Follower) goes on sending them.
+    /// Returns whether the ballots reach the other members even if this program exits: the ledger or a server has them,
+    /// or a server or a cluster node goes on sending them. This program's [`Follower`](crate::Follower) does not count.
     ///
-    /// While it is false, the stop may hold on this installation only. Repeat the call. A follower ends with its program,
-    /// so a program that may exit asks [`outlasts_program`](Self::outlasts_program) instead.
-    #[must_use]
-    pub const fn is_delivered(&self) -> bool {
-        self.summary.delivered
-    }
-
-    /// As [`is_delivered`](Self::is_delivered), but without counting this program's [`Follower`](crate::Follower). Once it
-    /// is true, the ballots reach the other members even if the program exits.
+    /// While it is false, the stop may hold on this installation only. Repeat the call.
     #[must_use]
     pub fn outlasts_program(&self) -> bool {
         self.summary.delivery > Delivery::Following

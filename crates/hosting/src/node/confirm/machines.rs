@@ -273,5 +273,4 @@ impl Node {
         }
         Ok(listed)
     }
-
 }

@@ -6,6 +6,7 @@ use super::{CopyStatus, LedgerCopy, Synced};
 use crate::error::CopyError;
 use crate::heads::{has_majority, merge, sign_head};
 use crate::history::contains;
+use crate::local_error::LocalError;
 use crate::store::installation::restored;
 use crate::store::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
@@ -21,8 +22,6 @@ use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
 /// The maximum age of a host signature that is still cosigned, in seconds.
 const MAX_AGE: u64 = 600;
-
-pub(crate) const SKEWED: &str = "clock.skewed";
 
 impl LedgerCopy {
     pub(super) fn pull_and_cosign(
@@ -124,7 +123,7 @@ impl LedgerCopy {
         }
         let own = own?;
 
-        let all = vec![host.cosign_as(node, &own)?, own, at_host];
+        let all = vec![host.cosign(node, &own)?, own, at_host];
         *shown = self.keep_checkpoint(all, shown, state, now)?;
         Ok(())
     }
@@ -252,14 +251,5 @@ pub(crate) fn check_offset(offset: Option<i64>) -> Result<(), CopyError> {
     let Some(offset) = offset.filter(|offset| offset.unsigned_abs() > TOLERANCE) else {
         return Ok(());
     };
-    let side = if offset < 0 { "ahead of" } else { "behind" };
-    let detail = format!(
-        "this machine is {} {side} the host: one clock is wrong, so nothing but `althing stop` signs",
-        althing::values::time::elapsed(offset.unsigned_abs())
-    );
-    Err(CopyError::coded(
-        SKEWED,
-        detail,
-        "correct this machine's clock, or ask the host's operator to correct theirs",
-    ))
+    Err(LocalError::ClockSkew { host_lead: offset }.into())
 }

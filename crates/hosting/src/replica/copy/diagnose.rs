@@ -11,6 +11,7 @@ use super::fetch::split_lines;
 use super::replacement::may_succeed;
 use crate::error::CopyError;
 use crate::history::{replay_after, tip};
+use crate::local_error::LocalError;
 use crate::store::place::lacks_attestations;
 use crate::transport::connection::HostConnection;
 use althing::authorization::Fault;
@@ -41,7 +42,7 @@ impl LedgerCopy {
         let counts = |shown: &Checkpoint| {
             (view.as_ref()).is_none_or(|view| !lacks_attestations(&self.dir, shown, &view.state))
         };
-        let signed = host.checkpoint().ok().filter(counts).and_then(|shown| {
+        let signed = host.checkpoint(None).ok().filter(counts).and_then(|shown| {
             let continued = view
                 .as_ref()
                 .and_then(|view| read_signed(host, &shown, Some(view)));
@@ -55,14 +56,13 @@ impl LedgerCopy {
         };
 
         let (fault, error) = match (refused, error) {
-            (Some(refused), _) if refused.problem.is_of_a_newer_version() => {
-                let detail = format!("upgrade required: the host runs a newer version ({refused})");
-                let hint = "upgrade Althing on this machine; replication then resumes by itself";
-                (
-                    Fault::UpgradeRequired,
-                    CopyError::coded("replica.upgrade-required", detail, hint),
-                )
-            }
+            (Some(refused), _) if refused.problem.is_of_a_newer_version() => (
+                Fault::UpgradeRequired,
+                LocalError::NewerHost {
+                    refused: refused.to_string(),
+                }
+                .into(),
+            ),
             (Some(refused), _) => (Fault::IllegalEntry, CopyError::Illegal(refused.into())),
             (None, error @ LedgerError::Replay(_)) => return unproven(error),
             (None, error) => (Fault::CannotStore, error.into()),

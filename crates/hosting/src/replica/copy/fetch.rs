@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{LedgerCopy, Writer};
+use crate::SeenSigners;
 use crate::error::CopyError;
 use crate::heads::signers_tag;
 use crate::history::contains;
@@ -214,9 +215,10 @@ impl LedgerCopy {
             (Some(known), Some(view), Fetched::Everything) if *known.head() == view.tree_head() => {
                 let key = self.key.as_ref();
                 let caller = key.and_then(|key| key.head_signer(&view.state).ok());
-                host.checkpoint_for(caller, signers_tag(known, caller))
+                let tag = signers_tag(known, caller);
+                host.checkpoint(Some(SeenSigners { caller, tag }))
             }
-            _ => host.checkpoint(),
+            _ => host.checkpoint(None),
         }
     }
 

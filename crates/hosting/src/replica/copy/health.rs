@@ -3,12 +3,11 @@
 use super::{LedgerCopy, Synced, check_offset};
 use crate::error::CopyError;
 use crate::keyring;
+use crate::local_error::LocalError;
 use crate::peers::AddressBook;
 use althing::State;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
-
-pub(super) const REMOVED: &str = "replica.removed";
 
 impl LedgerCopy {
     pub(crate) fn report_health(
@@ -78,18 +77,16 @@ impl LedgerCopy {
             ));
             self.local()
                 .report(Fault::Removed, &view.tree_head(), &detail);
-            let hint = "get a read token from a current member, and run `althing join URL --token-file FILE`";
-            return Err(CopyError::coded(REMOVED, detail, hint));
+            return Err(LocalError::UpstreamRemoved(detail).into());
         }
 
         match self.is_removed(&view.state) {
             Some(true) => {
                 let detail = with_advice("this member was removed from the group");
-                let hint = "to keep reading, run `althing join URL --token-file FILE` with an empty --keys directory";
                 // The fault's own message already states the removal.
                 self.local()
                     .report(Fault::Removed, &view.tree_head(), advice);
-                return Err(CopyError::coded(REMOVED, detail, hint));
+                return Err(LocalError::Removed(detail).into());
             }
             Some(false) => self.local().clear(Fault::Removed),
             None => {}

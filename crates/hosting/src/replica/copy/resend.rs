@@ -68,7 +68,7 @@ impl LedgerCopy {
             }
         }
         match failure {
-            Some(error) if !was_accepted => Err(CopyError::Kept(error)),
+            Some(error) if !was_accepted => Err(CopyError::kept(error)),
             _ => Ok(was_accepted),
         }
     }

@@ -5,9 +5,10 @@
 
 use std::slice;
 
-use super::{CopyStatus, LedgerCopy, health, resend};
+use super::{CopyStatus, LedgerCopy, resend};
 use crate::error::CopyError;
 use crate::history;
+use crate::local_error::LocalError;
 use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{StatementProspect, is_recorded, prospect};
@@ -50,11 +51,11 @@ impl LedgerCopy {
         for command in commands {
             replies.push(match host.submit(command) {
                 Ok(numbers) => Ok(Ok(numbers)),
-                Err(error) if !error.is_refusal() => return Err(CopyError::Kept(error)),
+                Err(error) if !error.is_refusal() => return Err(CopyError::kept(error)),
                 Err(refusal) => match self.confirms_refusal(host, command, known, now) {
                     Ok(true) => Err(refusal),
                     Ok(false) => Ok(Err(refusal)),
-                    Err(_) => return Err(CopyError::Kept(refusal)),
+                    Err(_) => return Err(CopyError::kept(refusal)),
                 },
             });
         }
@@ -65,7 +66,7 @@ impl LedgerCopy {
                 let is_waiting = status.missing.iter().any(|sent| sent.command == *command);
                 match reply? {
                     Err(refusal) if is_waiting || !is_recorded(command, &status.view.state) => {
-                        Err(CopyError::Kept(refusal))
+                        Err(CopyError::kept(refusal))
                     }
                     Ok(_) if is_waiting => Err(CopyError::Dropped),
                     numbers => {
@@ -124,17 +125,12 @@ impl LedgerCopy {
             Ok(synced) => Ok(synced.status),
             // The statement may have replaced the host's own key. That must not read as a refusal.
             Err(CopyError::Host(error)) if error.code() == codes::KEY_NO_MEMBER => {
-                Err(CopyError::coded(
-                    "host.unsigned",
-                    "the host added the statement, but can't sign checkpoints with the key that it has",
-                    "after a key rotation, copy the new key's two files from `machines` in your key \
-                 directory to `machines` in the host's; otherwise start a failover with `althing host stand`",
-                ))
+                Err(LocalError::HostCannotSign.into())
             }
             // The vote that removes this member is recorded although nothing can be fetched after it.
-            Err(error) if error.code() == health::REMOVED => self.last_status().ok_or(error),
+            Err(error) if error.code() == codes::REPLICA_REMOVED => self.last_status().ok_or(error),
             // The statements stay in the outbox until the replica shows them.
-            Err(CopyError::Host(error)) => Err(CopyError::Kept(error)),
+            Err(error @ (CopyError::Host(_) | CopyError::Local(_))) => Err(CopyError::kept(error)),
             Err(error) => Err(error),
         }
     }

@@ -12,7 +12,7 @@ use super::LedgerCopy;
 use super::replacement::LocalHistory;
 use crate::error::CopyError;
 use crate::history::contains;
-use crate::protocol::codes;
+use crate::local_error::LocalError;
 use crate::store::place::{self, Lock};
 use crate::store::queue::StoredQueue;
 use crate::transport::connection::HostConnection;
@@ -153,8 +153,7 @@ impl LedgerCopy {
                 // Another process has made the same switch.
                 return Ok(());
             }
-            let detail = "another process changed the ledger during the switch to a new history";
-            return Err(CopyError::coded(codes::LEDGER_IN_USE, detail, "try again"));
+            return Err(LocalError::SwitchOvertaken.into());
         }
 
         // Store the decisions and statements that the switch drops before switching, so that no crash can lose a

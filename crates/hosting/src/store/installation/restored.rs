@@ -14,9 +14,9 @@ use super::roster::{Roster, Tokens};
 use crate::error::CopyError;
 use crate::history::{Seen, SeenHash, contains};
 use crate::keyring;
+use crate::local_error::LocalError;
 use crate::protocol::facts::Facts;
-use crate::protocol::restore::{Awaited, HINT, Heard, WaitFacts, awaited, failover_advice};
-use crate::protocol::role::Reason;
+use crate::protocol::restore::{Awaited, Heard, WaitFacts, awaited, failover_advice};
 use crate::store::place::{Lock, check_room};
 use crate::time::seconds;
 use althing::authorization::{Fault, Installation, PinnedHead, PinnedHeads, Role};
@@ -25,8 +25,6 @@ use althing::ledger::signing::SignError;
 use althing::side_files::{CONFIRMING_LOCK, RESTORED};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{KeyStore, LedgerError, NodeId, State, Timestamp};
-
-const NOT_FINAL: &str = "restore.not-final";
 
 /// A wait that has not ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -152,11 +150,8 @@ pub(crate) fn end(dir: &Path) -> io::Result<()> {
 }
 
 pub(crate) fn still_waiting(awaited: &[Awaited]) -> CopyError {
-    let detail = format!(
-        "this installation was restored from a backup, and is {}",
-        description(awaited)
-    );
-    CopyError::coded(Reason::Restored.code(), detail, HINT)
+    let waiting = description(awaited);
+    LocalError::Restored { waiting }.into()
 }
 
 fn description(awaited: &[Awaited]) -> String {
@@ -187,9 +182,7 @@ pub fn mark_restored(
 ) -> Result<Restoration, CopyError> {
     let local = Installation::at(dir);
     if is_move && !local.has(Fault::Moved) {
-        let detail = "this is not a final backup, so its installation may have gone on since";
-        let hint = "make one with `althing backup --final`, or restore without --moved";
-        return Err(CopyError::coded(NOT_FINAL, detail, hint));
+        return Err(LocalError::BackupNotFinal.into());
     }
     let restoration = begin_wait(dir, view, keys, pinned, is_move, now)?;
     // Clear this last, so that a crash never leaves the installation enabled without its wait.
@@ -206,18 +199,12 @@ pub fn check_can_cancel_move(
     pinned: Option<&PinnedHead>,
 ) -> Result<(), CopyError> {
     if !Installation::at(dir).has(Fault::Moved) {
-        let detail = "this installation is not disabled, so there is no move to cancel and nothing was changed";
-        let hint =
-            "if you have not cancelled the move yet, run this where the final backup was made";
-        return Err(CopyError::coded(NOT_FINAL, detail, hint));
+        return Err(LocalError::NoMoveToCancel.into());
     }
 
     let has_gone_on = pinned.is_some() || guards::signed_beyond(keys, view).is_some();
     if has_gone_on || is_waiting(dir) {
-        let detail = "this installation may lack later entries, so it stays disabled";
-        let hint = "use the installation that was restored from the final backup; if there is none any more, run \
-                    `althing restore --in-place` without --moved, which waits for the missing entries";
-        return Err(CopyError::coded(NOT_FINAL, detail, hint));
+        return Err(LocalError::MayLackEntries.into());
     }
     Ok(())
 }
@@ -315,13 +302,7 @@ pub fn discard_history(
     let local = Installation::at(dir);
     let peers = peers(dir, &view.state, now);
     if !peers.is_empty() && !local.has(Fault::Restored) {
-        let detail = format!(
-            "this installation is not waiting after a restore, and later entries may still come from {}",
-            peers.join(", ")
-        );
-        let hint = "nothing needs to be given up, unless its files were put back from a snapshot; then run `althing \
-                    restore --in-place` first";
-        return Err(CopyError::coded("restore.has-peers", detail, hint));
+        return Err(LocalError::NotWaiting { peers }.into());
     }
 
     // A cluster decides nothing twice, so its node gets the same entries back.

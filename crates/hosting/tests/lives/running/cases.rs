@@ -272,8 +272,12 @@ fn a_client_that_needs_an_upgrade_is_refused_and_holds_up_confirmations_until_it
     assert_eq!(group.outcome(2), Outcome::Unconfirmed);
 
     let machines = group.at(2, |points| points.other_machines()).unwrap();
-    let listed = machines.iter().find(|it| it.token.as_deref() == Some("old"));
-    group.at(2, |points| points.retire(listed.unwrap().id)).unwrap();
+    let listed = machines
+        .iter()
+        .find(|it| it.token.as_deref() == Some("old"));
+    group
+        .at(2, |points| points.retire(listed.unwrap().id))
+        .unwrap();
     group.round();
     assert_eq!(group.outcome(2), Outcome::Stopped);
 }
