@@ -53,18 +53,11 @@ def max_staleness() -> int | None:
     raise Rejected(f"ALTHING_MAX_STALENESS: expected a duration such as 90s, 10m or 4h, found {text!r}")
 
 
-def _staleness(answer: Mapping[str, Any]) -> int | None:
-    """Older servers state only the age of the host's signature."""
-    seconds: int | None = answer.get("staleness_seconds", answer.get("host_age_seconds"))
-    return seconds
-
-
 def require_fresh(answer: Mapping[str, Any]) -> None:
     """Raises `Rejected` if a yes is too stale for the operator. The server has applied the grant's limit itself."""
-    limit, staleness = max_staleness(), _staleness(answer)
-    has_override = answer.get("override_until") or answer.get("overridden")
+    limit, staleness = max_staleness(), answer.get("staleness_seconds")
     # The age is rounded down, so an equal one is past the limit.
-    if limit is not None and staleness is not None and staleness >= limit and not has_override:
+    if limit is not None and staleness is not None and staleness >= limit and not answer.get("override_until"):
         raise Rejected(
             f"ALTHING_MAX_STALENESS requires a ledger at most {limit} seconds old, "
             f"and the one at {address()} was last confirmed {staleness} seconds ago"
@@ -72,7 +65,7 @@ def require_fresh(answer: Mapping[str, Any]) -> None:
 
 
 def remember_yes(subject: str, query: str, answer: Mapping[str, Any], asked_at: float) -> None:
-    yes = _Yes(asked_at - (_staleness(answer) or 0), answer.get("fresh_within"))
+    yes = _Yes(asked_at - answer.get("staleness_seconds", 0), answer.get("fresh_within"))
     known = _last_yes.setdefault((address(), subject), {})
 
     # A new context may fall under any of the model's grants, so a yes without a limit does not displace one that has

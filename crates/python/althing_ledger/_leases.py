@@ -22,7 +22,7 @@ from ._collector import Collector
 from ._interruptions import ignoring, reraise_if_callers
 from ._per_process import PerProcess
 from ._question import Question
-from ._retry import send_or_keep, sending
+from ._retry import send_or_keep
 from ._server import LEASES, Unreachable, address, ask, has_timed_out, timestamp
 from ._spool import Reservation, log
 from ._worker import hand_over, run_routine
@@ -93,14 +93,7 @@ class _Lease:
 
         line = _line([self.report({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})])
         try:
-            try:
-                with sending(LEASES, line, "leases"):
-                    is_stored = "allowed" in ask("POST", LEASES, line)
-            except Unreachable as problem:
-                is_stored = True
-                send_or_keep(LEASES, line, problem, "leases")
-            if self.cause and not is_stored:  # A server of 0.1.0 takes events, but no leases.
-                self._question.record_stop()
+            send_or_keep(LEASES, line, queue="leases")
         except OSError as error:
             reraise_if_callers(error)
             log.error("The end of %s was not recorded: %s", self._question.subject, error)

@@ -1,6 +1,5 @@
 """Authorization questions, and the denials that outlast an outage of the server."""
 
-import json
 import os
 import time
 from collections.abc import Mapping
@@ -13,10 +12,10 @@ from urllib.parse import urlencode
 from . import _freshness
 from ._interruptions import ignoring, reraise_if_callers
 from ._probe import check_unless_hung
-from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
-from ._server import NotAllowed, Rejected, Shortage, Unreachable, ask, state_directory, timestamp
-from ._spool import EVENTS, log
-from ._starts import start_after, unchecked_start
+from ._retry import deliver_leases_once, deliver_meanwhile
+from ._server import NotAllowed, Rejected, Shortage, Unreachable, address, ask, state_directory
+from ._spool import log
+from ._starts import ANSWER_FIELDS, start_after, unchecked_start
 
 MAX_CONTEXTS = 1_000
 """The most denied contexts that are remembered for one model. Further denials apply to the whole model."""
@@ -88,60 +87,42 @@ class Question:
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
             self.is_denied_for_files = "artifact" in (answer.get("outside") or ())
-            sentence = answer.get("sentence") or answer.get("detail")
             if answer.get("name_stopped"):
                 raise NotAllowed(f"{self.subject} may not run: this spelling is revoked, frozen or blocked.")
-            # Older servers tell of a freeze without a grant only in the sentence.
-            is_stopped = answer.get("local_denial") or " is frozen until " in str(sentence)
-            raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)
+            is_unknown = answer.get("reason") == "no-grant" and not answer.get("local_denial")
+            raise (UnknownSubject if is_unknown else NotAllowed)(answer.get("sentence") or answer.get("detail"))
 
         if self.kind == "model":  # Nothing else ever runs during an outage.
             _freshness.remember_yes(self.subject, self.query, answer, started)
         _freshness.require_fresh(answer)
         self._forget(asked_at)
-        self.grant, self.entry = answer.get("grant"), answer.get("as_of_seq", 0)
+        self.grant, self.entry = answer["grant"], answer["as_of_seq"]
         return answer
 
     def _ask(self) -> dict[str, Any]:
+        under_any_grant = f"kind=agent&delegations=true&{self.query}"
         if self.kind == "agent":
-            return self._ask_with_delegations() or self._send(self._own_query)
+            return self._send(under_any_grant)
         answer = self._send(self._own_query)
         if self.kind == "delegation" and answer.get("allowed") is True:
             # A check of that kind does not show that the delegation's holder was revoked as a whole.
-            whole = self._ask_with_delegations()
-            if whole and whole.get("allowed") is not True:
+            whole = self._send(under_any_grant)
+            if whole.get("allowed") is not True:
                 return whole
-        return answer
-
-    def _ask_with_delegations(self) -> dict[str, Any] | None:
-        """Asks whether an agent may act under any grant. `None` if an older server can't be asked that."""
-        answer = self._send(f"kind=agent&delegations=true&{self.query}")
-        if answer.get("code") != "request.query":
-            return answer
-        # Servers up to 0.1.4 count delegations only without a kind. Version 0.1.0 needs one, and so does a name that
-        # is also a model's.
-        answer = self._send(self.query)
-        if answer.get("code") in ("request.query", "subject.ambiguous") or answer.get("kind") == "model":
-            return None
         return answer
 
     def _send(self, query: str) -> dict[str, Any]:
         self._answered_query = query
         target = f"/v1/check?{query}"
-        return check_unless_hung(target) if self._may_run_unchecked else ask("GET", target)
+        answer = check_unless_hung(target) if self._may_run_unchecked else ask("GET", target)
+        if "allowed" in answer:
+            _require_complete(answer)
+        return answer
 
     def count_denial(self) -> None:
         """Reports a denied attempt. The gate aggregates them, which a short-lived process can't."""
         with suppress(Unreachable):
             ask("GET", f"/v1/gate?{self._answered_query}")
-
-    def record_stop(self) -> None:
-        """Records that a running stream was cut."""
-        event = {"event": "stopped", "at": timestamp(), "subject": self.subject, "detail": "stream cut"}
-        try:
-            send_or_keep(EVENTS, json.dumps(event))
-        except OSError as error:
-            log.error("The stop of %s was not recorded: %s", self.subject, error)
 
     def _markers(self) -> list[Path]:
         """The files for a denial in this context and in all. They are empty, so they fit on a full disk."""
@@ -172,6 +153,15 @@ class Question:
                 _unsaved.pop(marker, None)
                 with ignoring(OSError):
                     marker.unlink()
+
+
+def _require_complete(answer: Mapping[str, Any]) -> None:
+    """A missing field would pass for a harmless value, such as a fresh ledger or a grant without limits."""
+    required = [*ANSWER_FIELDS, "obligations", "host_age_seconds"]
+    if answer.get("host_age_seconds") is not None:  # Only a host may be sure that it has every decision.
+        required.append("staleness_seconds")
+    if missing := [name for name in required if name not in answer]:
+        raise Rejected(f"upgrade required: the server at {address()} answers without {', '.join(missing)}")
 
 
 def _denied_at(marker: Path) -> int | None:

@@ -151,9 +151,6 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     kind = str(answer.get("type"))
     if status == 413 or (status == 400 and kind.startswith("urn:althing:problem:")):
         return answer
-    # An older server takes no events or leases, and they must not block the spool.
-    if answer.get("code") == "record.kind" or (target, answer.get("code")) == (LEASES, "request.unknown-path"):
-        return answer
     problem = "; ".join(str(answer[name]) for name in ("detail", "hint") if name in answer)
     # A server that is up and declines to decide may know that it has missed a revocation.
     declines = kind.startswith("urn:althing:problem:") and not kind.startswith("urn:althing:problem:limit.")

@@ -30,8 +30,6 @@ log = logging.getLogger("althing_ledger")
 
 QUEUES = ("waiting", "leases")
 
-EVENTS = "/v1/records/event"
-
 MAX_RESERVE = 16 << 20
 """Records of calls leave this many bytes free, or a twentieth of a smaller disk, as they do at the server."""
 
@@ -57,7 +55,7 @@ class Reservation:
 
 
 def send(target: str, line: str) -> str | None:
-    """Records a line of a log durably, and returns the record's hash unless the server is too old to tell."""
+    """Records a line of a log durably, and returns the record's hash if it is new."""
     answer = ask("POST", target, line)
     if "recorded" not in answer and target != LEASES:
         raise Refused(answer.get("detail"))
@@ -149,7 +147,7 @@ def _write(target: str, line: str, queue: str, is_synced: bool) -> tuple[TextIO,
     """Adds a waiting record, which is not delivered until its file is closed."""
     directory = _directory(queue)
     directory.mkdir(0o700, parents=True, exist_ok=True)  # Inputs and persons are in there in clear.
-    if target not in (LEASES, EVENTS):  # These are the evidence of a stop.
+    if target != LEASES:  # A lease is the evidence of a stop.
         _check_reserve(directory, len(line))
 
     name = f"{time.time_ns()}-{uuid4().hex}"

@@ -242,7 +242,6 @@ def test_a_record_that_cannot_be_spooled_either_is_reported_as_lost(machine, mon
         ("/v1/records/prediction", 10_000, 17, True),
         ("/v1/records/prediction", 10_000, 16, False),
         ("/v1/records/prediction", 0, 0, True),
-        ("/v1/records/event", 100, 1, True),
         ("/v1/leases", 100, 1, True),
     ],
 )

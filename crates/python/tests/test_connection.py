@@ -125,3 +125,23 @@ def test_an_unknown_host_is_an_outage_only_after_an_answer(ledger, runs, monkeyp
     _idle.close_all()
     assert althing.audited(MODEL)(lambda: True)()
     assert not runs(f"http://{ledger.address}")
+
+
+@pytest.mark.parametrize(
+    "field", ["staleness_seconds", "host_age_seconds", "overridden", "at", "as_of_seq", "grant", "obligations"]
+)
+def test_a_replicas_yes_without_a_required_field_runs_nothing(ledger, shared_model, monkeypatch, field):
+    left_out = []
+
+    def answer_as_a_replica(*arguments, exchange=_server.exchange):
+        response = exchange(*arguments)
+        response.document.update(host_age_seconds=5, staleness_seconds=5)
+        for name in left_out:
+            response.document.pop(name, None)
+        return response
+
+    monkeypatch.setattr(_server, "exchange", answer_as_a_replica)
+    assert althing.audited(shared_model)(lambda: True)()
+    left_out.append(field)
+    with pytest.raises(althing.Unreachable, match=f"upgrade required: .* without {field}$"):
+        althing.audited(shared_model)(pytest.fail)("it ran")

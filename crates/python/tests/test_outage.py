@@ -137,7 +137,7 @@ def test_an_interrupt_while_the_spool_is_synced_leaves_no_descriptor_open(ledger
 
     monkeypatch.setattr(os, "fsync", interrupt)
     with pytest.raises(KeyboardInterrupt):
-        _spool.keep(_spool.EVENTS, "{}", "waiting")
+        _spool.keep("/v1/records/event", "{}", "waiting")
 
     # Another thread may have been given the same number since.
     [(descriptor, directory)] = synced

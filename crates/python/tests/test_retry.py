@@ -124,7 +124,7 @@ def test_a_torn_file_holds_up_no_other_record(ledger, tmp_path):
 
 
 def test_an_interrupt_while_the_timer_starts_does_not_end_background_delivery(ledger):
-    _spool.keep(_spool.EVENTS, '{"event": "denied", "at": "2020-01-01T00:00:00Z"}', "waiting")
+    _spool.keep("/v1/records/event", '{"event": "denied", "at": "2020-01-01T00:00:00Z"}', "waiting")
     spool, timers = _spool.spool_directory(), _retry._timers.get()
 
     def interrupt(_frame, event, _argument):

@@ -11,7 +11,7 @@ from conftest import AGENT
 from support.waiting import TIMEOUT_SECONDS, wait_until
 
 import althing_ledger as althing
-from althing_ledger import _leases, _server, _slow_calls, _worker
+from althing_ledger import _leases, _server, _slow_calls, _spool, _worker
 
 
 @pytest.fixture(autouse=True)
@@ -28,10 +28,12 @@ def sent(monkeypatch):
 
     def ask(method, target, line):
         answer = _server.ask(method, target, line)
-        leases.extend(json.loads(line)["leases"])
+        if target == _server.LEASES:
+            leases.extend(json.loads(line)["leases"])
         return answer
 
     monkeypatch.setattr(_leases, "ask", ask)
+    monkeypatch.setattr(_spool, "ask", ask)
     return leases
 
 

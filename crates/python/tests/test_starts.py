@@ -73,20 +73,6 @@ def test_the_answer_is_sent_but_not_stored(ledger, shared_model, answers, posted
     assert "althing_answer" not in json.dumps(record)
 
 
-def test_a_server_that_would_refuse_drop_gets_no_answer(ledger, shared_model, posted, monkeypatch):
-    change_answers(monkeypatch, lambda answer: {name: answer[name] for name in answer if name != "overridden"})
-    plain(shared_model, "old-server")
-    assert "althing_answer" not in json.dumps(posted)
-
-
-def test_equal_calls_stay_apart_if_the_server_repeats_a_time(ledger, shared_model, monkeypatch):
-    times = []
-    change_answers(monkeypatch, lambda answer: times.append(answer["at"]) or answer | {"at": times[0]})
-    for _ in range(3):
-        plain(shared_model, "repeated")
-    assert len(ledger.records("--request", "repeated")) == 3
-
-
 def test_an_unchecked_call_states_no_answer_and_is_dated_after_its_check(ledger, shared_model, posted, monkeypatch):
     failed_at = []
 
