@@ -5,7 +5,7 @@
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export CARGO_TARGET_DIR
 
-# Tools and earlier releases. Any number of runs can reuse them, one at a time.
+# Tools and the latest release. Any number of runs can reuse them, one at a time.
 cache=$(realpath -m "${ALTHING_CI_CACHE:-$CARGO_TARGET_DIR/ci}")
 export PATH=$cache/bin:$cache/venv/bin:$PATH:/usr/sbin
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONDONTWRITEBYTECODE=1

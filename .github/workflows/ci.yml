@@ -25,7 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The compatibility checks build earlier releases from the history.
+          # The compatibility checks build the latest release from the history.
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory '*'

@@ -11,7 +11,6 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-import released_surface
 import releases
 import surface
 import test_anchor_files
@@ -163,7 +162,7 @@ def files(args, work, out):
         for line, code in tour.QUESTIONS.items()
     ]
     write(out / "answers.jsonl", map(json.dumps, answers))
-    return {released_surface.PROGRAM: surface.of(args.althing, args.source, transcript)}
+    return {surface.PROGRAM: surface.of(args.althing, args.source, transcript)}
 
 
 def local(args: argparse.Namespace, work: Path, out: Path) -> None:
@@ -233,7 +232,7 @@ def cluster(args, work, out):
     authorize_in_cluster(node, member, tour.MODEL)
     write(work / "verified.json", [json.dumps(without_prose(node.run("verify nodes/node1")))])
     shutil.copytree(work, out / "cluster", ignore=shutil.ignore_patterns("*.sock"))
-    return {released_surface.CLUSTER: {*surface.commands(args.cluster), *surface.answers(node.transcript[1:])}}
+    return {surface.CLUSTER: {*surface.commands(args.cluster), *surface.answers(node.transcript[1:])}}
 
 
 def authorize_in_cluster(node, member, model):
@@ -244,8 +243,8 @@ def authorize_in_cluster(node, member, model):
             member.run(f"{statement} {signer} --out statements.json")
             node.run("submit nodes/node1 statements.json")
             (node.home / "statements.json").unlink()
-        # A node counts itself as missing until it has heard its own vote. Version 0.1.0 does not count at all.
-        wait_until(lambda: json.loads(node.attempt("status nodes/node1").stdout).get("has_quorum", True), "a quorum")
+        # A node counts itself as missing until it has heard its own vote.
+        wait_until(lambda: json.loads(node.attempt("status nodes/node1").stdout).get("has_quorum"), "a quorum")
         node.run("status nodes/node1")
 
 
@@ -270,4 +269,4 @@ if __name__ == "__main__":
             surfaces |= freeze(arguments, Path(directory), releases.DIRECTORY / arguments.commit) or {}
     # This comes last, so that a part that fails leaves nothing outside the release's own directory.
     for file, facts in surfaces.items():
-        released_surface.add(file, arguments.commit, facts)
+        surface.add(file, facts)

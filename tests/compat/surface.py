@@ -1,12 +1,27 @@
-"""Lists what scripts and clients can depend on, one fact per line. A later version may only add lines."""
+"""Lists what scripts and clients can depend on, one fact per line, and keeps a snapshot of that."""
 
 import json
 import re
 import subprocess
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 
 import tomllib
+
+GOLDEN = Path(__file__).resolve().parents[1] / "golden"
+PROGRAM = GOLDEN / "surface.txt"
+CLUSTER = GOLDEN / "cluster-surface.txt"
+
+
+def read(snapshot: Path) -> list[str]:
+    return snapshot.read_text().splitlines()
+
+
+def add(snapshot: Path, facts: Iterable[str]) -> None:
+    new = sorted(set(facts) - set(read(snapshot)))
+    with snapshot.open("a") as file:
+        file.writelines(f"{line}\n" for line in new)
 
 
 def of(program, source, transcript):

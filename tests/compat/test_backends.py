@@ -4,14 +4,14 @@ import json
 import os
 import re
 import subprocess
+from argparse import Namespace
 from contextlib import contextmanager
 
+import freeze
 import pytest
-import released_surface
 import releases
 import surface
 import tour
-from freeze import authorize_in_cluster
 from machine import RESUMED, Machine, clock_at, holding
 from releases import restore
 from support.ports import free_port
@@ -77,10 +77,14 @@ def test_a_cluster_node_resumes(release, tmp_path):
     config.write_text(re.sub(r"127\.0\.0\.1:\d+", f"127.0.0.1:{free_port()}", config.read_text()))
     node, member = Machine(os.environ["ALTHING_CLUSTER"], home, clock), Machine(ALTHING, home, clock)
     assert_verified_as_before(home, node.run("verify nodes/node1"))
-    authorize_in_cluster(node, member, "did:example:next")
+    freeze.authorize_in_cluster(node, member, "did:example:next")
     node.run("verify nodes/node1")
     for model in (tour.MODEL, "did:example:next"):
         member.run(f"check {model} --kind model --ledger nodes/node1")
-    current = {*surface.commands(node.program), *surface.answers(node.transcript)}
-    # An old node need not have a value for every field that later releases added.
-    assert surface.missing(released_surface.up_to(released_surface.CLUSTER, release), current) == []
+
+
+def test_the_snapshot_of_the_cluster_program_still_holds(tmp_path):
+    programs = Namespace(althing=ALTHING, cluster=os.environ["ALTHING_CLUSTER"])
+    (tmp_path / "work").mkdir()
+    current = freeze.cluster(programs, tmp_path / "work", tmp_path / "unused")[surface.CLUSTER]
+    assert surface.missing(surface.read(surface.CLUSTER), current) == []

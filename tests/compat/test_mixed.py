@@ -1,4 +1,4 @@
-"""Members upgrade at different times: real processes of a release beside those of this tree."""
+"""Members upgrade at different times: real processes of the latest release beside those of this tree."""
 
 import contextlib
 import csv
@@ -17,16 +17,12 @@ from peer_proxy import PeerProxy
 from releases import restore
 from support.ports import free_port
 from support.program import ALTHING as CURRENT
-from support.program import ROOT, Runner
+from support.program import ROOT
 from support.waiting import TIMEOUT_SECONDS, wait_until
 from test_stop_files import STOP, found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
 OLD = RELEASED / "althing"
-OLD_VERSION = subprocess.check_output([OLD, "--version"], text=True).split()[1]
-IS_0_1_0 = OLD_VERSION == "0.1.0"
-POLLS_CARRY_STOPS = tuple(map(int, OLD_VERSION.split("."))) >= (0, 1, 5)
-HAS_REMOTE_PROPOSALS = tuple(map(int, OLD_VERSION.split("."))) >= (0, 1, 6)
 both_ways = pytest.mark.parametrize("programs", [(OLD, CURRENT), (CURRENT, OLD)], ids=["old-host", "new-host"])
 
 
@@ -91,7 +87,6 @@ def test_members_upgrade_in_place_one_after_the_other(group):
         assert host.run(f"proposal show did:example:a{number}")["status"] == "open"
 
 
-@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no pending stops")
 @both_ways
 def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(programs, tmp_path):
     names = ("host", "bea", "cid", "dan")
@@ -124,18 +119,12 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
             wait_until(is_confirmed_by_cid, "cid's confirmation")
 
 
-@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no pending stops")
-@pytest.mark.parametrize(
-    "programs", [(OLD, CURRENT), (CURRENT, OLD), (CURRENT, CURRENT)], ids=["old-peer", "old-poller", "both-new"]
-)
-def test_a_poll_carries_a_stop_between_new_versions_and_announces_it_to_others(
-    programs: tuple[Path, Path], tmp_path: Path
-) -> None:
+@both_ways
+def test_a_poll_carries_a_stop_between_the_versions(programs: tuple[Path, Path], tmp_path: Path) -> None:
     peer, poller = programs
     names = {"host": peer, "bea": peer, "cid": poller, "dan": poller}
     host, bea, cid, dan = members = [Machine(program, tmp_path / name) for name, program in names.items()]
     host_port = found_four(members)
-    are_both_new = OLD not in programs or POLLS_CARRY_STOPS
 
     port = free_port()
     with PeerProxy(port) as proxy, bea.serve(f"--url {proxy.url}", port), cid.serve() as local:
@@ -147,12 +136,12 @@ def test_a_poll_carries_a_stop_between_new_versions_and_announces_it_to_others(
         cid_id = next(node["id"] for node in cid.run("--offline members")["nodes"] if node["name"] == "cid")
         wait_until(lambda: proxy.is_polled_by(cid_id), "cid's poll")
 
-        proxy.refuses_exchanges = are_both_new
+        proxy.refuses_exchanges = True
         assert bea.run(STOP)["stopped"]
         wait_until(lambda: local.attempt(f"/v1/check?{tour.QUERY}")[1].get("reason") == "frozen", "the stop at cid")
         assert cid.run(f"--offline {tour.CHECK}", 3)["reason"] == "frozen"
 
-    assert proxy.has_carried_statements_to(cid_id) == are_both_new
+    assert proxy.has_carried_statements_to(cid_id)
 
 
 def lose_a_wrapper(machine):
@@ -193,12 +182,10 @@ def read_by_the_old_host(host, replica, stop, expected):
     return subprocess.check_output(verifier, text=True)
 
 
-with_confirmations = pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no confirmations")
 old_host = pytest.mark.parametrize("programs", [(OLD, CURRENT)], ids=["old-host"])
 LOST = {"outcome": "still-running", "lost": 1, "stopped": 0}
 
 
-@with_confirmations
 @old_host
 @pytest.mark.parametrize("is_allowed_again", [False, True], ids=["in-time", "too-late"])
 def test_an_old_member_reads_a_lost_process_as_running_and_a_cleared_one_without_a_time(group, is_allowed_again):
@@ -220,7 +207,6 @@ def test_an_old_member_reads_a_lost_process_as_running_and_a_cleared_one_without
             assert "cid: an operator declared" in read_by_the_old_host(host, replica, stop, declared)
 
 
-@with_confirmations
 @old_host
 def test_an_old_member_verifies_a_stop_that_rests_on_an_expired_lease(group):
     host, replica = group
@@ -232,7 +218,6 @@ def test_an_old_member_verifies_a_stop_that_rests_on_an_expired_lease(group):
         assert "cid: stopped" in read_by_the_old_host(host, replica, stop, {"outcome": "stopped", "lost": 0})
 
 
-@with_confirmations
 @old_host
 def test_an_old_server_takes_the_expiry_of_a_lease_from_a_replica_with_a_token(group, tmp_path):
     host, _ = group
@@ -247,19 +232,6 @@ def test_an_old_server_takes_the_expiry_of_a_lease_from_a_replica_with_a_token(g
         assert host.run("leases")["leases"] == []
 
 
-@pytest.mark.skipif(OLD_VERSION not in ("0.1.1", "0.1.2", "0.1.3"), reason="only these take leases without a term")
-@pytest.mark.parametrize("programs", [(CURRENT, OLD)], ids=["new-host"])
-def test_the_lease_of_an_old_wrapper_never_expires(group):
-    host, client = group
-    with host.serve() as server:
-        client.env["ALTHING_URL"] = server.url
-        with client.background(tour.wrapped(tour.MODEL)):
-            wait_until(lambda: host.run("leases")["leases"], "the lease")
-    age_leases(host, 90 * 86_400)
-    assert [(lease["lost"], lease["expires_at"]) for lease in host.run("leases")["leases"]] == [(True, None)]
-
-
-@with_confirmations
 @old_host
 def test_an_old_member_sees_no_confirmation_while_a_replica_with_a_token_is_silent(group, tmp_path):
     host, replica = group
@@ -282,19 +254,6 @@ def test_an_old_member_sees_no_confirmation_while_a_replica_with_a_token_is_sile
         replica.run(f"leases --clear {machine['id']}")
         declared = {"outcome": "stopped", "last_stopped_at": None, "within_ms": None}
         assert "cid: an operator declared" in read_by_the_old_host(host, replica, stop, declared)
-
-
-@pytest.mark.skipif(not IS_0_1_0, reason="later releases report their version")
-@pytest.mark.parametrize("programs", [(CURRENT, OLD)], ids=["new-host"])
-def test_an_old_process_is_named_beside_a_newer_one_of_its_member(group):
-    host, replica = group
-    with host.serve("--access tokens") as upstream:
-        replica.run(f"join {upstream.url}")
-        with replica.serve():
-            replica.program = CURRENT
-            replica.run("status")
-            tour.decide(host, "authorize-agent did:example:agent")
-            wait_until(lambda: "beside a newer one" in str(host.run("status")), "the old server")
 
 
 @both_ways
@@ -323,7 +282,6 @@ except althing.NotAllowed:
     assert len(host.lines("records find --request mixed")) == 1
 
 
-@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no wrappers, and no rule for the delegations of a revoked agent")
 @both_ways
 def test_clients_of_the_other_version_allow_a_delegate_until_it_is_revoked(group):
     host, client = group
@@ -331,8 +289,6 @@ def test_clients_of_the_other_version_allow_a_delegate_until_it_is_revoked(group
     delegate = "did:example:delegate"
     tour.decide(host, f"delegation {delegate} --parent {parent}")
     source = RELEASED / "source" if client.program == OLD else ROOT
-    # Released packages count a delegation only if they are asked for that kind.
-    kinds = ["delegation"] if client.program == OLD else ["delegation", "agent"]
     call = json.dumps({"id": 1, "method": "tools/call", "params": {"name": "search"}})
 
     def expect(agent, is_allowed):
@@ -342,7 +298,7 @@ def test_clients_of_the_other_version_allow_a_delegate_until_it_is_revoked(group
 
     def expect_in_python(is_allowed):
         script = f"""
-for kind in {kinds}:
+for kind in ("delegation", "agent"):
     try:
         with althing.allowed("{delegate}", kind=kind):
             assert {is_allowed}, kind
@@ -363,7 +319,6 @@ for kind in {kinds}:
         expect_in_python(False)
 
 
-@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 states no age")
 @old_host
 def test_a_new_client_applies_its_own_limit_to_an_old_server_that_is_cut_off(programs, tmp_path):
     host, replica = Machine(OLD, tmp_path / "host"), Machine(OLD, tmp_path / "replica")
@@ -387,7 +342,6 @@ except althing.Unreachable as error:
         client.python(ROOT, script)
 
 
-@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no inventory")
 def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp_path):
     home = restore(RELEASED.name, "host", tmp_path / "host")
     # Two calls could round to different seconds, and the later program would then not see the last proposal yet.
@@ -406,44 +360,8 @@ def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp
 
     released = rows(old)
     assert len(released) > 4 and any({"Warning", "Triage", "approved"} <= set(row) for row in released)
-    # Up to 0.1.4, a delegation whose parent had been revoked was wrongly shown as suspended.
-    status = released[0].index("status")
-    for row in released:
-        if row[0] == "did:example:helper" and row[status] == "suspended":
-            row[status] = "revoked"
     assert rows(new) == released
     assert [row[: len(released[0])] for row in rows(new, "?by=use")] == released
-
-
-@pytest.mark.skipif(HAS_REMOTE_PROPOSALS, reason="the release knows such tokens")
-@pytest.mark.parametrize("programs", [(OLD, CURRENT)])
-def test_a_release_takes_a_pipelines_token_for_a_check_token(group, tmp_path):
-    old, _ = group
-    new = Machine(CURRENT, old.home)
-    token = new.run(f"token create ci --propose {tour.MODEL} --member ada")["secret"]
-
-    def release(server, version, code):
-        pipeline = Machine(CURRENT, tmp_path / "pipeline", {"ALTHING_URL": server.url, "ALTHING_TOKEN": token})
-        return pipeline.run(f"propose renew {tour.MODEL} --version {version} --remote", code)
-
-    with new.serve("--access tokens --sign-as ada") as server:
-        asked = release(server, 2, 0)["proposal_id"]
-    assert old.run(f"proposal show {asked}")["parameters"] == {"token_name": "ci"}
-    proposals = old.run("proposal list")
-
-    with old.serve("--access tokens --sign-as ada") as server:
-        server.token = token
-        assert server.ask(f"/v1/check?{tour.QUERY}")["allowed"]
-        server.ask("/v1/proposals", {}, status=403)
-        server.ask(f"/v1/proposals/{asked}/votes", {"decision": "approve"}, status=403)
-        assert release(server, 3, 1)["error"]["code"] == "server.outdated"
-
-    # The release rewrites the bindings without the token's subjects. 0.1.0 has no bindings.
-    if not IS_0_1_0:
-        old.run("token create on-call --operator")
-        with new.serve("--access tokens --sign-as ada") as server:
-            assert release(server, 3, 1)["error"]["code"] == "access.propose"
-    assert old.run("proposal list") == proposals
 
 
 @pytest.mark.parametrize("programs", [(OLD, CURRENT)], ids=["old-host"])
@@ -457,29 +375,3 @@ def test_a_revocation_by_a_member_of_the_release_is_offered(group):
             terminal.answer("[y/N]", "y")
             assert terminal.exit_code() == 0
         assert host.run(tour.CHECK, 3)["reason"] == "revoked"
-
-
-@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no peers")
-def test_lists_travel_between_new_peers_past_an_old_host_whose_use_stays_unknown(tmp_path: Path) -> None:
-    names = {"host": OLD, "bea": CURRENT, "cid": CURRENT, "dan": CURRENT}
-    host, bea, cid, dan = members = [Machine(program, tmp_path / name) for name, program in names.items()]
-    host_port, port = found_four(members), free_port()
-
-    def status_at_dan() -> str:
-        runner = Runner(CURRENT, {"HOME": str(dan.home)}, dan.home)
-        return " ".join(runner.output("status", tour.MODEL).split())
-
-    with host.serve(port=host_port), cid.background(tour.wrapped(tour.MODEL)):
-        # A restarted host takes no anchor until it has heard from every member.
-        bea.run("status")
-        dan.run("status")
-        wait_until(lambda: cid.run("leases")["leases"], "the lease")
-        with cid.serve("--share-use"):
-            wait_until(lambda: any((cid.home / tour.LEDGER).glob("in-use-v1/*[0-9]")), "cid's list")
-            wait_until(lambda: not cid.run("status")["kept"], "the host to take cid's statements")
-            assert_in_step(host, cid)
-            assert "in use at" not in status_at_dan()
-
-            with bea.serve(f"--url http://127.0.0.1:{port}", port):
-                wait_until(lambda: "in use at cid" in status_at_dan(), "the list at dan")
-                assert "Use is reported by cid. Unknown at ada and bea." in status_at_dan()

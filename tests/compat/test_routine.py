@@ -11,7 +11,7 @@ from machine import Machine
 from support.ports import free_port
 from support.program import ALTHING as CURRENT
 from support.waiting import TIMEOUT_SECONDS, wait_until
-from test_mixed import OLD, OLD_VERSION
+from test_mixed import OLD
 from test_stop_files import found_four
 
 MACHINE_KEYS = ".local/share/althing/keys/machines"
@@ -87,7 +87,6 @@ def processes():
         yield stack
 
 
-@pytest.mark.skipif(tuple(map(int, OLD_VERSION.split("."))) < (0, 1, 5), reason="its wrappers stop for an upgrade")
 def test_models_outlive_an_upgrade_restarts_a_rotation_a_restore_and_a_failover(tmp_path, processes):
     host, bea = (ModelServer(OLD, tmp_path / name, processes) for name in ("host", "bea"))
     laptops = [Machine(OLD, tmp_path / name) for name in ("cid", "dan")]

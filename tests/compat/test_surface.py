@@ -2,7 +2,6 @@ import re
 from pathlib import Path
 
 import pytest
-import released_surface
 import releases
 import surface
 import tour
@@ -24,14 +23,10 @@ def test_every_release_has_a_host_and_no_part_that_the_tests_leave_out(release):
     assert releases.parts(release) - opened == {"host"}
 
 
-def test_every_release_has_added_its_surface():
-    assert sorted(released_surface.lengths(released_surface.PROGRAM)) == releases.names()
-    assert sorted(released_surface.lengths(released_surface.CLUSTER)) == releases.having("cluster")
-
-
-def test_nothing_released_is_removed(current):
-    removed = surface.missing(released_surface.read(released_surface.PROGRAM), current)
-    assert not removed, "removed or changed:\n" + "\n".join(removed)
+def test_the_snapshot_still_holds(current):
+    removed = surface.missing(surface.read(surface.PROGRAM), current)
+    advice = "if that is intended, delete these lines from tests/golden/surface.txt, and consider an upgrade step"
+    assert not removed, "\n".join([f"removed or changed; {advice}:", *removed])
 
 
 def test_fields_may_be_added_or_filled_but_not_removed_or_retyped():

@@ -1,4 +1,4 @@
-"""A rolling upgrade. ALTHING_RELEASED names a directory with both programs of an earlier release."""
+"""A rolling upgrade. ALTHING_RELEASED names a directory with both programs of the latest release."""
 
 import json
 import os
@@ -13,7 +13,6 @@ RELEASED = Path(os.environ.get("ALTHING_RELEASED", "")).absolute() / "althing"
 
 
 def submit(member, line):
-    """As members of earlier releases do."""
     statement = member.attempt(f"{line} --out -")
     assert statement.returncode == 0, statement.stderr
     submitted = lambda: member.attempt(f"cluster submit {member.ledger}", stdin=statement.stdout).returncode == 0  # noqa: E731
@@ -47,16 +46,10 @@ class Upgrade(GroupTest):
         for member in members[:4]:
             decide(members[:4], f"change-node {member.name} --role cluster-validator")
 
-        # Version 0.1.0 ignores the role. The last node has it, so it applies only once that is upgraded too.
-        ignores_roles = "0.1.0" in members[0].attempt("--version").stdout
-        weight = 5 if ignores_roles else 4
         for member in members:
-            wait_until(lambda member=member: member.cluster()["weight_of_all"] == weight, "the validators")
+            wait_until(lambda member=member: member.cluster()["weight_of_all"] == 4, "the validators")
         for step, member in enumerate(reversed(members)):
-            self.assertEqual({other.cluster()["weight_of_all"] for other in members}, {weight})
-            if step == 4 and ignores_roles:
-                refused = members[1].run("checkpoint create --as node2", code=3)["error"]
-                self.assertEqual(refused["code"], "cluster.not-upgraded")
+            self.assertEqual({other.cluster()["weight_of_all"] for other in members}, {4})
             member.stop()
             member.program = ALTHING
             self.start(member)
@@ -64,8 +57,6 @@ class Upgrade(GroupTest):
             for other in members:
                 other.awaits(f"m{step}", 0)
 
-        for member in members:
-            wait_until(lambda member=member: member.cluster()["weight_of_all"] == 4, "the role to apply")
         members[1].output("checkpoint create --as node2")
         for member in members:
             member.output(f"--json cluster verify {member.ledger}")
