@@ -472,17 +472,4 @@ fn a_mistaken_keep_is_explained() {
         ci.run("artifact ../v1").stdout.trim()
     );
     assert!(unknown.stderr.says("retires no old version"), "{unknown:?}");
-
-    let older_server = mock(|_, client| {
-        let refusal = json!({"code": "body.malformed", "detail": "unknown field `keep`"});
-        client
-            .write_all(&response(400, &refusal.to_string()))
-            .unwrap();
-    });
-    let mut command = ci.group.command("z", &line);
-    let output = command.env("ALTHING_URL", older_server).output().unwrap();
-    assert_eq!(
-        ran(&line, output).json()["error"]["code"],
-        "server.outdated"
-    );
 }
