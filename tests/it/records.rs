@@ -170,7 +170,9 @@ fn a_running_writer_forgets_those_who_were_forgotten_and_nobody_else() {
     machine
         .record(log.split_inclusive('\n').rev().collect::<String>())
         .unwrap();
-    let persons = machine.column("person");
+    let mut persons = machine.column("person");
+    // Each erasure has left a record of its own.
+    persons.drain(6_000..6_000 + forgotten.len());
     let changed = (0..6_000).filter(|it| persons[*it] != persons[11_999 - it]);
     assert_eq!(changed.collect::<Vec<_>>(), forgotten);
     assert_eq!(

@@ -4,7 +4,6 @@ use std::io;
 use std::path::PathBuf;
 
 use crate::local_error::LocalError;
-use crate::node::NodeError;
 use crate::protocol::codes;
 use crate::transport::connection::HostError;
 use althing::keys::KeyStoreError;
@@ -107,10 +106,35 @@ pub enum CopyError {
         "the statement is signed and kept: it will be sent as soon as the {writer} accepts writes ({0})",
         writer = if .0.code().starts_with(codes::CLUSTER_PREFIX) { "cluster" } else { "host" }
     )]
-    Kept(#[source] Box<NodeError>),
+    Kept(#[source] KeptCause),
     /// A file beside the replica can't be read or written.
     #[error(transparent)]
     Io(#[from] io::Error),
+}
+
+/// Why statements are not in the ledger yet. Any of a node's errors can be the cause.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct KeptCause {
+    code: String,
+    message: String,
+    hint: Option<String>,
+}
+
+impl KeptCause {
+    pub(crate) fn new(code: &str, message: impl ToString, hint: Option<&str>) -> Self {
+        Self {
+            code: code.to_owned(),
+            message: message.to_string(),
+            hint: hint.map(str::to_owned),
+        }
+    }
+
+    /// The cause's stable code.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        &self.code
+    }
 }
 
 impl CopyError {
@@ -118,16 +142,27 @@ impl CopyError {
     pub(crate) fn is_unreachable(&self) -> bool {
         match self {
             Self::Host(HostError::Unreachable { .. }) => true,
-            Self::Kept(cause) => {
-                matches!(&**cause, NodeError::Copy(cause) if cause.is_unreachable())
-            }
+            Self::Kept(cause) => cause.code == codes::HOST_UNREACHABLE,
             _ => false,
         }
     }
 
     /// The statements are stored, because `cause` has kept them out of the ledger for now.
-    pub(crate) fn kept(cause: impl Into<NodeError>) -> Self {
-        Self::Kept(Box::new(cause.into()))
+    pub(crate) fn kept(cause: impl Into<Self>) -> Self {
+        let cause = cause.into();
+        Self::Kept(KeptCause::new(cause.code(), &cause, cause.hint()))
+    }
+
+    /// What the operator can do about it, if the message doesn't say.
+    #[must_use]
+    pub fn hint(&self) -> Option<&str> {
+        match self {
+            Self::Host(HostError::Refused { hint, .. }) | Self::Kept(KeptCause { hint, .. }) => {
+                hint.as_deref()
+            }
+            Self::Local(error) => Some(error.hint()),
+            _ => None,
+        }
     }
 
     pub(crate) fn former(state: &State) -> Self {

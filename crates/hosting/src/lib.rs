@@ -44,7 +44,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use candidacy::Candidacy;
 pub use driver::follower::Follower;
-pub use error::CopyError;
+pub use error::{CopyError, KeptCause};
 pub use heads::SignedHeads;
 pub use history::RestoredEntries;
 pub use local_error::LocalError;

@@ -204,8 +204,6 @@ pub struct Node {
     options: builder::Options,
     ledger: Ledger,
     local: Installation,
-    /// False if the caller gave the ledger, and so owns its threads.
-    owns_ledger: bool,
     /// True if the files are a cache of a database, and so must not be written directly.
     is_cache: bool,
     pins: Option<Mutex<Pins>>,
@@ -447,9 +445,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        if self.owns_ledger {
-            self.ledger.join_threads();
-        }
+        self.ledger.join_threads();
         // Nobody is left to tell of a failure, and the pin stands unless the power fails.
         let _ = self.pinned_heads.iter().try_for_each(PinnedHeads::sync);
         self.update_snapshot();

@@ -64,7 +64,7 @@ written."
     /// Verify a receipt, like `receipt show`, or check a subject against it, like `althing check --receipt`.
     #[command(after_long_help = help!(
         "  althing receipt verify receipt.json --members members.json
-  althing receipt verify triage --kind model --receipt receipt.json \
+  althing receipt verify triage --kind model --receipt receipt.json \\
       --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
 
 With --receipt, exit code 0 means allowed and 3 means denied. Any other code means that the answer

@@ -36,8 +36,6 @@ pub struct NodeBuilder {
     database: Option<Arc<dyn Upstream>>,
     is_cache_current: bool,
     verifies_all: bool,
-    /// An open handle of the directory, to use instead of opening another.
-    pub(crate) ledger: Option<Ledger>,
     /// A verified view of the directory to continue from.
     view: Option<LedgerView>,
 }
@@ -110,7 +108,6 @@ impl NodeBuilder {
             database: None,
             is_cache_current: false,
             verifies_all: false,
-            ledger: None,
             view: None,
         }
     }
@@ -243,13 +240,7 @@ impl NodeBuilder {
         let mut replica = Replica::new(self.settings.clone());
         replica.copy.group = self.group;
         replica.copy.verifies_all = self.verifies_all;
-        replica.copy.view = self
-            .ledger
-            .as_ref()
-            .and_then(Ledger::last_view)
-            .as_deref()
-            .or(self.view.as_ref())
-            .cloned();
+        replica.copy.view = self.view.clone();
         if let Some(heads) = self.pinned_heads.as_ref().filter(|_| !self.verifies_all) {
             replica.copy.checked = heads
                 .of_path(&self.settings.dir)?
@@ -266,11 +257,9 @@ impl NodeBuilder {
             ..
         } = self;
         let dir = &settings.dir;
-        let owns_ledger = self.ledger.is_none();
 
         let mut fetched_at = None;
         if let Some(database) = &self.database
-            && owns_ledger
             && !options.is_offline
             && !self.is_cache_current
         {
@@ -278,22 +267,16 @@ impl NodeBuilder {
             fetched_at = fill_empty_cache(&mut replica, database.as_ref())?.then_some(begun);
         }
 
-        let ledger = match self.ledger {
-            Some(ledger) => ledger,
-            None => {
-                if !options.is_offline
-                    && dir.is_dir()
-                    && followed_host(dir)?.is_some()
-                    && replica.copy.existing()?.is_none()
-                {
-                    replica.sync((ledger_options.clock)())?;
-                }
-                let ledger = Ledger::from_view(dir, replica.copy.current()?, ledger_options);
-                // Only a server records deadlines by itself, once it has examined its clock and its history.
-                ledger.pause_deadlines(true);
-                ledger
-            }
-        };
+        if !options.is_offline
+            && dir.is_dir()
+            && followed_host(dir)?.is_some()
+            && replica.copy.existing()?.is_none()
+        {
+            replica.sync((ledger_options.clock)())?;
+        }
+        let ledger = Ledger::from_view(dir, replica.copy.current()?, ledger_options);
+        // Only a server records deadlines by itself, once it has examined its clock and its history.
+        ledger.pause_deadlines(true);
 
         replica
             .copy
@@ -323,7 +306,6 @@ impl NodeBuilder {
 
         let opened_at = ledger.last_view().map(|view| view.head);
         let node = Node {
-            owns_ledger,
             local: Installation::at(dir),
             is_cache: ledger.is_cache(),
             pins: pins.map(Mutex::new),

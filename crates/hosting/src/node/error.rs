@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::error::CopyError;
+use crate::error::{CopyError, KeptCause};
 use crate::local_error::LocalError;
 use crate::protocol::queue::GuardRefusal;
 use crate::protocol::role::Reason;
@@ -110,9 +110,7 @@ impl NodeError {
         match self {
             Self::Declined(declined) => declined.reason.hint(),
             Self::Unavailable(error) => Some(error.hint()),
-            Self::Copy(CopyError::Host(HostError::Refused { hint, .. })) => hint.as_deref(),
-            Self::Copy(CopyError::Local(error)) => Some(error.hint()),
-            Self::Copy(CopyError::Kept(cause)) => cause.hint(),
+            Self::Copy(error) => error.hint(),
             _ => None,
         }
     }
@@ -134,8 +132,8 @@ impl NodeError {
     }
 
     /// Wraps this error as the reason why the statements were kept instead of recorded.
-    pub(super) fn kept(self) -> Self {
-        CopyError::kept(self).into()
+    pub(super) fn kept(&self) -> Self {
+        CopyError::Kept(KeptCause::new(self.code(), self, self.hint())).into()
     }
 }
 

@@ -13,6 +13,7 @@ pub const HOST_NO_CANDIDATE: &str = "host.no-candidate";
 pub const HOST_STANDING: &str = "host.standing";
 pub const HOST_STARTING: &str = "host.starting";
 pub const HOST_TROUBLE: &str = "host.trouble";
+pub const HOST_UNREACHABLE: &str = "host.unreachable";
 pub const PLAN_CHANGED: &str = "plan.changed";
 pub const STOP_UNDELIVERED: &str = "stop.undelivered";
 pub const REPLICA_REMOVED: &str = "replica.removed";

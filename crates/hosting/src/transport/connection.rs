@@ -209,7 +209,7 @@ impl HostError {
     #[must_use]
     pub fn code(&self) -> &str {
         match self {
-            Self::Unreachable { .. } => "host.unreachable",
+            Self::Unreachable { .. } => codes::HOST_UNREACHABLE,
             Self::Refused { code, .. } => code,
             Self::Malformed { .. } => "host.malformed",
             Self::Address { .. } => "host.address",

@@ -200,11 +200,12 @@ fn serve_in_this_process() {
     }
     let mut config = ServerConfig::new(ledger);
     config.listen.set_port(0);
+    let mut is_read_only = false;
     let options = env::var("ALTHING_OPTIONS").unwrap_or_default();
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "0")) {
             ("tokens", _) => config.access = AccessMode::Tokens,
-            ("read-only", _) => althing::storage::forbid_writes(&dir.join("ledger")),
+            ("read-only", _) => is_read_only = true,
             ("machine", _) => config.machine = Some(machine_key(&dir)),
             ("signs", _) => {
                 config.signer = Some(key_of(0, &dir));
@@ -243,7 +244,13 @@ fn serve_in_this_process() {
     if let Some(machine) = &config.machine {
         node = node.keys(machine.key_store().clone());
     }
-    let open = |serving| Ok::<_, althing_server::ServeError>(node.serve(serving).unwrap());
+    let open = |serving| {
+        let node = node.serve(serving).unwrap();
+        if is_read_only {
+            althing::storage::forbid_writes(&dir.join("ledger"));
+        }
+        Ok::<_, althing_server::ServeError>(node)
+    };
     serve_node(config, open, |address| {
         fs::write(dir.join("address.new"), address.to_string()).unwrap();
         fs::rename(dir.join("address.new"), dir.join("address")).unwrap();

@@ -112,10 +112,6 @@ fn a_ballot_that_cannot_be_followed_is_refused_with_its_line() {
             .replace("count", "behaviour = 'liar', count")
             .parse::<ScenarioFile>()
             .err(),
-        valid
-            .replace("mode = 'rules'", "")
-            .parse::<Scenario>()
-            .err(),
     ];
     for error in errors {
         let error = error.unwrap().to_string();

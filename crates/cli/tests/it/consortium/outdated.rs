@@ -14,7 +14,10 @@ use crate::support::waiting::eventually;
 /// What `at` knows of a member's confirmation of the latest stop.
 fn outcome(group: &Year, at: &str, member: &str) -> Value {
     let status = group.json(at, "status");
-    let mut members = status["confirmations"][0]["members"].as_array().unwrap().iter();
+    let mut members = status["confirmations"][0]["members"]
+        .as_array()
+        .unwrap()
+        .iter();
     members.find(|it| it["member"] == member).unwrap()["outcome"].clone()
 }
 
@@ -24,7 +27,9 @@ fn an_old_replica_gets_the_stop_but_its_leases_are_refused_and_its_member_does_n
     let token = read_token(&group, "a");
     let address = group.url("a").replace("http://", "");
     let send = |route: &str, version: &str, body: &Value| {
-        let request = Request::unchunked(route).json(&body.to_string()).bearer(&token);
+        let request = Request::unchunked(route)
+            .json(&body.to_string())
+            .bearer(&token);
         request
             .header("user-agent", &format!("althing/{version}"))
             .send(&address)
@@ -107,7 +112,8 @@ fn an_old_servers_yes_is_refused_and_its_denial_counts() {
         for (name, value) in fields.as_object().unwrap() {
             answer[name] = value.clone();
         }
-        let url = mock(move |_, client| drop(client.write_all(&response(200, &answer.to_string()))));
+        let url =
+            mock(move |_, client| drop(client.write_all(&response(200, &answer.to_string()))));
 
         let line = "check urn:m:x --kind model --json";
         let output = group.command("z", line).env("ALTHING_URL", url).output();

@@ -1,14 +1,13 @@
 //! A pipeline that has a token, but no key and no replica, asks for grants.
 
 use std::fs;
-use std::io::Write as _;
 
 use serde_json::{Value, json};
 
 use super::Year;
 use super::following::group;
 use crate::harness::{Ran, Says as _, ran};
-use crate::support::http::{Answer, Request, mock, response};
+use crate::support::http::{Answer, Request};
 use crate::support::waiting::eventually;
 
 const FIRST: &str = "authorize-model fraud --scope env=prod --duration 90d --title First";

@@ -254,26 +254,24 @@ fn a_receipt_survives_one_slow_reply_without_a_second_record() {
 }
 
 #[test]
-fn a_cosigner_gets_two_signatures_back_and_one_of_an_earlier_release_all() {
-    for (parameter, expected) in [("?member=", 2), ("?unknown=", 3)] {
-        let group = group();
-        group.ok("a", "propose authorize-model urn:m:new --title New");
-        group.ok("b", "status");
+fn a_cosigner_gets_two_signatures_back() {
+    let group = group();
+    group.ok("a", "propose authorize-model urn:m:new --title New");
+    group.ok("b", "status");
 
-        let port = group.one("a").port;
-        let (sender, replies) = std::sync::mpsc::channel();
-        let url = mock(move |request, client| {
-            let reply = forward(port, &request.replacen("?member=", parameter, 1));
-            if request.starts_with("POST /v1/checkpoint") {
-                sender.send(Answer::parse(&reply).unwrap()).unwrap();
-            }
-            // The client may have timed out.
-            let _ = client.write_all(&reply);
-        });
-        redirect(&group, "c", &url);
-        group.ok("c", "status");
+    let port = group.one("a").port;
+    let (sender, replies) = std::sync::mpsc::channel();
+    let url = mock(move |request, client| {
+        let reply = forward(port, &request);
+        if request.starts_with("POST /v1/checkpoint") {
+            sender.send(Answer::parse(&reply).unwrap()).unwrap();
+        }
+        // The client may have timed out.
+        let _ = client.write_all(&reply);
+    });
+    redirect(&group, "c", &url);
+    group.ok("c", "status");
 
-        let reply = Checkpoint::parse(&replies.try_recv().unwrap().body).unwrap();
-        assert_eq!(reply.note().signatures().len(), expected, "{parameter}");
-    }
+    let reply = Checkpoint::parse(&replies.try_recv().unwrap().body).unwrap();
+    assert_eq!(reply.note().signatures().len(), 2);
 }

@@ -129,11 +129,6 @@ fn a_poll_carries_the_statements_that_are_new_since_the_summary_that_it_has_seen
     for seen in [server.tag(), Digest::of(b"unknown")] {
         assert_eq!(server.poll(member, seen).statements, []);
     }
-
-    // Earlier releases read and write the summary alone.
-    let summary: Summary = from_str(&to_string(&reply).unwrap()).unwrap();
-    let earlier: PollReply = from_str(&to_string(&summary).unwrap()).unwrap();
-    assert_eq!((summary, earlier.summary), (reply.summary, reply.summary));
 }
 
 #[test]

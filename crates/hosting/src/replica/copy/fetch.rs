@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{LedgerCopy, Writer};
-use crate::SeenSigners;
 use crate::error::CopyError;
 use crate::heads::signers_tag;
 use crate::history::contains;
 use crate::protocol::codes;
 use crate::restore;
 use crate::store::place::{known_checkpoint, lacks_attestations};
-use crate::transport::connection::{HostConnection, HostError};
+use crate::transport::connection::{HostConnection, HostError, SeenSigners};
 use althing::authorization::quorum::vouched_at;
 use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;
