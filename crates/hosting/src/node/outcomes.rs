@@ -14,6 +14,7 @@ use crate::lock;
 use crate::protocol::exchange::Budget;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid, tag_of};
+use crate::store::installation::roster::Roster;
 use crate::store::leases::list;
 use crate::time::stamp;
 use althing::authorization::Authorizer;
@@ -169,10 +170,10 @@ impl Node {
         );
         let replaced_keys = |member| self.keys_before_replacement(member, state);
         let own = self.installation_id();
+        // A command beside the server has to know what the server has heard.
+        let roster = Roster::load(self.dir());
         let is_wanted = |confirmation: &Confirmation| match confirmation.proposal() {
-            Some(stop) => {
-                stops.contains(&stop) && !lock(&self.gate).roster.needs_upgrade(confirmation.member)
-            }
+            Some(stop) => stops.contains(&stop) && !roster.needs_upgrade(confirmation.member),
             // Without an old machine's enrolment, its member's other machines would confirm for it.
             None => true,
         };
