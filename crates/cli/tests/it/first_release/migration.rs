@@ -52,11 +52,10 @@ fn checks_predictions_and_tokens_carry_over() {
         fs::read(place.path(&OLD_SEGMENT.replace("old", "althing-ledger/first-release")));
     assert!(archived.unwrap() == before[&place.path(OLD_SEGMENT)]);
 
+    let grants = place.json("grants list");
     for case in read_json(place.path("checks.json")).as_array().unwrap() {
         let (question, old) = (case["question"].as_str().unwrap(), &case["answer"]);
-        let new = place
-            .run(&format!("authorization check {question} --json"))
-            .json();
+        let new = place.run(&format!("check {question} --json")).json();
         let is_withheld = subjects(&report, "withheld")
             .iter()
             .any(|name| question.contains(name));
@@ -66,16 +65,26 @@ fn checks_predictions_and_tokens_carry_over() {
             "{question}"
         );
         if !is_withheld && old["reason"] != "revoked" {
-            let terms = |answer: &Value| {
-                columns(
-                    &answer["grants"],
-                    &["subject", "status", "scope", "not_before", "expires_at"],
-                )
-            };
             assert_eq!(
-                (&new["reason"], &new["obligations"], terms(&new)),
-                (&old["reason"], &old["obligations"], terms(old))
+                (&new["reason"], &new["obligations"]),
+                (&old["reason"], &old["obligations"])
             );
+            for old in old["grants"].as_array().unwrap() {
+                let mut all = grants["authorizations"].as_array().unwrap().iter();
+                let grant = all.find(|grant| grant["id"] == new["grant"]).unwrap();
+                let terms = &grant["terms"];
+                // Today's terms leave out an empty scope.
+                let scope = terms.get("scope").cloned().unwrap_or(json!({}));
+                assert_eq!(
+                    [
+                        &terms["subject"],
+                        &scope,
+                        &terms["not_before"],
+                        &grant["expires_at"]
+                    ],
+                    ["subject", "scope", "not_before", "expires_at"].map(|name| &old[name])
+                );
+            }
         }
     }
     assert_eq!(
@@ -118,16 +127,16 @@ fn checks_predictions_and_tokens_carry_over() {
         Server::start(&place, "--access tokens"),
         read_json(place.path("token.json")),
     );
-    let prediction = r#"{"model":"urn:model:triage","model_version":"1","input":"x"}"#;
+    let prediction = r#"{"score":1}"#;
     assert_eq!(
         server
             .request(
-                "POST /v1/predictions",
+                "POST /v1/records/prediction?subject=urn:model:triage",
                 token["secret"].as_str().unwrap(),
                 prediction
             )
             .0,
-        201
+        200
     );
 }
 

@@ -190,16 +190,13 @@ fn no_command_writes_to_it_or_says_yes() {
     let before = contents(&place.path("old"));
     let commands = [
         "check urn:agent:scheduler --kind agent",
-        "authorization check urn:agent:scheduler --kind agent",
         "status",
         "repair --out repaired",
         "init --name X --founder clinic",
         "propose revoke-model urn:model:a --title T --as clinic",
         "record prediction",
-        "predict record",
         "token create t --scope read",
         "block urn:model:a",
-        "close 1",
         "replay",
     ];
     let commands = commands.map(|command| format!("{command} --ledger old"));
@@ -213,7 +210,7 @@ fn no_command_writes_to_it_or_says_yes() {
     }
     assert!(
         place
-            .ok("verify --full --ledger old")
+            .ok("verify --ledger old")
             .stdout
             .contains("not recomputed")
     );

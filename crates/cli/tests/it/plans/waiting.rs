@@ -330,6 +330,17 @@ fn answers(place: &Place, now: &str, vote: &str) -> BTreeMap<String, Value> {
     answers.into_iter().chain([lint]).collect()
 }
 
+fn record_deadlines(place: &Place, now: althing::Timestamp) {
+    let options = althing::ledger::LedgerOptions {
+        clock: std::sync::Arc::new(move || now),
+        ..Default::default()
+    };
+    let builder = althing_hosting::Node::builder(place.path("althing-ledger"));
+    let node = builder.ledger_options(options).open().unwrap();
+    node.ledger().trust_clock();
+    node.record_deadlines().unwrap();
+}
+
 fn play(start: &Place, kind: Kind, history: &(Option<Motion>, Vec<Motion>), found: &mut Findings) {
     let place = Place::empty();
     copy_dir(start.dir.path(), place.dir.path());
@@ -395,8 +406,7 @@ fn play(start: &Place, kind: Kind, history: &(Option<Motion>, Vec<Motion>), foun
         found.check(2, kind, is_noticed, "the status is silent");
     }
 
-    // This writes the due events, whatever it then says about the vote.
-    place.run(&format!("close {} --now {now}", last.id));
+    record_deadlines(&place, now.parse().unwrap());
     let recorded = place.json(&format!("proposal show {} --now {now}", last.id));
     assert!(recorded["ended"]["seq"].is_u64(), "{recorded}");
     for (read, after) in answers(&place, &now, &last.id) {
