@@ -242,7 +242,7 @@ impl World<'_> {
         }
 
         self.gossip_if_useful(member, &node);
-        if let Err(error) | Ok(Some(error)) = outcome.map(|warning| warning.map(NodeError::from)) {
+        if let Err(error) | Ok(Some(error)) = outcome {
             self.follow_advice(member, &error);
         }
         self.observe_answers(member);

@@ -208,7 +208,7 @@ impl Life {
         let outcome = self
             .world
             .step(machine)
-            .and_then(|warning| warning.map_or(Ok(()), |error| Err(error.into())));
+            .and_then(|warning| warning.map_or(Ok(()), Err));
         let text = self.note("step", machine, outcome);
         if let Some(state) = served {
             self.check_served(machine, &state);
