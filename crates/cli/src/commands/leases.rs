@@ -165,6 +165,8 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
             "the machines on PostgreSQL"
         } else if machine.signs {
             "installation"
+        } else if machine.outdated_version.is_some() {
+            "replica or wrapper"
         } else {
             "replica"
         };
@@ -174,6 +176,9 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
         }
         if let Some(token) = &machine.token {
             line += &format!(", token {}", escaped(token));
+        }
+        if let Some(version) = &machine.outdated_version {
+            line += &format!(", version {}", escaped(version));
         }
         if let Some(at) = machine.last_signed_at {
             line += &format!(", last signed on {}", layout::time(at));
@@ -197,13 +202,22 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
             database.id.to_string()
         ));
     }
+    if machines.iter().any(|it| it.outdated_version.is_some()) {
+        text.warning(
+            "Upgrade required: this member confirms no stop while a machine of an old version is listed. Upgrade it, \
+             and restart its server and wrappers. A replica then reports by itself. Remove a wrapper's entry with \
+             `althing leases --clear ID`.",
+        );
+    }
     text.append(advice_on_overdue(machines));
     text
 }
 
 fn advice_on_overdue(machines: &[OtherMachine]) -> Text {
     let mut text = Text::new();
-    let overdue = Vec::from_iter(machines.iter().filter(|machine| machine.is_overdue()));
+    let can_report = |machine: &&OtherMachine| machine.outdated_version.is_none();
+    let mut overdue = Vec::from_iter(machines.iter().filter(can_report));
+    overdue.retain(|machine| machine.is_overdue());
     if overdue.is_empty() {
         return text;
     }

@@ -19,6 +19,7 @@ pub const STOP_UNDELIVERED: &str = "stop.undelivered";
 pub const REPLICA_REMOVED: &str = "replica.removed";
 pub const REQUEST_QUERY: &str = "request.query";
 pub const REQUEST_UNKNOWN_PATH: &str = "request.unknown-path";
+pub const SERVER_UPGRADE_REQUIRED: &str = "server.upgrade-required";
 pub const SESSION_CLOCK: &str = "session.clock";
 pub const SESSION_NO_MEMBER: &str = "session.no-member";
 pub const WITNESS_FORK: &str = "witness.fork";

@@ -97,7 +97,7 @@ fn require_fields(answer: &Value) -> Result<(), CliError> {
         return Ok(());
     };
     let message = format!("upgrade required: the server's answer lacks the field {missing}");
-    let failure = CliError::new(ExitReason::Failure, "server.upgrade-required", message);
+    let failure = CliError::new(ExitReason::Failure, codes::SERVER_UPGRADE_REQUIRED, message);
     Err(failure.hint("upgrade Althing on the server in ALTHING_URL"))
 }
 

@@ -47,6 +47,7 @@ fn an_old_replica_gets_the_stop_but_its_leases_are_refused_and_its_member_does_n
     let listed = group.json("a", "leases");
     assert_eq!(listed["leases"], json!([]));
     assert_eq!(listed["machines"][0]["name"], "ward-3");
+    assert_eq!(listed["machines"][0]["outdated_version"], "0.1.2");
 
     group.decide("revoke-model urn:m:x", &["a", "b"]);
     let entries = send("GET /v1/entries?after=1", "0.1.2", &Value::Null);
@@ -56,9 +57,16 @@ fn an_old_replica_gets_the_stop_but_its_leases_are_refused_and_its_member_does_n
     eventually(|| outcome(&group, "b", "b") == "nothing-running");
     assert_eq!(outcome(&group, "a", "a"), "unconfirmed");
 
-    let machine = listed["machines"][0]["id"].as_str().unwrap();
-    group.ok("a", &format!("leases --clear {machine}"));
-    eventually(|| outcome(&group, "a", "a") == "stopped");
+    // The upgraded replica sends its lease again, now with a report.
+    let mut upgraded = leases.clone();
+    upgraded["replica"] = json!({"id": "00000000-0000-4000-8000-000000000002", "stops": {}});
+    assert_eq!(send("POST /v1/leases", "0.1.11", &upgraded).status, 200);
+    let listed = group.json("a", "leases");
+    let [machine] = listed["machines"].as_array().unwrap().as_slice() else {
+        panic!("{listed}");
+    };
+    assert_eq!(machine["outdated_version"], Value::Null);
+    assert_eq!(listed["leases"].as_array().unwrap().len(), 1);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! A member's other machines that can run models: its enrolled installations, and the replicas that follow this one
 //! with a token. The member is confirmed only once each of them has reported on a stop, or has been retired.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use serde::Serialize;
@@ -35,6 +36,8 @@ pub struct OtherMachine {
     pub name: Option<String>,
     /// The name of a replica's token.
     pub token: Option<String>,
+    /// Its version, if that is too old for its leases to count. It may then be a wrapper, too.
+    pub outdated_version: Option<String>,
     /// The recent stops that it has not reported on.
     pub unreported: Vec<ProposalId>,
 }
@@ -71,11 +74,22 @@ impl EnforcementPoints<'_> {
         }
 
         // Any other client is a wrapper. It asks this server for every decision, so it can't miss a stop.
-        if let Some(report) = report {
-            listed_replicas::update(self.node.dir(), report.id, |replica| {
-                describe(replica, client, leases);
-                replica.stops.clone_from(&report.stops);
-            })?;
+        let Some(report) = report else {
+            return Ok(());
+        };
+        let dir = self.node.dir();
+        listed_replicas::update(dir, report.id, |replica| {
+            describe(replica, client, leases);
+            replica.outdated_version = None;
+            replica.stops.clone_from(&report.stops);
+        })?;
+
+        // An upgraded replica sends the leases that were refused, and its report now stands for them.
+        for machine in BTreeSet::from_iter(leases.iter().map(|lease| &lease.machine)) {
+            let former = id_without_report(client, machine);
+            if listed_replicas::get(dir, former)?.is_some() {
+                listed_replicas::remove(dir, former)?;
+            }
         }
         Ok(())
     }
@@ -93,17 +107,16 @@ impl EnforcementPoints<'_> {
             return Ok(());
         }
 
-        // A replica keeps the id in its report when it is upgraded, and then settles what it owes.
-        let id = match (report, client, leases.first()) {
-            (Some(report), _, _) => Some(report.id),
-            (None, Some(client), Some(_)) => Some(id_from(&client.key())),
-            (None, None, Some(lease)) => Some(id_from(&lease.machine)),
-            (None, _, None) => None,
+        let id = match report {
+            // A replica keeps this id when it is upgraded.
+            Some(report) => Some(report.id),
+            None => (leases.first()).map(|lease| id_without_report(client, &lease.machine)),
         };
         if let Some(id) = id {
             self.node.begin_confirming();
             listed_replicas::update(self.node.dir(), id, |replica| {
                 describe(replica, client, leases);
+                replica.outdated_version = Some(version.to_owned());
             })?;
         }
         Err(Reason::OutdatedClient.because(format!(
@@ -147,6 +160,7 @@ impl EnforcementPoints<'_> {
                     last_signed_at: reports.map(|report| report.at).chain([enrolment.at]).max(),
                     name: None,
                     token: None,
+                    outdated_version: None,
                     unreported: unreported(&is_awaited),
                 });
             }
@@ -162,6 +176,7 @@ impl EnforcementPoints<'_> {
                     unreported: unreported(&|stop| replica.is_awaited(stop)),
                     name: replica.machine,
                     token: replica.token,
+                    outdated_version: replica.outdated_version,
                 });
             }
         }
@@ -192,6 +207,12 @@ impl EnforcementPoints<'_> {
             },
         )
     }
+}
+
+/// The id under which an outdated client is listed if it sends none.
+fn id_without_report(client: Option<&ReplicaId>, machine: &str) -> Uuid {
+    let key = client.map(ReplicaId::key).unwrap_or_default();
+    id_from(&format!("{key} {machine}"))
 }
 
 /// Notes what a request says about the machine that sent it.

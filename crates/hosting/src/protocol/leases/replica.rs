@@ -37,6 +37,9 @@ pub(crate) struct ListedReplica {
     pub(crate) stops: BTreeMap<ProposalId, Option<u64>>,
     /// How many entries a replica before 0.1.3 had fetched, which counted as its report up to 0.1.11.
     pub(crate) entries: u64,
+    /// Its version, if that is too old for its leases to count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated_version: Option<String>,
     /// When the operator declared it gone.
     pub(crate) retired_at: Option<Timestamp>,
 }
