@@ -14,7 +14,7 @@ DEPLOYMENTS = ("servers", "servers", "servers", "one-peer")
 
 INCIDENTS = 3
 
-LaneKind = Literal["mcp", "mcp-url", "python", "python-slow", "python-spool", "http", "rust", "run", "log"]
+LaneKind = Literal["mcp", "mcp-url", "python", "python-slow", "python-raise", "http", "rust", "run", "log"]
 LANE_KINDS: tuple[LaneKind, ...] = get_args(LaneKind)
 WITHOUT_SERVER: tuple[LaneKind, ...] = ("mcp", "rust", "run", "log")
 

@@ -19,7 +19,7 @@ def _workload(deployment: Deployment, lane: Lane, recording_service: Path) -> Wo
     match lane.kind:
         case "mcp" | "mcp-url":
             return Mcp(deployment, lane)
-        case "python" | "python-slow" | "python-spool":
+        case "python" | "python-slow" | "python-raise":
             return Python(deployment, lane)
         case "http":
             return Http(deployment, lane)

@@ -165,7 +165,7 @@ class Python(PipeWorkload):
     is_watched = True
 
     def _start(self) -> subprocess.Popen[bytes]:
-        on_failure = "spool" if self.lane.kind == "python-spool" else "raise"
+        on_failure = "raise" if self.lane.kind == "python-raise" else "wait"
         command = [*PYTHON, str(PROGRAMS / "service.py"), MODEL, on_failure]
         settings: dict[str, str | None] = {**self.deployment.client_settings(self.lane.member, self.lane.member)}
         return self.installation.start(self.lane.kind, command, settings, is_piped=True)
@@ -179,9 +179,7 @@ class Python(PipeWorkload):
             return Attempt("no")
 
         is_stored = seen.get("is_stored", False)
-        # With the default `on_failure`, a caller can't tell a yes from an outage.
-        told: Told = "nothing" if self.lane.kind == "python-spool" else "yes"
-        return Attempt(told, seen["began"], seen["ended"], time.monotonic() if is_stored else math.inf)
+        return Attempt("yes", seen["began"], seen["ended"], time.monotonic() if is_stored else math.inf)
 
     def deliver(self) -> bool:
         return self._exchange("deliver").get("waiting") == 0

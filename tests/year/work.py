@@ -27,9 +27,9 @@ def work():
         file.write("ran\\n")
 
 if kind == "model":
-    althing_ledger.audited(subject, on_failure="raise", **context)(work)()
+    althing_ledger.audited(subject, **context)(work)()
 else:
-    with althing_ledger.allowed(subject, on_failure="raise", **context):
+    with althing_ledger.allowed(subject, **context):
         work()
 """
 

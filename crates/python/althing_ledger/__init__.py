@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import inspect
-import math
 import sys
 import time
 from collections.abc import Callable, Coroutine, Iterator
@@ -19,18 +19,18 @@ from ._context import resolve_functions
 from ._follow_ups import record_follow_up
 from ._inputs import Input
 from ._interruptions import reraise_if_callers
-from ._leases import TOLERANCE
 from ._lifecycle import init_ledger, use_ledger
 from ._pool import in_thread
 from ._question import Question
-from ._retry import deliver_later, send_or_keep, send_or_keep_and_raise
-from ._server import NotAllowed, Rejected, Unreachable
+from ._retry import deliver_later, send_or_keep
+from ._server import NotAllowed, TokenRejected, Unreachable
 from ._slow_calls import RunningCall
-from ._spool import deliver, log
+from ._spool import Refused, deliver, log
 from ._streams import Watch, guarded, is_stream
 from ._summaries import summarize_array
 from ._transcripts import Transcript
 from ._values import as_name, member, members
+from ._waiting import WouldBlock, until_decided, until_decided_async, without_blocking
 from ._warnings import warn_if_slow, warn_of_readable_persons
 from ._worker import CLOSE_TIMEOUT, Job, hand_over, is_early_end, log_failure
 
@@ -73,8 +73,12 @@ class Call:
         self.result: Any = None
         self.obligations: dict[str, Any] = {}
         """The limits that the group set, such as `max_amount`."""
-        self._kind, self._on_failure = kind, on_failure
-        self._question = Question(subject, kind, with_layout(context), may_run_unchecked=on_failure == "run")
+        self._kind = kind
+        self._waits = on_failure != "raise"
+        self._may_block = True
+        self._raising = (TokenRejected,) if self._waits else (Unreachable, Refused)
+        """The problems with its record that the caller hears of, although the record is safe on disk."""
+        self._question = Question(subject, kind, with_layout(context))
         self._has_hashed_files = has_hashed_files(context)
         self._running: RunningCall
         self._record_as: Callable[[Any], object] | None = None
@@ -91,7 +95,6 @@ class Call:
             self._conversion_seconds = snapshot.seconds
         self._members = ", ".join(filter(None, [members(**about), arguments]))
         self._has_input = arguments.startswith('"input":')  # Of a long one, only the hash is sent.
-        self._problem: Unreachable | None = None
         self._hashes: list[str | None] = [None]
         _last_request.set(self.request)
         _last_hashes.set(self._hashes)
@@ -103,7 +106,12 @@ class Call:
 
     def __enter__(self) -> Call:
         with self._entering():
-            self._begin()
+            if not self._waits:
+                self._begin()
+            elif self._may_block:
+                until_decided(self._begin)
+            else:
+                without_blocking(self._begin)
         return self
 
     @contextmanager
@@ -119,11 +127,8 @@ class Call:
     def _begin(self) -> None:
         try:
             self.obligations = self._question.admit()
-        except Unreachable as problem:
-            if self._on_failure != "run" or isinstance(problem, Rejected):
-                raise
-            log.warning('%s runs unchecked (on_failure="raise" prevents this): %s', self._question.subject, problem)
-            self._problem = problem
+        except Unreachable:  # This is no denial to count.
+            raise
         except NotAllowed as denial:
             self._question.count_denial()
             if self._question.is_denied_for_files and not self._has_hashed_files:
@@ -176,7 +181,7 @@ class Call:
             self.result = result
             return result
         self._is_pending = True
-        watch = Watch(self._question, math.inf if self._on_failure == "run" else TOLERANCE)
+        watch = Watch(self._question)
         return guarded(result, watch, Transcript(str(self.request), self._convert, self._record_stream, watch.hold))
 
     def _record_stream(self, outcome: str, error: BaseException | None) -> None:
@@ -204,10 +209,7 @@ class Call:
             target += "&request=request"
         line = f"{{{start.fields}, {self._members}, {outcome}}}"
         try:
-            if self._on_failure == "raise":
-                self._hashes[0] = send_or_keep_and_raise(target, line)
-            else:
-                self._hashes[0] = send_or_keep(target, line, self._problem)
+            self._hashes[0] = send_or_keep(target, line, raising=self._raising)
         except Exception as problem:  # Whatever it is, the result must not be lost.
             reraise_if_callers(problem)
             if error is None:
@@ -216,7 +218,10 @@ class Call:
 
     async def __aenter__(self) -> Call:
         with self._entering():
-            await in_thread(self._begin)
+            if self._waits:
+                await until_decided_async(self._begin)
+            else:
+                await in_thread(self._begin)
         return self
 
     async def __aexit__(self, *details: Any) -> None:
@@ -236,18 +241,18 @@ def allowed(
     kind: str = "agent",
     request: object = None,
     person: object = None,
-    on_failure: Literal["spool", "raise"] = "spool",
+    on_failure: Literal["wait", "raise", "spool"] = "wait",
     **context: object,
 ) -> Call:
     """Allows a `with` block, or raises `NotAllowed` before it. No answer is a no.
 
     An agent may act under its own grant or under a delegation.
     The context is what the group may have limited: `tool="refill"`, `max_amount=20`.
-    If the server is lost during the block, the record is kept on disk, and "raise" also raises `NotRecorded`.
+    `on_failure` is as for `audited`, and "spool" means "wait".
     A function in place of a value is called without arguments.
     """
     about = resolve_functions({"request": request, "person": person})
-    return Call(subject, kind, resolve_functions(context), "keep" if on_failure == "spool" else "raise", **about)
+    return Call(subject, kind, resolve_functions(context), on_failure, **about)
 
 
 def audited(
@@ -255,7 +260,7 @@ def audited(
     *,
     request: Callable[..., object] = lambda *_, **__: None,
     person: Callable[..., object] = lambda *_, **__: None,
-    on_failure: Literal["spool", "raise"] = "spool",
+    on_failure: Literal["wait", "raise"] = "wait",
     record_as: Callable[[Any], object] | None = None,
     input_as: Callable[[Any], object] | None = None,
     **context: object,
@@ -265,13 +270,19 @@ def audited(
     `request` and `person` take the same arguments, and return the id of the request and the person that it is about.
     A value of the context, such as `version`, can be such a function too.
     If the group has approved particular files, name them with `artifact=althing.artifact(PATH)`.
-    If the server does not answer, "spool" runs the function and keeps the record on disk, and "raise" does not run it.
-    Either way, a model that was last denied stays denied, and none runs past its grant's `--fresh-within` or
-    `ALTHING_MAX_STALENESS`. Streams are cut with `NotAllowed` when the model is revoked.
+    No call runs without a yes. If the server does not answer, "wait" keeps asking for up to ten seconds, and "raise"
+    raises `Unreachable` at once. A record that the server does not take is kept on disk, and "raise" then also raises
+    `NotRecorded`. Streams are cut with `NotAllowed` when the model is revoked, or 30 seconds after the last answer.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
     `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is much faster for large arrays.
     If the content of an argument can't be hashed, a warning is logged once and the record is marked `missing-field`.
     """
+    if on_failure not in ("wait", "raise"):
+        raise ValueError(
+            f'on_failure: expected "wait" or "raise", found {on_failure!r}. No model runs unchecked. To keep running '
+            "while a server is down, make a replica on this machine with `althing join`, and pass its directory to "
+            "althing_ledger.use_ledger."
+        )
     if record_as is not None and not callable(record_as):  # Any keyword can be a context key.
         context["record_as"], record_as = record_as, None
     if input_as is not None and not callable(input_as):
@@ -280,6 +291,7 @@ def audited(
 
     def decorate(function: Callable[P, R]) -> Callable[P, R]:
         signature = _signature(function)
+        returns_coroutine = inspect.iscoroutinefunction(inspect.unwrap(function))
 
         def call(*args: P.args, **kwargs: P.kwargs) -> Call:
             arguments = signature.bind(*args, **kwargs).arguments
@@ -287,7 +299,7 @@ def audited(
             about = {"request": request(*args, **kwargs), "person": person(*args, **kwargs)}
             about["input"] = Input(subject, arguments, input_as)
             resolved = resolve_functions(context, *args, **kwargs)
-            audited_call = Call(subject, "model", resolved, "run" if on_failure == "spool" else "raise", **about)
+            audited_call = Call(subject, "model", resolved, on_failure, **about)
             audited_call._record_as = record_as
             return audited_call
 
@@ -298,8 +310,17 @@ def audited(
 
         @functools.wraps(function)
         def run(*args: P.args, **kwargs: P.kwargs) -> Any:
-            with call(*args, **kwargs) as current:
-                return current._returning(function(*args, **kwargs))
+            nonlocal returns_coroutine
+            current = call(*args, **kwargs)
+            # A plain function can hide an `async def`. Its coroutine then does the waiting, which spares the loop.
+            current._may_block = not (returns_coroutine and _is_in_event_loop())
+            try:
+                with current:
+                    result = function(*args, **kwargs)
+                    returns_coroutine = inspect.iscoroutine(result)
+                    return current._returning(result)
+            except WouldBlock:
+                return run_async(*args, **kwargs)
 
         # Web frameworks inspect a function to decide whether it streams, so a generator must stay one.
         @functools.wraps(function)
@@ -328,6 +349,14 @@ def audited(
         return generate if inspect.isgeneratorfunction(function) else run
 
     return decorate
+
+
+def _is_in_event_loop() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 def _signature(function: Callable[..., object]) -> inspect.Signature:

@@ -1,16 +1,14 @@
 """Freshness limits, which say for how long a yes may be relied on: the grant's, and the operator's."""
 
+import math
 import os
 import re
 import time
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from ._server import Rejected, address
 from ._spool import log
-
-MAX_CONTEXTS = 1_000
-"""The most contexts of one model whose last yes is remembered. Further ones count as contexts that were never asked."""
 
 # The units that the `althing` command takes.
 _UNITS = {"second": 1, "minute": 60, "hour": 3_600, "day": 86_400, "week": 604_800}
@@ -19,18 +17,6 @@ _ABBREVIATIONS = {"s": "second", "m": "minute", "min": "minute", "h": "hour", "d
 
 # On Linux, the monotonic clock stands still while the machine sleeps.
 _CLOCK: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-
-
-class _Yes(NamedTuple):
-    confirmed_at: float
-    """When the server's ledger was last known to have every decision."""
-    fresh_within: int | None
-
-
-_ANY_CONTEXT = ""
-
-_last_yes: dict[tuple[str, str], dict[str, _Yes]] = {}
-"""For each server and model, by context. Under `_ANY_CONTEXT` is the one that stands in for a new context."""
 
 _cut_off: set[str] = set()
 """The servers whose last answer had a warning."""
@@ -64,29 +50,11 @@ def require_fresh(answer: Mapping[str, Any]) -> None:
         )
 
 
-def remember_yes(subject: str, query: str, answer: Mapping[str, Any], asked_at: float) -> None:
-    yes = _Yes(asked_at - answer.get("staleness_seconds", 0), answer.get("fresh_within"))
-    known = _last_yes.setdefault((address(), subject), {})
-
-    # A new context may fall under any of the model's grants, so a yes without a limit does not displace one that has
-    # a limit, unless it shows that this limit is gone.
-    stand_in = known.get(_ANY_CONTEXT, yes)
-    if yes.fresh_within is not None or stand_in.fresh_within is None or known.get(query) is stand_in:
-        known[_ANY_CONTEXT] = yes
-    if query in known or len(known) <= MAX_CONTEXTS:
-        known[query] = yes
-
-
-def exceeded_limit(subject: str, query: str) -> str | None:
-    """Describes the limit that keeps a model from running during an outage, if one does."""
-    known = _last_yes.get((address(), subject), {})
-    yes = known.get(query) or known.get(_ANY_CONTEXT)
-    if yes and yes.fresh_within is not None and now() >= yes.confirmed_at + yes.fresh_within:
-        return f"its grant requires an answer at most {yes.fresh_within} seconds old"
-    limit = max_staleness()
-    if limit is not None and (yes is None or now() >= yes.confirmed_at + limit):
-        return f"ALTHING_MAX_STALENESS requires an answer at most {limit} seconds old"
-    return None
+def fresh_until(yes: Mapping[str, Any], asked_at: float) -> float:
+    """When a yes passes the grant's limit or the operator's, unless the server gives another."""
+    limits: list[float] = [limit for limit in (yes.get("fresh_within"), max_staleness()) if limit is not None]
+    confirmed_at: float = asked_at - yes.get("staleness_seconds", 0)
+    return confirmed_at + min(limits, default=math.inf)
 
 
 def pass_on_warning(answer: Mapping[str, Any]) -> None:

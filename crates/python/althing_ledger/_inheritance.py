@@ -20,7 +20,7 @@ def pass_on(ledger: Path | None, server_options: list[str]) -> None:
     previous = inherited()
     if (previous is None or previous[0] != ledger) and _has_workers():
         log.warning(
-            "Worker processes have already started, and do not use the ledger in %s, so their calls may run unchecked. "
+            "Worker processes have already started, and do not use the ledger in %s, so they ask ALTHING_URL instead. "
             "Choose the ledger before the first use of joblib or multiprocessing.",
             ledger,
         )
@@ -39,7 +39,7 @@ def inherited() -> tuple[Path, list[str]] | None:
             return None
         return Path(choice["ledger"]), list(choice["options"])
     except (ValueError, LookupError, TypeError) as error:
-        # Ignoring it would send the calls to another ledger, or let them run unchecked.
+        # Ignoring it would send the calls to another ledger.
         raise ValueError(f"{VARIABLE} is set by the package itself; unset it, and call use_ledger instead") from error
 
 

@@ -1,7 +1,7 @@
 """Tells the caller's own exceptions from the failures of a request.
 
 A signal handler or `gevent.Timeout` can raise an exception at any point. That is often a `TimeoutError`, which is also
-what a silent server causes. Taking it for an outage would run the model unchecked, and cancel the caller's time limit.
+what a silent server causes. Taking it for an outage would cancel the caller's time limit.
 """
 
 import errno

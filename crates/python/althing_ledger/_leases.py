@@ -3,7 +3,7 @@
 Calls that ask the same question at the same time share one. It states its term: how long the work goes on without a
 decision. If this process dies, the server lets the lease expire after that time.
 
-Work that runs through any outage has no term. The end of its lease waits on disk from the start, as a `Reservation`,
+A plain call can't be cut, so it has no term. The end of its lease waits on disk from the start, as a `Reservation`,
 so the next process reports it if this one dies.
 """
 

@@ -18,7 +18,7 @@ from ._worker import log_failure
 R = TypeVar("R")
 
 MAX_THREADS = 64
-"""Without a limit, a burst of calls would overload the server, and the resulting timeouts would count as an outage."""
+"""Without a limit, a burst of calls would overload the server, and their checks would time out."""
 
 _pools = PerProcess(lambda: concurrent.futures.ThreadPoolExecutor(MAX_THREADS, "althing"))
 _unfinished: PerProcess[set[Future[Any]]] = PerProcess(set)

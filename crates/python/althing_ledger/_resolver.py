@@ -5,7 +5,6 @@ last good addresses stand in for a slow or failed lookup, which goes on in the b
 server.
 """
 
-import errno
 import ipaddress
 import socket
 import sys
@@ -20,17 +19,6 @@ from ._interruptions import ignoring, reraise_if_callers, socket_timeout
 SLOW = 0.15
 """The age, in seconds, at which a lookup is no longer waited for if there are addresses from an earlier one."""
 
-SHORTAGES: dict[int | None, str] = {
-    errno.EADDRNOTAVAIL: "local ports",
-    errno.EADDRINUSE: "local ports",
-    errno.EAGAIN: "local ports",
-    errno.EMFILE: "file descriptors",
-    errno.ENFILE: "file descriptors",
-    errno.ENOBUFS: "memory",
-    errno.ENOMEM: "memory",
-}
-"""The errors of `connect` that are no failure of the server or the network, and what has run out."""
-
 Name = tuple[str, int]
 Addresses = Sequence[tuple[socket.AddressFamily, socket.SocketKind, int, str, Any]]
 
@@ -40,7 +28,7 @@ _lookups: dict[Name, tuple[threading.Thread, float]] = {}
 
 
 def connect(name: Name, timeout: float, source: None = None) -> socket.socket:
-    """As `socket.create_connection`, but a shortage or a ban is not hidden by the failure of a later address."""
+    """As `socket.create_connection`, but with the last good addresses, and the caller's own exceptions pass through."""
     failure = OSError(f"{name[0]} has no address")
     for family, kind, protocol, _, address in _addresses(name):
         try:
@@ -52,21 +40,8 @@ def connect(name: Name, timeout: float, source: None = None) -> socket.socket:
                 return connection
         except OSError as error:
             reraise_if_callers(error)
-            if failure.errno in SHORTAGES or isinstance(failure, PermissionError):
-                continue
             failure = error
-            if error.errno == errno.EADDRNOTAVAIL and not _has_route(family, address):
-                failure = OSError(errno.ENETUNREACH, f"no route to {address[0]}")
     raise failure
-
-
-def _has_route(family: socket.AddressFamily, address: Any) -> bool:
-    """Without IPv6, connecting to `::1` fails just as it does without a free port.
-
-    Connecting a UDP socket needs no TCP port, and sends nothing.
-    """
-    with socket.socket(family, socket.SOCK_DGRAM) as probe:
-        return probe.connect_ex(address) == 0
 
 
 def _is_literal(host: str) -> bool:
@@ -107,10 +82,5 @@ def _refresh(name: Name) -> None:
 
 
 def _look_up(name: Name) -> Addresses:
-    try:
-        addresses = _last_good[name] = socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
-    except OSError:
-        # Without a free descriptor, a lookup can fail with any error. Opening a socket names the cause.
-        socket.socket().close()
-        raise
+    addresses = _last_good[name] = socket.getaddrinfo(*name, type=socket.SOCK_STREAM)
     return addresses

@@ -36,7 +36,7 @@ _swept: set[Path] = set()
 
 
 @contextmanager
-def sending(target: str, line: str, queue: str) -> Iterator[None]:
+def _sending(target: str, line: str, queue: str) -> Iterator[None]:
     """Surrounds the first attempt to send a line. If the caller's own exception interrupts it, the line is kept.
 
     The worker makes no attempt just after a timeout, because each would hold up all the jobs behind it. Nor does a
@@ -54,11 +54,20 @@ def sending(target: str, line: str, queue: str) -> Iterator[None]:
         raise
 
 
-def send_or_keep(target: str, line: str, problem: Exception | None = None, queue: str = "waiting") -> str | None:
-    """As `send`, but keeps the line on disk if that fails: at once, if the server is known to have a problem."""
+def send_or_keep(
+    target: str,
+    line: str,
+    problem: Exception | None = None,
+    queue: str = "waiting",
+    raising: tuple[type[Exception], ...] = (),
+) -> str | None:
+    """As `send`, but keeps the line on disk if that fails: at once, if the server is known to have a problem.
+
+    After keeping it, raises `Spooled` if the problem is one of `raising`.
+    """
     if problem is None:
         try:
-            with sending(target, line, queue):
+            with _sending(target, line, queue):
                 record_hash = send(target, line)
             deliver_meanwhile()
             return record_hash
@@ -69,27 +78,11 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None, queue
         _keep_for_later(target, line, queue)
     except OSError as error:
         reraise_if_callers(error)
-        raise OSError(error.errno, _lost(problem, error)) from error
+        raise OSError(f"{problem}; the record is lost, because it can't be saved either: {error}") from error
+    if isinstance(problem, raising):
+        raise Spooled(f"{problem}; the record waits in {spool_directory()}") from problem
     log.warning("A record was spooled to disk: %s", problem)
     return None
-
-
-def send_or_keep_and_raise(target: str, line: str) -> str | None:
-    """As `send`, but keeps the line on disk before it raises."""
-    try:
-        with sending(target, line, "waiting"):
-            return send(target, line)
-    except (Unreachable, Refused) as problem:
-        try:
-            _keep_for_later(target, line, "waiting")
-        except OSError as error:
-            reraise_if_callers(error)
-            raise type(problem)(_lost(problem, error)) from error
-        raise Spooled(f"{problem}; the record waits in {spool_directory()}") from problem
-
-
-def _lost(problem: Exception, error: OSError) -> str:
-    return f"{problem}; the record is lost, because it can't be saved either: {error}"
 
 
 def _keep_for_later(target: str, line: str, queue: str) -> None:

@@ -1,7 +1,6 @@
 """The server of the ledger, `althing serve`."""
 
 import os
-import socket
 import ssl
 import time
 from datetime import datetime, timedelta, timezone
@@ -13,20 +12,14 @@ from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
 from . import _inheritance
-from ._interruptions import ignoring, reraise_if_callers
+from ._interruptions import reraise_if_callers
 from ._private import NotStarted, PrivateServer
-from ._resolver import SHORTAGES
 from ._tls import tls_context
 from ._transport import Request, exchange
-
-RESTART_ATTEMPTS = 10
 
 LEASES = "/v1/leases"
 
 TIME_FORMAT = "%Y-%m-%dT%H:%M:%S.%fZ"
-
-_answered: set[str] = set()
-"""The addresses at which this process has reached an Althing server."""
 
 _timed_out_at: dict[str, float] = {}
 """When a request last timed out, for the addresses that have not answered since."""
@@ -42,12 +35,16 @@ class Unreachable(NotAllowed):
     """The server gave no decision, which counts as a denial."""
 
 
+class Undecided(Unreachable):
+    """The server is up, but can't decide for now. It may know that it has missed a revocation."""
+
+
 class Rejected(Unreachable):
-    """No decision, but no plain outage either, so the model must not run."""
+    """No decision, and waiting would bring none."""
 
 
-class Shortage(Rejected):
-    """This machine lacks what a request needs. That says nothing about the server or the model."""
+class TokenRejected(Rejected):
+    """The token is missing, unknown or of the wrong scope."""
 
 
 class Spooled(Unreachable):
@@ -91,7 +88,7 @@ def timestamp(seconds_ago: float = 0) -> str:
     return (datetime.now(timezone.utc) - timedelta(seconds=seconds_ago)).strftime(TIME_FORMAT)
 
 
-def _state() -> str:
+def state_root() -> str:
     if chosen := os.environ.get("ALTHING_STATE"):
         return chosen
     return os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "althing")
@@ -105,11 +102,11 @@ def _directory(state: str, purpose: str, server: Path | str) -> Path:
 
 
 def ledger_state(purpose: str, ledger: Path) -> Path:
-    return _directory(_state(), purpose, ledger)
+    return _directory(state_root(), purpose, ledger)
 
 
 def state_directory(purpose: str) -> Path:
-    return _directory(_state(), purpose, _private.ledger if _private else address())
+    return _directory(state_root(), purpose, _private.ledger if _private else address())
 
 
 def address() -> str:
@@ -130,11 +127,10 @@ def _endpoint() -> tuple[str, str]:
 
 def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     """Returns the server's answer, also where it says that the request itself is wrong."""
+    if target == LEASES:  # The server converts a lease's times to its own clock.
+        target = f"{target}?clock={timestamp()}"
     try:
-        if target == LEASES:  # The server converts a lease's times to its own clock.
-            status, answer = _exchange(method, f"{target}?clock={timestamp()}", line)
-        else:
-            status, answer = _exchange_again(method, target, line)
+        status, answer = _exchange(method, target, line)
     except Rejected:
         raise
     except (OSError, HTTPException, ValueError) as error:
@@ -144,21 +140,30 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
         raise _failure(error) from error
     _timed_out_at.pop(address(), None)
     if status == 200 and ("allowed" in answer or "recorded" in answer):
-        _answered.add(address())
         return answer
     # A wrong or too long request stays so. All else passes: a missing token, a full disk, a proxy without a server.
     # A proxy also answers 400 to plain HTTP on its TLS port, which says nothing about the request.
-    kind = str(answer.get("type"))
-    if status == 413 or (status == 400 and kind.startswith("urn:althing:problem:")):
+    if status == 413 or (status == 400 and _is_from_althing(answer)):
         return answer
-    problem = "; ".join(str(answer[name]) for name in ("detail", "hint") if name in answer)
-    # A server that is up and declines to decide may know that it has missed a revocation.
-    declines = kind.startswith("urn:althing:problem:") and not kind.startswith("urn:althing:problem:limit.")
-    message = f"{address()} answers with status {status}: {problem}"
-    if status == 200:
-        raise _ambiguous(message)
-    is_outage = not declines and status in (408, 429, 500, 502, 503, 504)
-    raise Unreachable(message) if is_outage else Rejected(message)
+    raise _refusal(status, answer)
+
+
+def _is_from_althing(problem: dict[str, Any]) -> bool:
+    return str(problem.get("type")).startswith("urn:althing:problem:")
+
+
+def _refusal(status: int, problem: dict[str, Any]) -> Unreachable:
+    details = "; ".join(str(problem[name]) for name in ("detail", "hint") if name in problem)
+    message = f"{address()} answers with status {status}: {details}"
+    code = str(problem.get("code"))
+    if status in (401, 403):
+        return TokenRejected(message)
+    if not _is_from_althing(problem) or code.startswith("limit."):
+        return Unreachable(message)
+    # A freshness limit may concern only one grant, whose calls would each wait in full while others are answered.
+    if status < 500 or code == "host.silent":
+        return Rejected(message)
+    return Undecided(message)
 
 
 def has_timed_out(within_seconds: float) -> bool:
@@ -168,30 +173,16 @@ def has_timed_out(within_seconds: float) -> bool:
 
 
 def _failure(error: Exception) -> Unreachable:
-    """Decides whether a request that got no answer shows an outage."""
-    if isinstance(error, InvalidURL):  # A typo would otherwise be an outage that never ends.
+    """Describes a request that got no answer."""
+    if isinstance(error, InvalidURL):
         return Rejected(f"ALTHING_URL: expected a URL such as http://127.0.0.1:8460: {error}")
-    if isinstance(error, (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, socket.gaierror)):
-        return _ambiguous(f"{address()} does not answer: {error}")
     if isinstance(error, ssl.SSLCertVerificationError):
         advice = "check the host name in ALTHING_URL, or set ALTHING_CA_FILE to the certificate's issuer"
         return Rejected(f"the certificate of {address()} is not trusted: {error.verify_message}; {advice}")
-    if isinstance(error, (ssl.SSLError, HTTPException)) or not isinstance(error, OSError):
-        advice = "check the port in ALTHING_URL, and whether it needs http or https"
-        return Rejected(f"{address()} uses another protocol: {error!r}; {advice}")
-    if isinstance(error, PermissionError):
-        advice = "check this machine's firewall, sandbox or security policy"
-        return Rejected(f"this process is not permitted to connect to {address()}: {error}; {advice}")
-    if error.errno in SHORTAGES:
-        return Shortage(f"{address()} can't be asked, because this process is out of {SHORTAGES[error.errno]}: {error}")
+    if not _private and isinstance(error, (ssl.SSLError, HTTPException, ConnectionResetError)):
+        advice = "if it is running, check the port in ALTHING_URL, and whether it needs http or https"
+        return Unreachable(f"{address()} does not answer: {error!r}; {advice}")
     return Unreachable(f"{address()} does not answer: {error}")
-
-
-def _ambiguous(message: str) -> Unreachable:
-    """A crash and a wrong address can look alike, so this is an outage only if the address has worked before."""
-    if address() in _answered:
-        return Unreachable(message)
-    return Rejected(f"{message}; check ALTHING_URL, and whether it needs http or https")
 
 
 def _is_valid(url: SplitResult) -> bool:
@@ -224,12 +215,3 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
     context = _authorities() if url.scheme == "https" else None
     response = exchange(url.netloc, context, Request(method, url.path + target, line, headers))
     return response.status, {"detail": response.reason} if response.document is None else response.document
-
-
-def _exchange_again(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
-    """Repeats a question that a private server died on. The next attempt restarts it, so that is no outage."""
-    for _ in range(RESTART_ATTEMPTS if _private and method == "GET" else 0):
-        with ignoring(ConnectionError):
-            return _exchange(method, target, line)
-        time.sleep(0.1)
-    return _exchange(method, target, line)

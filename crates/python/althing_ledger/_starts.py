@@ -5,7 +5,6 @@ a call that was allowed just before a stop would look like a violation.
 """
 
 import json
-import time
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -16,12 +15,8 @@ ANSWER_FIELDS = ("as_of_seq", "at", "grant", "overridden")
 class Start(NamedTuple):
     fields: str
     """The first fields of the record's JSON object."""
-    parameters: str = ""
+    parameters: str
     """What to append to the query with which the record is posted."""
-
-
-def unchecked_start() -> Start:
-    return Start(f'"timestamp": {time.time()}')
 
 
 def start_after(yes: Mapping[str, Any]) -> Start:

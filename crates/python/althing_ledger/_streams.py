@@ -6,10 +6,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
+from . import _freshness
 from ._leases import TOLERANCE, Hold
 from ._pool import in_thread
 from ._question import Question
-from ._server import NotAllowed, Rejected, Unreachable
+from ._server import NotAllowed, Rejected, Undecided, Unreachable
 from ._transcripts import Transcript
 
 INTERVAL = 0.25
@@ -19,9 +20,9 @@ INTERVAL = 0.25
 class Watch:
     """Repeats a question while a stream runs, and holds its lease."""
 
-    def __init__(self, question: Question, tolerance: float = TOLERANCE, point: str = "python") -> None:
-        self.hold = Hold(question, point, tolerance)
-        self._question, self._tolerance = question, tolerance
+    def __init__(self, question: Question, point: str = "python") -> None:
+        self.hold = Hold(question, point)
+        self._question = question
         # The call may have waited long for its stream.
         self._due = question.checked_at + INTERVAL
         self._allowed_at = question.checked_at
@@ -29,7 +30,11 @@ class Watch:
         """When the stream has to end, if the present outage lasts."""
 
     def is_due(self) -> bool:
-        return time.monotonic() >= self._due
+        return time.monotonic() >= self._due or self._is_past_freshness_limit()
+
+    def _is_past_freshness_limit(self) -> bool:
+        """Only during an outage. Otherwise, the server's answers decide."""
+        return self._deadline is not None and _freshness.now() >= self._question.fresh_until
 
     def check(self) -> None:
         """Raises `NotAllowed` if the stream must be cut."""
@@ -39,12 +44,15 @@ class Watch:
         except NotAllowed as error:
             if self._deadline is None:
                 # The server counts the lease's term from its last renewal, however late a slow stream notices.
-                self._deadline = max(self._allowed_at, self.hold.renewed_at()) + self._tolerance
+                self._deadline = max(self._allowed_at, self.hold.renewed_at()) + TOLERANCE
             now = time.monotonic()
-            is_outage = isinstance(error, Unreachable) and not isinstance(error, Rejected)
+            is_outage = isinstance(error, Unreachable) and not isinstance(error, (Rejected, Undecided))
             if not is_outage or now >= self._deadline:
                 self.hold.cut()
                 raise
+            if self._is_past_freshness_limit():
+                self.hold.cut()
+                raise Rejected(f"the stream's last yes is past its freshness limit: {error}") from error
             # A hung server must not take most of the stream's time.
             pause = INTERVAL + 2 * (now - started)
             self._due = min(now + pause, self._deadline)

@@ -7,8 +7,8 @@ a client's request says nothing about aliases, pools and fallbacks.
 import asyncio
 import os
 import re
-from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -26,6 +26,7 @@ from ._server import NotAllowed, Unreachable
 from ._spool import Reservation
 from ._streams import Watch, close_async
 from ._values import members
+from ._waiting import until_decided_async
 from ._worker import hand_over
 
 __all__ = ["callback"]
@@ -168,11 +169,17 @@ def _pairs(variable: str) -> dict[str, str]:
 
 def _client_error(denial: NotAllowed, model: str) -> Any:
     if isinstance(denial, Unreachable):
-        # A remembered denial may be for a spelling that needs no grant, so only the outage is reported.
-        outage = denial.__cause__ if isinstance(denial.__cause__, Unreachable) else denial
-        return _litellm.ServiceUnavailableError(str(outage), llm_provider="althing", model=model)
+        return _litellm.ServiceUnavailableError(str(denial), llm_provider="althing", model=model)
     response = _httpx.Response(403, request=_httpx.Request("GET", "/v1/check"))
     return _litellm.PermissionDeniedError(str(denial), llm_provider="althing", model=model, response=response)
+
+
+@contextmanager
+def _denial_for_client(model: str) -> Iterator[None]:
+    try:
+        yield
+    except NotAllowed as denial:
+        raise _client_error(denial, model) from None
 
 
 def _calls_of_attempt(call: Any, model: object) -> list[Any]:
@@ -273,19 +280,17 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
                 raise
         return allowed
 
-    def _require(self, models: Iterable[str]) -> dict[str, list[Question]]:
+    async def _require(self, models: Iterable[str]) -> dict[str, list[Question]]:
         """Checks the models of a call, and raises the error for its client."""
         allowed = {}
         for model in dict.fromkeys(models):
-            try:
-                allowed[model] = self._check(model)
-            except NotAllowed as denial:
-                raise _client_error(denial, model) from None
+            with _denial_for_client(model):
+                allowed[model] = await until_decided_async(partial(self._check, model))
         return allowed
 
-    def _is_allowed(self, model: str) -> bool:
+    async def _is_allowed(self, model: str) -> bool:
         try:
-            return bool(self._check(model, is_attempt=False))
+            return bool(await until_decided_async(partial(self._check, model, is_attempt=False)))
         except NotAllowed:
             return False
 
@@ -326,7 +331,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             self._require_checkable("model_list")
         if call_type == "acreate_interaction":  # Gemini takes an agent, such as Deep Research, in place of a model.
             agents = [parsed(part).get("agent") for part in (data, parsed(data).get("extra_body"))]
-            await in_thread(self._require, [str(agent) for agent in agents if agent])
+            await self._require([str(agent) for agent in agents if agent])
 
     async def async_filter_deployments(
         self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **options: object
@@ -335,11 +340,11 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             return healthy_deployments
         names = [deployment["litellm_params"]["model"] for deployment in healthy_deployments]
         distinct = list(set(names))
-        answers = await asyncio.gather(*(in_thread(self._is_allowed, name) for name in distinct))
+        answers = await asyncio.gather(*(self._is_allowed(name) for name in distinct))
         allowed = {name for name, is_allowed in zip(distinct, answers, strict=True) if is_allowed}
         # An empty pool would be reported as a rate limit, without the reason.
         if names and not allowed:
-            await in_thread(self._require, names[:1])
+            await self._require(names[:1])
         return [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if name in allowed]
 
     async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: object) -> None:
@@ -358,7 +363,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         if erases_model(request):
             raise _client_error(NotAllowed("extra_body.model must name a model, or be left out"), str(model))
         models = [*([model] if model else []), *named_models(request), *deployments_in(request.get("api_base"))]
-        allowed = await in_thread(self._require, models)
+        allowed = await self._require(models)
         if call and not _is_poll(kwargs):
             calls = _calls_of_attempt(call, model)
             _note(calls, allowed, _Use(model) if model else None)
@@ -374,8 +379,10 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         _note(calls, allowed, None)  # A denied call is no use.
         names = [*named_models(body), *deployments_in(sent.get("api_base"))]
         new = [name for name in names if not any(_is_same(name, known) for known in allowed)]
-        # This blocks the event loop, but ordinary calls have nothing new.
-        allowed = allowed | self._require(new)
+        # This blocks the event loop, so it doesn't wait for the server. Ordinary calls have nothing new.
+        for model in dict.fromkeys(new):
+            with _denial_for_client(model):
+                allowed = allowed | {model: self._check(model)}
         # The OpenAI client lets `extra_body` replace the model, and Azure and Bedrock take it from the URL.
         name = parsed(body.get("extra_body")).get("model") or body.get("model")
         url = f"{unquote(str(sent.get('api_base')))}/"

@@ -19,7 +19,7 @@ ROUNDS = 7
 
 SERVICE = """
 import contextlib, time, althing_ledger as althing
-predict = althing.audited("scorer", on_failure="raise")(lambda: 0.93)
+predict = althing.audited("scorer")(lambda: 0.93)
 print(predict(), flush=True)
 while True:
     time.sleep(0.02)

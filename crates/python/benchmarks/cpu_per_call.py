@@ -71,8 +71,8 @@ def main(directory: Path) -> None:
     }
     loggers = {
         "plain logger": plainly_logged(directory / "plain.jsonl"),
-        "defaults": althing.audited("scorer", on_failure="raise")(model),
-        "input_as": althing.audited("scorer", on_failure="raise", input_as=hash_values)(model),
+        "defaults": althing.audited("scorer")(model),
+        "input_as": althing.audited("scorer", input_as=hash_values)(model),
     }
     for name, case in cases.items():
         times = [f"{logger} {milliseconds(function, case):.1f} ms" for logger, function in loggers.items()]

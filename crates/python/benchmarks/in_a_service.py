@@ -10,7 +10,6 @@ import fcntl
 import json
 import logging
 import os
-import signal
 import statistics
 import subprocess
 import sys
@@ -23,12 +22,10 @@ from typing import Any
 
 import althing_ledger as althing
 
-ROUNDS = {"healthy": 21, "troubled": 3, "hung": 3}
+ROUNDS = {"healthy": 21, "troubled": 3}
 TIMED_CALLS = 40
 COUNTED_CALLS = 200
 BACKLOG = 5_000
-CONCURRENT_CALLS = 40
-HUNG_SECONDS = 10
 
 Figures = dict[str, float]
 
@@ -88,52 +85,16 @@ def time_beside_a_backlog(call: Callable[[int], object]) -> Figures:
     return figures
 
 
-async def time_with_a_hung_server(server: int) -> Figures:
-    audited = althing.audited("scorer")(predict_async)
-    await asyncio.gather(*map(audited, range(CONCURRENT_CALLS)))  # A running service has connections.
-    os.kill(server, signal.SIGSTOP)
-    started = time.perf_counter()
-    try:
-        await asyncio.gather(*map(audited, range(CONCURRENT_CALLS)))
-        return {f"the slowest of {CONCURRENT_CALLS} async calls with a hung server, s": time.perf_counter() - started}
-    finally:
-        os.kill(server, signal.SIGCONT)
-
-
-def count_calls_with_a_hung_server(server: int) -> Figures:
-    call = althing.audited("scorer")(predict)
-    call(0)
-
-    def rate() -> float:
-        calls = 0
-        started = time.perf_counter()
-        while time.perf_counter() < started + HUNG_SECONDS:
-            call(calls)
-            calls += 1
-        return calls / (time.perf_counter() - started)
-
-    os.kill(server, signal.SIGSTOP)
-    try:
-        rate()
-        return {f"calls a second, once the server has hung for {HUNG_SECONDS} s": rate()}
-    finally:
-        os.kill(server, signal.SIGCONT)
-
-
-def measure(situation: str, server: int) -> Figures:
+def measure(situation: str) -> Figures:
     logging.disable(logging.WARNING)
-    audited = althing.audited("scorer", on_failure="raise")
+    audited = althing.audited("scorer")
     plain = audited(predict)
     coroutine = audited(predict_async)
     stream = audited(chat)
     loop = asyncio.new_event_loop()
 
-    if situation == "hung":
-        return count_calls_with_a_hung_server(server)
     if situation == "troubled":
-        figures = count_traffic(plain)
-        figures |= time_beside_a_backlog(plain)
-        return figures | loop.run_until_complete(time_with_a_hung_server(server))
+        return count_traffic(plain) | time_beside_a_backlog(plain)
 
     figures = time_calls("a plain call", plain)
     figures |= time_calls("an async call", lambda case: loop.run_until_complete(coroutine(case)))
@@ -159,7 +120,7 @@ def compare(packages: list[str], directory: Path) -> None:
         try:
             for situation, rounds in ROUNDS.items():
                 for package in packages * rounds:
-                    command = [sys.executable, __file__, "--measure", situation, str(server.pid)]
+                    command = [sys.executable, __file__, "--measure", situation]
                     output = subprocess.check_output(command, env=os.environ | {"PYTHONPATH": package})
                     for name, figure in json.loads(output).items():
                         samples[name][package].append(figure)
@@ -174,7 +135,7 @@ def compare(packages: list[str], directory: Path) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--measure"]:
-        print(json.dumps(measure(sys.argv[2], int(sys.argv[3]))))
+        print(json.dumps(measure(sys.argv[2])))
     else:
         with tempfile.TemporaryDirectory() as temporary:
             compare(sys.argv[1:] or ["."], Path(temporary))

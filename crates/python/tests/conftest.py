@@ -87,6 +87,7 @@ def ledger(founded: Ledger, monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     """The ledger, served, with an empty spool."""
     monkeypatch.setenv("ALTHING_URL", f"http://{founded.address}")
     monkeypatch.setenv("ALTHING_STATE", str(tmp_path))
+    monkeypatch.setattr("althing_ledger._waiting._failing_since", {})
     founded.start()
     yield founded
     founded.kill()
@@ -113,6 +114,12 @@ def undisturbed(ledger: Ledger, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("althing_ledger._transport.TIMEOUT", 60)
     monkeypatch.setattr("althing_ledger._transport.KEPT_TIMEOUT", 60)
     althing.use_ledger(None)
+
+
+@pytest.fixture
+def no_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As if each outage had already lasted too long for calls to wait."""
+    monkeypatch.setattr("althing_ledger._waiting.WAIT", 0)
 
 
 class Machine(Runner):

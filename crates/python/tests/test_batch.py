@@ -221,7 +221,7 @@ def test_a_record_that_does_not_fit_on_the_ledgers_disk_is_raised_counted_and_de
     assert len(ledger.records("--request", "large")) == 1
 
 
-@pytest.mark.parametrize("on_failure", ["raise", "spool"])
+@pytest.mark.parametrize("on_failure", ["raise", "wait"])
 def test_a_record_that_cannot_be_spooled_either_is_reported_as_lost(machine, monkeypatch, on_failure):
     althing.init_ledger("althing-ledger", model="forest")
     Path(".local/state/althing/spool").touch()

@@ -20,6 +20,7 @@ from conftest import AGENT, MODEL
 from sklearn.linear_model import LogisticRegression
 
 import althing_ledger as althing
+from althing_ledger import _spool
 from althing_ledger._values import LONGEST, to_json
 
 prod = {"version": "4.0", "environment": "prod"}
@@ -129,8 +130,7 @@ def test_persons_and_requests_are_found_by_their_text(ledger, caplog):
 
 
 def test_a_follow_up_does_not_overtake_its_spooled_call(ledger):
-    ledger.kill()
-    althing.audited(MODEL, **prod)(lambda: 0.93)()
+    althing.audited(MODEL, **prod)(lambda: ledger.kill())()
     ledger.start()
     althing.follow_up(althing.last_request(), outcome="recovered")
     assert althing.deliver() == 0
@@ -138,7 +138,7 @@ def test_a_follow_up_does_not_overtake_its_spooled_call(ledger):
     assert kinds == ["prediction", "follow_up"]
 
 
-def test_no_answer_is_no_yes(ledger, monkeypatch):
+def test_no_answer_is_no_yes(ledger, monkeypatch, no_wait):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         monkeypatch.setenv("ALTHING_URL", f"http://127.0.0.1:{silent.getsockname()[1]}")
         with pytest.raises(althing.Unreachable, match="timed out"), althing.allowed(AGENT, tool="refill"):
@@ -175,10 +175,32 @@ def test_an_action_that_was_not_recorded_is_raised_where_that_is_wanted(ledger):
     assert caught.value.result == "ordered"
 
 
+def test_a_record_that_is_refused_for_its_token_is_raised_and_kept(ledger, monkeypatch):
+    monkeypatch.setenv("ALTHING_TOKEN", ledger.cli.run("token", "create", "only-checks", "--scope", "check")["secret"])
+    with pytest.raises(althing.NotRecorded, match="status 403.*the record waits") as caught:
+        althing.audited(MODEL, **prod)(lambda: 0.93)()
+    assert caught.value.result == 0.93
+
+    monkeypatch.delenv("ALTHING_TOKEN")
+    assert althing.deliver() == 0
+    assert len(ledger.records("--request", althing.last_request())) == 1
+
+
+def test_spool_is_refused_for_a_model_and_is_the_default_for_a_block(ledger):
+    with pytest.raises(ValueError, match="use_ledger"):
+        althing.audited(MODEL, on_failure="spool")
+    with althing.allowed(AGENT, tool="refill", on_failure="spool") as action:
+        ledger.kill()
+    assert (action.record_hash, althing.deliver()) == (None, 1)
+
+
 def test_a_refused_record_stays_and_blocks_no_others(ledger, tmp_path):
-    ledger.kill()
-    for subject in ("no subject", MODEL):
-        assert althing.audited(subject, **prod)(lambda: 0.93)() == 0.93
+    @althing.audited(MODEL, **prod)
+    def predict():
+        ledger.kill()
+        _spool.keep("/v1/records/prediction?subject=no+subject", '{"output": 0.93}', "waiting")
+
+    predict()
     request = althing.last_request()
     assert althing.deliver() == 2
     ledger.start()

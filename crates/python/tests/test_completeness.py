@@ -44,6 +44,7 @@ class Service:
         assert self.worker.stdout.readline() == f"{answer}\n"
 
     def begin_call(self):
+        self.restart_server()
         if self.worker is None:
             command = [sys.executable, "-c", WORKER]
             self.worker = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -73,7 +74,6 @@ class Service:
             return
 
         # The server goes away between a call's check and its record.
-        self.restart_server()
         self.begin_call()
         self.ledger.kill(signal.SIGTERM if fault == "stop the server" else signal.SIGKILL)
         self.end_call()
@@ -128,7 +128,6 @@ def test_every_call_that_returned_is_recorded_or_counted(tmp_path, monkeypatch, 
     assert service.most_waiting
 
     # After a clean shutdown, everything is anchored, so every record that is cut off is missed.
-    service.restart_server()
     service.begin_call()
     service.end_call()
     service.end_worker(is_killed=False)

@@ -1,26 +1,25 @@
-"""A misconfigured connection is not an outage, so it never runs the model."""
+"""A misconfigured connection never runs the model."""
 
 import shutil
-import socket
 import threading
 from contextlib import contextmanager
 from socketserver import StreamRequestHandler, TCPServer
+from unittest.mock import Mock
 
 import pytest
 from conftest import MODEL, self_signed
 
 import althing_ledger as althing
-from althing_ledger import _idle, _server, _tls
+from althing_ledger import _server, _tls, _waiting
 
 
 @pytest.fixture
-def runs(monkeypatch, tmp_path_factory):
-    """Whether the model runs in a new process that has this URL and no remembered denial."""
+def runs(monkeypatch, tmp_path_factory, no_wait):
+    """Whether the model runs with this URL."""
 
     def call(url):
         monkeypatch.setenv("ALTHING_URL", url)
         monkeypatch.setenv("ALTHING_STATE", str(tmp_path_factory.mktemp("state")))
-        monkeypatch.setattr(_server, "_answered", set())
         try:
             return althing.audited(MODEL, version="4.0", environment="prod")(lambda: True)()
         except althing.Unreachable:
@@ -100,31 +99,58 @@ def test_an_untrusted_certificate_never_runs_the_model(founded, runs, monkeypatc
         founded.kill()
 
 
+def problem(status, code):
+    return f'HTTP/1.0 {status} No\r\n\r\n{{"type": "urn:althing:problem:{code}", "code": "{code}"}}'.encode()
+
+
+class Paused(Exception):
+    pass
+
+
+@pytest.fixture
+def waits(monkeypatch):
+    """Whether a call to this URL waits for a better answer, instead of raising at once."""
+    monkeypatch.setattr(_waiting, "_failing_since", {})
+    monkeypatch.setattr(_waiting, "time", Mock(monotonic=lambda: 0, sleep=Mock(side_effect=Paused)))
+
+    def call(url):
+        monkeypatch.setenv("ALTHING_URL", url)
+        with pytest.raises((Paused, althing.Unreachable)) as raised:
+            althing.audited(MODEL)(pytest.fail)("it ran")
+        return raised.type is Paused
+
+    return call
+
+
 @pytest.mark.parametrize(
-    ("reply", "is_outage"),
+    ("reply", "is_waited_for"),
     [
-        (b"HTTP/1.0 301 Moved\r\n\r\n", False),
-        (b"HTTP/1.0 404 Not Found\r\n\r\n", False),
-        (b"HTTP/1.0 200 OK\r\n\r\n<html>", False),
-        (b"SSH-2.0\r\n", False),
-        (b"", False),
+        (b"", True),
+        (b"SSH-2.0\r\n", True),
+        (b"HTTP/1.0 200 OK\r\n\r\n<html>", True),
+        (b"HTTP/1.0 404 Not Found\r\n\r\n", True),  # Traefik, while a container restarts
         (b"HTTP/1.0 502 Bad Gateway\r\n\r\n", True),
+        (problem(503, "ledger.behind"), True),
+        (problem(429, "limit.rate"), True),
+        (problem(503, "host.silent"), False),
+        (problem(404, "request.unknown-path"), False),
+        (b"HTTP/1.0 401 Unauthorized\r\n\r\n", False),
     ],
 )
-def test_another_program_at_the_address_is_not_an_outage(runs, reply, is_outage):
+def test_a_call_waits_unless_that_would_bring_no_decision(waits, reply, is_waited_for):
     with replying(reply) as url:
-        assert runs(url) == is_outage
+        assert waits(url) == is_waited_for
 
 
-def test_an_unknown_host_is_an_outage_only_after_an_answer(ledger, runs, monkeypatch):
-    def unknown(*_, **__):
-        raise socket.gaierror(socket.EAI_NONAME, "unknown")
-
-    assert runs(f"http://{ledger.address}")
-    monkeypatch.setattr(socket, "getaddrinfo", unknown)
-    _idle.close_all()
-    assert althing.audited(MODEL)(lambda: True)()
-    assert not runs(f"http://{ledger.address}")
+def test_a_wrong_certificate_or_url_is_not_waited_for(founded, waits, tmp_path):
+    certificate, key = self_signed(tmp_path)
+    founded.start("--tls-cert", certificate, "--tls-key", key)
+    try:
+        assert not waits(f"https://{founded.address}")
+        assert not waits(founded.address)
+    finally:
+        founded.kill()
+    assert waits(f"https://{founded.address}")
 
 
 @pytest.mark.parametrize(

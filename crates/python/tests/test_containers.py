@@ -8,7 +8,7 @@ import pytest
 import althing_ledger as althing
 
 
-def test_a_server_that_holds_the_lock_on_another_network_is_not_an_outage(machine):
+def test_a_server_that_holds_the_lock_on_another_network_is_named(machine):
     calls = []
     predict = althing.audited("forest")(lambda: calls.append(1))
     althing.init_ledger(machine.ledger, model="forest")

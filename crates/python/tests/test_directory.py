@@ -148,7 +148,7 @@ def test_a_mask_is_part_of_an_array():
     assert althing.summarize_array(masked[0])["mean_confidence"] == 1
 
 
-def test_a_server_that_dies_during_a_check_is_no_outage(own, monkeypatch):
+def test_a_server_that_dies_during_a_check_is_asked_again(own, monkeypatch):
     segmenter()(TILE)
     own.grant("revoke-model", "forest")
     endpoint = _server._endpoint

@@ -1,4 +1,4 @@
-"""No model runs past a freshness limit, whatever `on_failure` says."""
+"""No stream runs past a freshness limit, although it would otherwise outlast a short outage."""
 
 import itertools
 from uuid import uuid4
@@ -26,57 +26,26 @@ def granted(ledger, *terms):
     return model
 
 
-def runs(model, **context):
-    try:
-        return althing.audited(model, **context)(lambda: True)()
-    except althing.Unreachable:
-        return False
-
-
-def test_an_outage_ends_a_model_and_its_streams_at_the_grants_limit(ledger, wait, monkeypatch):
+@pytest.mark.parametrize("set_by", ["the grant", "the operator"])
+def test_an_outage_ends_a_stream_at_its_limit(ledger, wait, monkeypatch, set_by):
     monkeypatch.setattr(_streams, "INTERVAL", 0)
-    limited, unlimited = granted(ledger, "--fresh-within", "1h"), granted(ledger)
-    stream = althing.audited(limited)(lambda: itertools.count())()
-    assert runs(unlimited)
+    unlimited = althing.audited(granted(ledger))(lambda: itertools.count())()
+    if set_by == "the operator":
+        monkeypatch.setenv("ALTHING_MAX_STALENESS", "1h")
+    model = granted(ledger, "--fresh-within", "1h" if set_by == "the grant" else "2h")
+    limited = althing.audited(model)(lambda: itertools.count())()
 
     ledger.kill()
-    assert (runs(limited), next(stream)) == (True, 0)
+    assert next(limited) == 0
     wait(3_600)
-    assert (runs(limited), runs(limited, ward="new"), runs(unlimited)) == (False, False, True)
-    with pytest.raises(althing.Unreachable, match="at most 3600 seconds"):
-        next(stream)
-
-    ledger.start()
-    assert runs(limited)
-    ledger.kill()
-    assert runs(limited)
+    with pytest.raises(althing.Unreachable, match="freshness limit"):
+        next(limited)
+    assert next(unlimited) == 0
+    unlimited.close()
 
 
-def test_each_context_has_the_limit_of_its_own_grant(ledger, wait):
-    model = granted(ledger, "--scope", "ward=icu", "--fresh-within", "1h")
-    ledger.grant("authorize-model", model, "--scope", "ward=lab")
-    assert runs(model, ward="icu") and runs(model, ward="lab")
-    ledger.kill()
-    wait(3_600)
-    assert [runs(model, ward=ward) for ward in ("icu", "lab", "new")] == [False, True, False]
-
-
-def test_the_limit_counts_from_the_servers_last_confirmation(wait):
-    model = uuid4().hex
-    _freshness.remember_yes(model, "query", {"fresh_within": 3_600, "staleness_seconds": 3_000}, _freshness.now())
-    assert not _freshness.exceeded_limit(model, "query")
-    wait(600)
-    assert _freshness.exceeded_limit(model, "query")
-
-
-def test_the_operators_limit_applies_during_an_outage(ledger, wait, monkeypatch):
-    monkeypatch.setenv("ALTHING_MAX_STALENESS", "1h")
-    asked, never_asked = granted(ledger), granted(ledger)
-    assert runs(asked)
-    ledger.kill()
-    assert (runs(asked), runs(never_asked)) == (True, False)
-    wait(3_600)
-    assert not runs(asked)
+def test_the_limit_counts_from_the_servers_last_confirmation():
+    assert _freshness.fresh_until({"fresh_within": 3_600, "staleness_seconds": 3_000}, asked_at=50) == 650
 
 
 @pytest.mark.parametrize(

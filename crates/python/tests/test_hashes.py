@@ -217,8 +217,7 @@ def test_an_unknown_type_warns_once_and_marks_every_record(record_of, caplog):
 
 
 def test_a_spooled_record_keeps_its_mark(ledger):
-    ledger.kill()
-    althing.audited(MODEL, **PROD)(lambda case: 1)(Unknown())
+    althing.audited(MODEL, **PROD)(lambda case: ledger.kill())(Unknown())
     ledger.start()
     assert althing.deliver() == 0
     (record,) = ledger.records("--request", althing.last_request())

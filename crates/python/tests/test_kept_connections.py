@@ -1,4 +1,4 @@
-"""Connections are reused, and one that has died causes neither an unchecked call nor a second record."""
+"""Connections are reused, and one that has died causes neither a failed call nor a second record."""
 
 import os
 import socket
@@ -55,7 +55,7 @@ def predict(model, request="a", meanwhile=lambda: None):
 
 def assert_the_server_denies():
     with pytest.raises(althing.NotAllowed) as denial:
-        althing.audited("unapproved")(pytest.fail)("it ran unchecked")
+        althing.audited("unapproved", on_failure="raise")(pytest.fail)("it ran")
     assert not isinstance(denial.value, althing.Unreachable)
 
 

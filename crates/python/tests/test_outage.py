@@ -10,6 +10,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from http.client import HTTPConnection, HTTPException
+from unittest.mock import Mock
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
 import pytest
@@ -90,12 +91,13 @@ def test_every_answer_that_a_client_got_is_recorded(ledger):
     print(f"{len(answered)} answers, all recorded, {len(doubled)} of them twice: {doubled}")
 
 
-def test_two_processes_deliver_everything_although_one_is_killed(ledger, tmp_path):
-    ledger.kill()
+def test_two_processes_deliver_everything_although_one_is_killed(ledger, tmp_path, monkeypatch):
     cases = [f"kept {number}" for number in range(300)]
-    for case in cases:
-        predict(case)
-    ledger.start()
+    with monkeypatch.context() as outage:
+        outage.setattr(_spool, "ask", Mock(side_effect=althing.Unreachable))
+        outage.setattr("althing_ledger._retry.deliver_later", lambda *_: None)
+        for case in cases:
+            predict(case)
 
     deliverers = []
     for _ in range(2):

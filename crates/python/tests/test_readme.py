@@ -38,12 +38,17 @@ def test_the_lines_in_the_projects_readme_run_until_the_model_is_stopped(machine
     [code] = re.findall(r"^```python\n(.*?)^```$", readme, re.M | re.S)
     [stop] = re.findall(r"`althing (stop .*?)`", code)
 
-    def run():
-        return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+    program = Path("predict.py").resolve()
+    program.write_text(code)
+    Path("elsewhere").mkdir()
+
+    def run(directory="."):
+        return subprocess.run([sys.executable, program], cwd=directory, capture_output=True, text=True)
 
     assert run().stdout == "{'urgent': True}\n"
     machine.run(*stop.split())
     assert "NotAllowed" in run().stderr
+    assert "NotAllowed" in run("elsewhere").stderr
 
 
 @pytest.fixture

@@ -20,8 +20,13 @@ import althing_ledger as althing
 from althing_ledger import _retry
 
 _retry.INTERVAL = float(sys.argv[1])
-predict = althing.audited("{MODEL}", request=lambda case: case, version="4.0", environment="prod")(lambda case: 1)
-for line in sys.stdin:
+
+@althing.audited("{MODEL}", request=lambda case: case, version="4.0", environment="prod")
+def predict(case):
+    print("running", flush=True)
+    sys.stdin.readline()
+
+while line := sys.stdin.readline():
     if line != "fork\\n":
         predict(line.strip())
     elif os.fork():
@@ -33,7 +38,8 @@ NEVER = 3600
 
 
 @pytest.fixture
-def start():
+def start(ledger):
+    """Starts a service, and kills the server during each of its calls."""
     services = []
 
     def start_service(interval, *steps):
@@ -42,6 +48,12 @@ def start():
         services.append(service)
         for step in steps:
             print(step, file=service.stdin, flush=True)
+            if step != "fork":
+                if ledger.server.poll() is not None:
+                    ledger.start()
+                assert service.stdout.readline() == "running\n"
+                ledger.kill()
+                print(file=service.stdin, flush=True)
             assert service.stdout.readline() == "done\n"
         return service
 
@@ -58,7 +70,6 @@ def waiting(state):
 
 @pytest.mark.parametrize("steps", [["idle"], ["parent", "fork", "child"]])
 def test_an_idle_service_delivers_after_the_outage(ledger, start, tmp_path, steps):
-    ledger.kill()
     start(0.05, *steps)
     ledger.start()
     wait_until(lambda: not waiting(tmp_path))
@@ -66,7 +77,6 @@ def test_an_idle_service_delivers_after_the_outage(ledger, start, tmp_path, step
 
 
 def test_a_restarted_service_delivers_what_a_killed_one_left(ledger, start, tmp_path):
-    ledger.kill()
     start(NEVER, "left").send_signal(signal.SIGKILL)
     start(0.05)
     ledger.start()
@@ -75,7 +85,6 @@ def test_a_restarted_service_delivers_what_a_killed_one_left(ledger, start, tmp_
 
 
 def test_a_service_delivers_when_it_exits(ledger, start):
-    ledger.kill()
     service = start(NEVER, "at exit")
     ledger.start()
     service.stdin.close()
@@ -84,7 +93,6 @@ def test_a_service_delivers_when_it_exits(ledger, start):
 
 
 def test_a_service_exits_during_an_outage_and_its_records_stay(ledger, start, tmp_path):
-    ledger.kill()
     service = start(NEVER, "stays")
     service.stdin.close()
     assert (service.wait(), len(waiting(tmp_path))) == (0, 1)

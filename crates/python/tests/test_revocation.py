@@ -6,20 +6,18 @@ import io
 import itertools
 import json
 import os
-import signal
 import subprocess
 import sys
 import time
 from hashlib import sha256
-from pathlib import Path
-from urllib.request import urlopen
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
-from support.waiting import TIMEOUT_SECONDS, wait_until
+from support.waiting import wait_until
 
 import althing_ledger as althing
-from althing_ledger import _streams, _transcripts
+from althing_ledger import _question, _server, _streams
 
 
 def revoke(ledger, model):
@@ -36,77 +34,13 @@ def outputs(ledger, model):
     return [json.loads(record["output"]) for record in records if record["kind"] == "prediction"]
 
 
-def test_a_denial_outlasts_outages_and_processes_until_the_server_allows(ledger, model, caplog):
+def test_no_model_runs_while_the_server_is_down(ledger, model, shared_model, no_wait):
+    assert althing.audited(shared_model)(lambda: 1)() == 1
+    ledger.kill()
     revoke(ledger, model)
-    assert_denied(model)
-    ledger.server.send_signal(signal.SIGSTOP)
-    assert_denied(model)
-    ledger.kill()
-    assert_denied(f"urn:model:{model}", ward="7")
-    program = f"import althing_ledger; althing_ledger.audited({model!r})(lambda: print('ran'))()"
-    other = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
-    assert other.stdout == "" and "stays denied" in other.stderr
-
-    ledger.grant("authorize-model", f"urn:model:{model}")
-    ledger.start()
-    predict = althing.audited(model)(lambda: 1)
-    assert predict() == 1
-    ledger.kill()
-    assert predict() == 1
-    assert "runs unchecked" in caplog.text
-
-
-def test_a_revoked_model_that_runs_during_a_restart_corrects_the_confirmation(ledger, model):
-    def outcomes():
-        # Unlike the command, the route shows only what the server has confirmed by itself.
-        with urlopen(f"http://{ledger.address}/v1/status") as response:
-            stops = [stop for stop in json.load(response)["confirmations"] if model in json.dumps(stop)]
-        return {member["outcome"] for stop in stops for member in stop["members"]}
-
-    revoke(ledger, model)
-    wait_until(lambda: "nothing-running" in outcomes(), "the confirmation")
-    ledger.kill()
-    assert althing.audited(model)(lambda: 1)() == 1
-    ledger.start()
-    assert althing.deliver() == 0
-    wait_until(lambda: "stopped" in outcomes(), "its correction")
-
-
-def test_allowing_a_new_version_does_not_revive_the_old_one(ledger, model):
-    revoke(ledger, model)
-    assert_denied(model, version="1")
-    ledger.grant("authorize-model", f"urn:model:{model}", "--version", "2")
-    predict = althing.audited(model, version="2")(lambda: 1)
-    assert predict() == 1
-    assert_denied(model, version="3")
-    ledger.kill()
-    assert predict() == 1
-    assert_denied(model, version="1")
-    assert_denied(model, version="3")
-
-
-def test_a_denial_is_remembered_without_a_writable_disk(ledger, model, monkeypatch, tmp_path):
-    (tmp_path / "file").touch()
-    monkeypatch.setenv("ALTHING_STATE", str(tmp_path / "file"))
-    revoke(ledger, model)
-    assert_denied(model)
-    ledger.kill()
-    assert_denied(model)
-
-
-def test_another_users_denial_holds_in_an_outage(ledger, model, monkeypatch):
-    revoke(ledger, model)
-    assert_denied(model)
-    ledger.kill()
-    real = Path.stat
-
-    def stat(path, **options):
-        if "denied-v1" in str(path):
-            raise PermissionError(path)
-        return real(path, **options)
-
-    monkeypatch.setattr(Path, "stat", stat)
-    assert_denied(model)
+    for name in (model, shared_model, "never-approved"):
+        with pytest.raises(althing.Unreachable):
+            althing.audited(name)(pytest.fail)("it ran")
 
 
 def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
@@ -117,7 +51,7 @@ def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
             althing.audited(model)(pytest.fail)("it ran")
 
 
-def test_a_malformed_setting_is_not_an_outage(ledger, model, monkeypatch):
+def test_a_malformed_setting_is_named(ledger, model, monkeypatch):
     monkeypatch.setattr("socket.socket", lambda *_: pytest.fail("it connected"))
     urls = [("ALTHING_URL", url) for url in ("", ledger.address, f"http://{ledger.address}x")]
     for name, value in [*urls, ("ALTHING_TOKEN", "“secret”"), ("ALTHING_TOKEN", "id\nsecret")]:
@@ -129,8 +63,7 @@ def test_a_malformed_setting_is_not_an_outage(ledger, model, monkeypatch):
 
 
 def test_a_denial_delivers_the_spool(ledger, model):
-    ledger.kill()
-    althing.audited(model)(lambda: 7)()
+    althing.audited(model)(lambda: ledger.kill() or 7)()
     revoke(ledger, model)
     ledger.start()
     assert_denied(model)
@@ -209,17 +142,22 @@ def test_a_returned_coroutine_is_checked_and_recorded_when_it_is_awaited(ledger,
 
 def test_a_stream_survives_only_a_short_outage(ledger, model, monkeypatch):
     monkeypatch.setattr(_streams, "INTERVAL", 0)
-    count = althing.audited(model, on_failure="raise")(lambda: itertools.count())
-    tolerant = count()
-    monkeypatch.setattr(althing, "TOLERANCE", 0)
-    strict = count()
+    count = althing.audited(model)(lambda: itertools.count())
+    early, late = count(), count()
     ledger.kill()
-    assert next(tolerant) == 0
+    assert next(early) == 0
+    early.close()
+    monkeypatch.setattr(_streams, "TOLERANCE", 0)
     with pytest.raises(althing.Unreachable):
-        next(strict)
-    monkeypatch.setattr(_transcripts, "CLOSE_TIMEOUT", TIMEOUT_SECONDS)
-    with pytest.raises(althing.NotRecorded):
-        tolerant.close()
+        next(late)
+
+
+def test_a_stream_is_cut_at_once_if_the_server_cannot_decide(ledger, shared_model, monkeypatch):
+    monkeypatch.setattr(_streams, "INTERVAL", 0)
+    stream = althing.audited(shared_model)(lambda: itertools.count())()
+    monkeypatch.setattr(_question, "ask", Mock(side_effect=_server.Undecided))
+    with pytest.raises(althing.Unreachable):
+        next(stream)
 
 
 def test_abandoned_and_long_streams_are_recorded_and_files_stay_files(ledger, model):
@@ -278,7 +216,7 @@ def test_a_stream_that_was_revoked_before_it_was_returned_delivers_nothing(ledge
 
 
 def test_the_next_process_ends_the_lease_of_one_that_died(ledger, model):
-    program = f"import althing_ledger as a; stream = a.audited({model!r})(lambda: iter('ab'))(); input()"
+    program = f"import althing_ledger as a; a.audited({model!r})(lambda: input())()"
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:
         await_lease(ledger, model)
         revoke(ledger, model)
@@ -288,11 +226,11 @@ def test_the_next_process_ends_the_lease_of_one_that_died(ledger, model):
     await_outcome(ledger, (1, 1))
 
 
-def test_only_a_stream_that_is_cut_in_an_outage_has_a_lease_that_expires(ledger, model):
+def test_the_lease_of_a_stream_expires_but_not_that_of_a_plain_call(ledger, model):
     program = f"""
 import althing_ledger as a
-streams = [a.audited({model!r}, on_failure=mode)(lambda: iter('ab'))() for mode in ('raise', 'spool')]
-input()
+stream = a.audited({model!r}, work="stream")(lambda: iter('ab'))()
+a.audited({model!r}, work="call")(lambda: input())()
 """
 
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:
@@ -304,4 +242,5 @@ input()
     for file in ledger.directory.rglob("leases-v1/*.open"):
         if model in file.read_text():
             os.utime(file, (time.time() - 30 - 20,) * 2)
-    assert [(lease["lost"], lease["expires_at"]) for lease in ledger.leases(model)] == [(True, None)]
+    [lease] = ledger.leases(model)
+    assert (lease["context"], lease["lost"], lease["expires_at"]) == ({"work": "call"}, True, None)

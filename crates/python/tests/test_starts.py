@@ -35,11 +35,6 @@ def posted(monkeypatch):
     return seen
 
 
-def change_answers(monkeypatch, change):
-    send = _question.Question._send
-    monkeypatch.setattr(_question.Question, "_send", lambda *arguments: change(send(*arguments)))
-
-
 def plain(model, request):
     althing.audited(model, request=lambda: request)(lambda: 1)()
 
@@ -71,17 +66,3 @@ def test_the_answer_is_sent_but_not_stored(ledger, shared_model, answers, posted
     assert "&drop=althing_answer" in target
     [record] = ledger.records("--request", "answered")
     assert "althing_answer" not in json.dumps(record)
-
-
-def test_an_unchecked_call_states_no_answer_and_is_dated_after_its_check(ledger, shared_model, posted, monkeypatch):
-    failed_at = []
-
-    def fail(_):
-        failed_at.append(time.time())
-        raise althing.Unreachable("timed out")
-
-    change_answers(monkeypatch, fail)
-    plain(shared_model, "unchecked")
-    assert althing.deliver() == 0
-    assert "althing_answer" not in json.dumps(posted)
-    assert posted[0][1]["timestamp"] >= failed_at[0]

@@ -10,7 +10,7 @@ from typing import Literal
 
 import althing_ledger as althing
 
-on_failure: Literal["raise", "spool"] = "raise" if sys.argv[2] == "raise" else "spool"
+on_failure: Literal["raise", "wait"] = "raise" if sys.argv[2] == "raise" else "wait"
 seen: dict[str, float | bool] = {}
 
 

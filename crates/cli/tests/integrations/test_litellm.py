@@ -4,7 +4,7 @@ import json
 import socket
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 
 import httpx
@@ -243,11 +243,31 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     clinic.server.wait()
     for route in ("load-balanced pool", "direct chat"):
         response = call(route)
-        assert response.status_code == 503 and "stays denied" not in response.text, response.text
+        assert response.status_code == 503, response.text
     assert "private" not in json.dumps(clinic.lines("records", "find"))
     status = clinic.run("status")
     assert status["unauthorized"] == []
     assert status["stops"][0]["denied"] >= len(ROUTES) and status["stops"][0]["stopped_at"]
+
+
+def test_requests_wait_for_a_restart_and_obey_a_stop_that_passed_meanwhile(clinic, provider, start, tmp_path):
+    for model in ("risky", "did:example:safe"):
+        clinic.propose("authorize-model", model)
+    client = start_proxy(clinic, provider, start, tmp_path)
+    assert client.post(CHAT, json={"model": "risky", **ASK}).status_code == 200
+
+    clinic.server.terminate()
+    clinic.server.wait()
+    clinic.propose("revoke-model", "risky")
+    provider.models.clear()
+    with ThreadPoolExecutor(3) as threads:
+        calls = [threads.submit(client.post, CHAT, json={"model": name, **ASK}) for name in ("safe", "pool", "risky")]
+        assert not wait(calls, timeout=2).done
+        assert client.get(client.base_url.join("/health/liveliness")).status_code == 200
+        assert provider.models == []
+        clinic.serve(start)
+    assert [call.result().status_code for call in calls] == [200, 200, 403]
+    assert provider.models == ["safe", "safe"]
 
 
 def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, provider, start, tmp_path):

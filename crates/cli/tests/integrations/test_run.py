@@ -99,7 +99,7 @@ def test_audited_records_and_cuts_a_stream_of_the_openai_client(clinic, provider
     }.items():
         monkeypatch.setenv(f"ALTHING_{name}", value)
     clinic.propose("authorize-model", "gpt-4o")
-    chat = althing_ledger.audited("gpt-4o", on_failure="raise")(
+    chat = althing_ledger.audited("gpt-4o")(
         client_for(provider.server_port).chat.completions.create
     )
     with chat(model="gpt-4o", messages=MESSAGES, stream=True) as stream:

@@ -7,6 +7,9 @@ import sys
 from collections.abc import Callable
 
 import althing_ledger as althing
+from althing_ledger import _waiting
+
+_waiting.WAIT = 0  # A server that is unavailable here stays so.
 
 
 def audited(_kind: str, name: str) -> None:
