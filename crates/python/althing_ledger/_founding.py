@@ -2,28 +2,83 @@
 
 The set-up takes several commands, and a process can be killed between any two. A marker in the directory tells the
 next process that the ledger is this module's unfinished work. A ledger without the marker is never changed.
+
+A relative path names another directory when cron starts the program elsewhere, and a second ledger would approve a
+revoked model again. So each model's ledgers are listed in the state directory, with a file that holds each one's path.
 """
 
 import fcntl
 import json
 import os
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from hashlib import sha256
 from pathlib import Path
 
 from ._file_locks import lock_file
 from ._keeper import error_message, key_directory
 from ._private import NotStarted, find_program
+from ._question import full_name
+from ._server import state_root
 from ._spool import log, set_aside_spool
 
 MARKER = ".python-setup-v1"
 
 
-def found_if_new(ledger: Path, model: str, member: str) -> None:
+def found_if_new(path: Path, model: str, member: str) -> None:
     """Founds a group and approves the model, unless the directory is in use. Raises `NotStarted` or `OSError`."""
-    ledger.mkdir(0o750, parents=True, exist_ok=True)
-    directory = os.open(ledger, os.O_RDONLY)
+    ledger = path.resolve()
+    known = Path(state_root(), "python-ledgers-v1", sha256(full_name(model, "model").encode()).hexdigest())
+    known.mkdir(0o700, parents=True, exist_ok=True)
+    with _locked(known):
+        if not path.is_absolute() and not _is_ledger(ledger):
+            _require_no_other_ledger(known, model)
+        # Before the set-up, which can outlive this process.
+        _add_to_list(known, ledger)
+        _set_up(ledger, model, member)
+
+
+@contextmanager
+def _locked(directory: Path) -> Iterator[int]:
+    descriptor = os.open(directory, os.O_RDONLY)
     try:
-        lock_file(directory, fcntl.LOCK_EX)
+        lock_file(descriptor, fcntl.LOCK_EX)
+        yield descriptor
+    finally:
+        fcntl.flock(descriptor, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
+        os.close(descriptor)
+
+
+def _is_ledger(directory: Path) -> bool:
+    """Also true if its set-up is unfinished."""
+    return (directory / "ledger").is_dir() or (directory / MARKER).exists()
+
+
+def _require_no_other_ledger(known: Path, model: str) -> None:
+    for entry in sorted(known.glob("*.path")):
+        other = Path(os.fsdecode(entry.read_bytes()))
+        if _is_ledger(other):
+            raise NotStarted(
+                f"{model} already has a ledger in {other}, and a new one would know nothing of its revocations. "
+                "Give init_ledger an absolute path: that one, or another if you want a second ledger"
+            )
+
+
+def _add_to_list(known: Path, ledger: Path) -> None:
+    entry = known / f"{sha256(bytes(ledger)).hexdigest()}.path"
+    if entry.exists():
+        return
+    with open(known / "new", "wb") as draft:
+        draft.write(bytes(ledger))
+        draft.flush()
+        os.fsync(draft.fileno())
+    os.rename(known / "new", entry)
+
+
+def _set_up(ledger: Path, model: str, member: str) -> None:
+    ledger.mkdir(0o750, parents=True, exist_ok=True)
+    with _locked(ledger) as directory:
         marker = ledger / MARKER
         if not _contents(ledger):
             marker.touch(0o600)
@@ -39,7 +94,6 @@ def found_if_new(ledger: Path, model: str, member: str) -> None:
             raise
         marker.unlink()
         os.fsync(directory)
-        # A job that starts in another directory would otherwise begin a second log unnoticed.
         log.warning(
             "Set up a new ledger in %s, in which %s may run.\n"
             "Its key is in %s. Keep both: it can't start without the key.",
@@ -47,9 +101,6 @@ def found_if_new(ledger: Path, model: str, member: str) -> None:
             model,
             key_directory(),
         )
-    finally:
-        fcntl.flock(directory, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
-        os.close(directory)
 
 
 def _contents(ledger: Path) -> set[str]:

@@ -24,11 +24,13 @@ def init_ledger(
     `member` is your name in the group, and the name of your key, which is created if you have none of that name.
     `erasable` encrypts each person's records from now on, so that `althing records forget` erases them.
     An existing ledger is used as it is: nothing is approved in it, so a revoked model stays revoked.
+    For the same reason, a relative path sets up no ledger while `model` has another from this function.
     Any number of workers may call this at once. Raises `Unreachable` if the ledger cannot be set up or opened.
     """
-    ledger = Path(directory).expanduser().resolve()
+    path = Path(directory).expanduser()
+    ledger = path.resolve()
     try:
-        found_if_new(ledger, model, member)
+        found_if_new(path, model, member)
     except (NotStarted, OSError) as error:
         raise Rejected(f"the ledger in {ledger} cannot be set up: {error}") from error
     _switch_to(ledger, ["--erasable"] if erasable else [])
