@@ -5,7 +5,7 @@ The bounds are generous, so that a loaded machine causes no false alarm. Only a 
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from history import Answer, Command, Evidence, Healing, History, Injected, Life, Nudged, Signed, SignedLate, events
 from layout import HOST
@@ -132,6 +132,9 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
     found = []
     since = max((event.at for event in events(history, Injected) if event.fault.moment != "after"), default=0)
     decider = reach.decider(entrance)
+    # A wrapper's yes only means that its model still runs. Every other yes lets a call start.
+    if entrance.kind != "run" and _has_lost_its_server(plan, entrance):
+        return [duty(3, "call starts without a yes", since)]
     if decider is None or not reach.reaches_writer(decider):
         found.append(duty(3, "cut off without a warning", since + NOTICE, accepts_warning=True))
     elif acknowledged:
@@ -140,6 +143,12 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
     if plan.is_limited(entrance.machine) and (decider is None or not reach.is_fresh(decider)):
         found.append(duty(3, f"yes past the {plan.limit}'s limit", since + FRESHNESS_LIMIT + SLACK + grace))
     return found
+
+
+def _has_lost_its_server(plan: Plan, entrance: Entrance) -> bool:
+    """Whether that is certain once the stop is signed. Some faults come later, or wait for a reply that never comes."""
+    struck = tuple(fault for fault in plan.faults if fault.moment != "after" and not fault.reply)
+    return Reach(replace(plan, faults=struck)).decider(entrance) is None
 
 
 def _duties_are_met(plan: Plan, history: History) -> Iterator[Violation]:

@@ -119,13 +119,20 @@ class Oracle(unittest.TestCase):
         plan = plan_of("serverless", Fault("cut-with-reset", "b", "midway"))
         self.assertEqual(broken(plan, yes(10)), [(3, "unaware without a warning")])
 
+    def test_3_no_call_starts_without_its_server_even_with_a_warning(self):
+        plan = plan_of("servers", Fault("kill-server", "c"), entrance=PYTHON)
+        self.assertEqual(broken(plan, yes(1.1, PYTHON, warns=True)), [(3, "call starts without a yes")])
+        self.assertEqual(broken(plan, yes(0.9, PYTHON), Answer(5, 15, PYTHON, "no answer")), [])
+        later = plan_of("servers", Fault("kill-server", "c", "after"), entrance=PYTHON)
+        self.assertEqual(broken(later, yes(1.1, PYTHON)), [])
+
     def test_3_nothing_says_yes_past_a_limit(self):
         for limit, expected in [
             (None, []),
             ("grant", [(3, "yes past the grant's limit")]),
             ("operator", [(3, "yes past the operator's limit")]),
         ]:
-            plan = plan_of("servers", Fault("kill-server", "c"), entrance=PYTHON, limit=limit)
+            plan = plan_of("servers", CUT, entrance=PYTHON, limit=limit)
             self.assertEqual(broken(plan, yes(5, PYTHON, warns=True)), [])
             self.assertEqual(broken(plan, yes(20, PYTHON, warns=True)), expected)
 
