@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Any
 from urllib.parse import unquote
 
@@ -251,9 +252,10 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
                 raise ValueError(f"ALTHING_SUBJECTS: {model} has two subjects, because provider prefixes are ignored")
         self._unchecked = {name.strip() for name in os.environ.get("ALTHING_UNCHECKED", "").split(",")}
         self._recordings: set[asyncio.Task[None]] = set()  # The event loop holds tasks only weakly.
-        # Assistants runs call no hook.
-        assistants: Any = import_module("litellm.assistants.main")
-        assistants.run_thread = partial(self._run_thread, assistants.run_thread)
+        # Assistants runs call no hook. LiteLLM 1.116 no longer has them.
+        if find_spec("litellm.assistants"):
+            assistants: Any = import_module("litellm.assistants.main")
+            assistants.run_thread = partial(self._run_thread, assistants.run_thread)
 
     def _run_thread(self, run: Callable[..., object], *args: object, **kwargs: object) -> object:
         try:
