@@ -44,17 +44,19 @@ class _Wait:
     def __init__(self) -> None:
         self._deadline: float | None = None
         self._pause = FIRST_PAUSE
+        self._attempt_due = time.monotonic()
 
     def pause_after(self, problem: Unreachable) -> float | None:
         """The seconds until the next attempt, or `None` if there is none."""
         now = time.monotonic()
         if self._deadline is None:
             self._deadline = _failing_since.get(address(), now) + WAIT
-        if isinstance(problem, Rejected) or now >= self._deadline:
+        # A busy process may learn of a failure seconds later, so only an attempt from the deadline on is the last.
+        if isinstance(problem, Rejected) or self._attempt_due >= self._deadline:
             return None
-        pause = min(self._pause, self._deadline - now)
+        self._attempt_due = min(now + self._pause, max(now, self._deadline))
         self._pause = min(2 * self._pause, MAX_PAUSE)
-        return pause
+        return self._attempt_due - now
 
 
 def until_decided(check: Callable[[], R]) -> R:

@@ -1,6 +1,7 @@
 """A ledger of two members, served by the program that the environment variable ALTHING names."""
 
 import json
+import math
 import os
 import signal
 import subprocess
@@ -119,7 +120,7 @@ def undisturbed(ledger: Ledger, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def no_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     """As if each outage had already lasted too long for calls to wait."""
-    monkeypatch.setattr("althing_ledger._waiting.WAIT", 0)
+    monkeypatch.setattr("althing_ledger._waiting.WAIT", -math.inf)
 
 
 class Machine(Runner):

@@ -122,6 +122,17 @@ def test_calls_wait_only_until_ten_seconds_after_the_first_failure(ledger, share
     assert seconds_until_it_fails(althing.allowed(AGENT, tool="refill").__enter__) == 10
 
 
+def test_a_failure_that_is_noticed_after_the_deadline_is_not_the_last_attempt(ledger, shared_model, clock, checks):
+    def fail_slowly(*_):
+        clock.now += 6
+        if clock.now > _waiting.WAIT + 6:
+            checks.side_effect = None
+        raise althing.Unreachable
+
+    checks.side_effect = fail_slowly
+    assert althing.audited(shared_model)(lambda: 1)() == 1
+
+
 def test_a_waiting_call_obeys_a_stop_that_passed_during_the_outage(ledger, model, long_wait, checks):
     ledger.kill()
     with ThreadPoolExecutor(1) as pool:
