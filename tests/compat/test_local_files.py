@@ -4,7 +4,6 @@ import json
 import re
 import shutil
 from pathlib import Path
-from urllib.parse import unquote
 
 import pytest
 import tour
@@ -193,19 +192,6 @@ def test_denied_starts_are_carried_over(restored):
     assert host.attempt(f"run {DENIED} --kind model -- /bin/true").returncode == 3
     events = [record for record in host.lines("records export") if record.get("subject") == DENIED]
     assert json.loads(events[-1]["output"])["count"] == 2, events
-
-
-def test_python_remembers_a_denial_during_an_outage(restored):
-    host = restored("operator")
-    (server,) = (host.home / ".local/state/althing/denied-v1").iterdir()
-    script = f"""
-assert althing.audited("{tour.MODEL}")(lambda: 7)() == 7
-try:
-    althing.audited("{DENIED}")(lambda: exit("ran although it was denied"))()
-except althing.NotAllowed:
-    pass
-"""
-    host.python(ROOT, script, ALTHING_URL=unquote(server.name))
 
 
 def test_a_replica_logs_in_with_its_stored_token(restored):

@@ -105,9 +105,12 @@ def run(program, source, work):
     with host.serve(port=port) as server:
         replica.run(f"join {server.url}")
         replica.run("status")
+        # The call loses its server after the yes, so its record is spooled. Even on a busy machine, it takes no lease.
+        set_up = "import os; althing._slow_calls.SLOW = 3600"
+        lose_server = f"os.environ.update(ALTHING_URL='http://127.0.0.1:{free_port()}')"
+        guard = f"althing.audited('{MODEL}', request=lambda: 'spooled', environment='prod')"
+        host.python(source, f"{set_up}\n{guard}(lambda: {lose_server} or 0.5)()", ALTHING_URL=server.url)
     assert replica.run("vote did:example:open reject", 1)["error"]["code"] == "host.kept"
-    spooled = f"althing.audited('{MODEL}', request=lambda: 'spooled', environment='prod')(lambda: 0.5)()"
-    host.python(source, spooled, ALTHING_URL=server.url)
     (host.home / "token").write_text(host.run("token create app --scope read --scope check --scope record")["secret"])
     host.run("status --as bea")
     save(host, "host")
