@@ -18,6 +18,7 @@ mod responses;
 #[cfg(test)]
 mod tests;
 mod unions;
+mod unmatched;
 mod widening;
 
 use std::ffi::OsString;

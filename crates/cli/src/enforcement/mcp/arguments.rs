@@ -12,6 +12,7 @@ use super::message::{Object, folded, items, scalar};
 use super::places::Place;
 use super::questions::Answers;
 use super::reading::{Reading, has_fields_beside, is_json, read};
+use super::unmatched::unchecked_number;
 use crate::error::CliError;
 use althing::{Context, Scope};
 use althing_hosting::internal::Lease;
@@ -34,6 +35,8 @@ pub struct Input<'a> {
     pub arguments: Option<&'a RawValue>,
     /// `None` if the server has not listed the tool.
     pub declared: Option<Declared>,
+    /// The limits that match no argument of the tools that they cover.
+    pub unmatched: BTreeSet<String>,
 }
 
 /// What a caller can do about the values that are missing from a context.
@@ -150,7 +153,13 @@ impl Mappings {
                 ..
             } = self.read_limited(input, limit)?;
             let is_stated = !values.is_empty() || states(base, limit);
-            let omission = omission(input, limit, omitted, is_stated)?;
+            let mut omission = omission(input, limit, omitted, is_stated)?;
+            if omission.is_none()
+                && input.unmatched.contains(limit)
+                && let Some(arguments) = input.arguments
+            {
+                omission = unchecked_number(Object::parse(arguments.get())?.fields(), limit)?;
+            }
             // The fixed context may have a value under this key too.
             values.extend(Lease::pairs(base).remove(key));
             let value = if omission.is_some() {
@@ -253,6 +262,17 @@ impl Mappings {
     pub fn reaches(&self, tool: &Declared, limit: &str) -> bool {
         let mapped = self.places(Some(tool), |key| is_for(limit, key));
         mapped.iter().any(|place| is_reached(tool, place)) || named(tool, limit).next().is_some()
+    }
+
+    /// As [`reaches`](Self::reaches), for the tool of a call. Any `--map` counts if the tool's whole input is free-form
+    /// or unknown.
+    pub fn reaches_call(&self, input: &Input<'_>, limit: &str) -> bool {
+        let is_wanted = |key: &str| is_for(limit, key);
+        let Ok(Some(tool)) = input.plausible_listing() else {
+            return self.keys().into_iter().any(is_wanted);
+        };
+        let mapped = self.places(Some(tool), is_wanted);
+        self.reaches(tool, limit) || mapped.iter().any(|place| tool.may_default(place))
     }
 
     /// The declared arguments that have a key's name, but that no `--map` leads to.

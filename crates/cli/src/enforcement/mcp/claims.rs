@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use super::arguments::{Advice, OMITTED, limited, without};
+use super::arguments::{Advice, Input, OMITTED, limited, without};
 use super::guard::{Checked, Guard, failed, lock, with_hint};
 use super::message::Object;
 use super::questions::Answers;
@@ -70,16 +70,19 @@ pub struct Claim {
     contexts: Vec<Context>,
     /// The limits whose values have been looked for in the arguments and in all answers.
     limits: BTreeSet<String>,
+    /// The limits that match no argument, so that any number in an answer could be the amount.
+    unmatched: BTreeSet<String>,
     has_arguments: bool,
     has_answers: bool,
 }
 
 impl Claim {
-    pub fn new(context: Context, limits: BTreeSet<String>, has_arguments: bool) -> Self {
+    pub fn new(context: Context, limits: BTreeSet<String>, input: Input<'_>) -> Self {
         Self {
             contexts: vec![context],
             limits,
-            has_arguments,
+            unmatched: input.unmatched,
+            has_arguments: input.is_tool_call,
             has_answers: false,
         }
     }
@@ -243,11 +246,15 @@ impl Guard {
     fn widened(&self, parts: &[&Claim], answers: &Answers<'_>) -> Result<(Claim, Advice), String> {
         let contexts = parts.iter().flat_map(|part| &part.contexts);
         let limits = BTreeSet::from_iter(parts.iter().flat_map(|part| part.limits.clone()));
+        let unmatched = BTreeSet::from_iter(parts.iter().flat_map(|part| part.unmatched.clone()));
 
         let mut values = Values::new(&self.mappings, contexts);
         for limit in &limits {
             let is_unread = parts.iter().any(|part| part.is_unread(limit));
             values.raise(limit, is_unread, answers)?;
+        }
+        for limit in &unmatched {
+            values.refuse_numbers(limit, answers)?;
         }
         values.add_keys(answers);
 
@@ -255,6 +262,7 @@ impl Guard {
         let claim = Claim {
             contexts,
             limits,
+            unmatched,
             has_arguments: parts.iter().any(|part| part.has_arguments),
             has_answers: !answers.is_empty() || parts.iter().any(|part| part.has_answers),
         };

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::arguments::{Advice, Input, Mappings, limited, states};
+use super::arguments::{Advice, Input, Mappings};
 use super::authority::CallAuthority;
 use super::calls::Calls;
 use super::catalog::Declared;
@@ -38,8 +38,6 @@ pub struct Guard {
     pub leases: Mutex<Leases>,
     pub questions: Mutex<Questions>,
     pub tools: Mutex<BTreeMap<String, Declared>>,
-    /// The limits that have been compared with the tools, so that each gets at most one warning.
-    pub examined: Mutex<BTreeSet<String>>,
     /// The time of the last recorded call's decision, and the time that its record got.
     last_recorded: Mutex<Option<(Timestamp, Timestamp)>>,
 }
@@ -86,7 +84,6 @@ impl Guard {
             leases: Mutex::default(),
             questions: Mutex::default(),
             tools: Mutex::default(),
-            examined: Mutex::default(),
             last_recorded: Mutex::default(),
         }
     }
@@ -128,7 +125,7 @@ impl Guard {
         mut limits: BTreeSet<String>,
         declared: impl FnOnce() -> Option<Declared>,
     ) -> Result<(Claim, Checked), String> {
-        let mut allowed = None::<(Context, Decision)>;
+        let mut allowed = None::<Checked>;
         let mut declared = Some(declared);
         let needs_schema = !self.mappings.is_empty() || !limits.is_empty();
         if let Some(declared) = declared.take_if(|_| needs_schema) {
@@ -139,12 +136,11 @@ impl Guard {
             let found = self.mappings.context(base, &input, &limits);
             let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
 
-            if let Some((_, decision)) = allowed.filter(|(known, _)| *known == context) {
-                let is_new = self.hold(&context, &decision);
+            if let Some(checked) = allowed.filter(|known| known.context == context) {
+                let is_new = self.hold(&context, &checked.decision);
                 // A stop that was confirmed before a new lease existed did not wait for that lease, so check again.
                 if !is_new.map_err(|error| failed("check", &with_hint(&error)))? {
-                    let claim = Claim::new(context.clone(), limits, input.is_tool_call);
-                    return Ok((claim, Checked { context, decision }));
+                    return Ok((Claim::new(context, limits, input), checked));
                 }
             }
 
@@ -158,16 +154,15 @@ impl Guard {
                 input.declared = declared();
             }
 
-            // `warn_of_unchecked_arguments` checks each tool without arguments, so it misses the limits of a grant that
-            // needs a value from `--map`. Warn about those limits here, where the call's arguments are known.
-            if input.arguments.is_some() && input.declared.is_some() {
-                for limit in decision.obligations.keys() {
-                    self.warn_if_unreached(limit, lock(&self.tools).values());
+            let checked = Checked { context, decision };
+            for limit in checked.decision.obligations.keys() {
+                let is_unmatched = self.is_unmatched(limit, &input, &checked);
+                if is_unmatched.map_err(|error| failed("check", &error.message))? {
+                    input.unmatched.insert(limit.clone());
                 }
+                limits.insert(limit.clone());
             }
-
-            limits.extend(decision.obligations.keys().cloned());
-            allowed = Some((context, decision));
+            allowed = Some(checked);
         }
     }
 
@@ -206,11 +201,10 @@ impl Guard {
         Ok(())
     }
 
-    /// Warns about each limit that matches no argument of the tools it applies to, each `--map` path that no tool
-    /// declares, and each unmapped argument that has the name of a restricted key.
+    /// Warns about each `--map` path that no tool declares, and each unmapped argument that has the name of a restricted
+    /// key.
     pub fn warn_of_unchecked_arguments(&self) {
         let tools = lock(&self.tools).clone();
-        let mut limited_tools = BTreeMap::<String, Vec<&Declared>>::new();
         let mut unmapped = BTreeSet::new();
         for (tool, declared) in &tools {
             let Ok(context) = self.context_for(tool) else {
@@ -229,12 +223,6 @@ impl Guard {
                     unmapped.extend(paths.iter().map(|path| format!("--map {key}={path}")));
                 }
             }
-            for limit in decision.obligations.into_keys() {
-                limited_tools.entry(limit).or_default().push(declared);
-            }
-        }
-        for (limit, tools) in limited_tools {
-            self.warn_if_unreached(&limit, tools.into_iter());
         }
         for path in self.mappings.undeclared(tools.values()) {
             let cause = format!("no tool declares the argument {path}");
@@ -246,20 +234,6 @@ impl Guard {
                 "an argument with the name of a restricted key is not checked",
                 &cause,
             );
-        }
-    }
-
-    fn warn_if_unreached<'a>(&self, limit: &str, mut tools: impl Iterator<Item = &'a Declared>) {
-        let is_new = lock(&self.examined).insert(limit.to_owned());
-        if is_new
-            && !states(&self.context, limit)
-            && !tools.any(|declared| self.mappings.reaches(declared, limit))
-        {
-            let name = limited(limit);
-            let cause = format!(
-                "no tool declares an argument for it; if one holds {name}, add --map {name}=PATH"
-            );
-            warn(&format!("the limit {limit} is not enforced"), &cause);
         }
     }
 }

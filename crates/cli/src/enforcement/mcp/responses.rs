@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::arguments::Input;
 use super::calls::REQUEST_PREFIX;
 use super::catalog;
 use super::claims::{Call, Claim, Verdict, by_claim};
@@ -134,7 +135,9 @@ impl Responses {
         // The state of a task from an earlier connection needs the grant that a poll would need.
         if objection.is_none() && calls.iter().all(|call| call.is_about_tasks()) {
             objection = match self.guard.context_for("tasks/get") {
-                Ok(context) => self.objection(&Claim::new(context, BTreeSet::new(), false)),
+                Ok(context) => {
+                    self.objection(&Claim::new(context, BTreeSet::new(), Input::default()))
+                }
                 Err(text) => Some(text),
             };
         }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::arguments::{Advice, Mappings, OMITTED, is_for, largest};
+use super::message::Object;
 use super::questions::Answers;
+use super::unmatched::unchecked_number;
 use althing::Context;
 use althing_hosting::internal::Lease;
 
@@ -72,6 +74,19 @@ impl<'a> Values<'a> {
             self.amounts.insert(key.to_owned(), OMITTED.to_owned());
         } else if let Some(amount) = largest(amounts) {
             self.amounts.insert(key.to_owned(), amount);
+        }
+        Ok(())
+    }
+
+    /// For a limit that matches no argument, counts the amount as omitted if a form has a number in any other field.
+    pub fn refuse_numbers(&mut self, limit: &str, answers: &Answers<'_>) -> Result<(), String> {
+        let is_mapped = |field: &str| self.mappings.is_form_field(field, |key| is_for(limit, key));
+        let fields = answers.forms.iter().flat_map(Object::fields);
+        let unmapped = fields.filter(|(field, _)| !is_mapped(field));
+        if let Some(sentence) = unchecked_number(unmapped, limit)? {
+            self.advice.limit = Some(sentence);
+            let key = self.mappings.key_for(limit);
+            self.amounts.insert(key.to_owned(), OMITTED.to_owned());
         }
         Ok(())
     }

@@ -450,26 +450,94 @@ fn a_denial_names_the_grant_for_the_tool_that_was_called() {
 }
 
 #[test]
-fn a_limit_that_no_argument_reaches_gets_a_warning() {
-    let group =
-        Group::granting("authorize-agent booker --scope max_amount=100 --scope max_nights=3");
+fn a_map_that_no_tool_declares_gets_a_warning() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let mut mcp = connect(&group, "--map amount=order.total --map amount=totl");
     ask(&mut mcp, 1, "tools/list", json!({"cursor": "2"}), &[]);
-    for expected in ["max_nights is not enforced", "declares the argument totl"] {
-        let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
-        assert!(warning.contains(expected), "{warning}");
-    }
+    let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
+    assert!(warning.contains("declares the argument totl"), "{warning}");
+}
 
-    // Only a call reveals the limits of this grant. The fixed context reaches one of them.
-    let group = Group::granting(
-        "authorize-agent booker --scope city=Oslo --scope max_beds=2 --scope max_nights=3",
+/// Only `refund` has an argument named `amount`.
+fn tools_with_a_total() -> Value {
+    json!([
+        {"name": "pay", "inputSchema": {"properties": {"total": {}, "to": {}}}},
+        {"name": "refund", "inputSchema": {"properties": {"amount": {}}}},
+        {"name": "search", "inputSchema": {"properties": {"page": {}}}},
+        {"name": "anything", "inputSchema": {"type": "object"}},
+    ])
+}
+
+#[test]
+fn no_number_passes_while_a_limit_matches_no_argument() {
+    const MAP: &str = "--map amount=total";
+    const WRONG_MAP: &str = "--map amount=order.total";
+    let group = Group::granting("authorize-agent booker --scope tool=refund --scope max_amount=5");
+    group.decide(
+        "authorize-agent booker --scope tool=pay --scope tool=search --scope tool=anything --scope max_amount=100",
     );
-    let mut mcp = connect(&group, "--map city --map city=text --context beds=1");
-    mcp.send(&call(r#"{"name":"search","arguments":{"text":"Oslo"}}"#));
-    for expected in ["declares the argument city", "max_nights is not enforced"] {
-        let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
-        assert!(warning.contains(expected), "{warning}");
+    // The last column is the argument that the denial advises to map.
+    let cases = [
+        ("", "pay", json!({"total": 900}), Some("total")),
+        ("", "pay", json!({"total": "900"}), Some("total")),
+        ("", "pay", json!({"total": 900, "amount": 1}), Some("total")),
+        ("", "pay", json!({"to": [{"sum": 900}]}), Some("to.sum")),
+        ("", "pay", json!({"to": "{\"sum\":900}"}), Some("to")),
+        ("", "search", json!({"page": 2}), Some("page")),
+        ("", "pay", json!({"to": "ann", "now": true}), None),
+        ("", "anything", json!({"amount": 80}), None),
+        ("", "refund", json!({"amount": 5, "order": 4711}), None),
+        (WRONG_MAP, "pay", json!({"total": 900}), Some("total")),
+        (MAP, "pay", json!({"total": 80, "to": 4711}), None),
+        (MAP, "search", json!({"page": 2}), None),
+        (MAP, "anything", json!({"total": 80, "to": 4711}), None),
+        ("--context amount=0", "search", json!({"page": 2}), None),
+    ];
+    for cases in cases.chunk_by(|one, other| one.0 == other.0) {
+        let mcp = &mut connect_to(&group, cases[0].0, &tools_with_a_total());
+        for (options, tool, arguments, unmapped) in cases {
+            let params = json!({"name": tool, "arguments": arguments});
+            let content = &mcp.send(&call(&params.to_string())).json()["result"]["content"];
+            let is_expected = match unmapped {
+                Some(path) => content
+                    .to_string()
+                    .contains(&format!("--map amount={path}.")),
+                None => content == "done",
+            };
+            assert!(is_expected, "{options} {params}: {content}");
+        }
     }
+    let forwarded = cases.iter().filter(|case| case.3.is_none());
+    assert_eq!(actions(&group), forwarded.count());
+}
+
+#[test]
+fn numbers_pass_if_the_limit_is_for_another_tool_or_counts_calls_or_another_grant_has_none() {
+    let grants: [&[&str]; 3] = [
+        &["--scope max_amount=100"],
+        &["--scope max_uses=3 --scope max_rate_qps=5"],
+        &["--scope tool=search", "--scope max_nights=3"],
+    ];
+    for scopes in grants {
+        let group = Group::granting("authorize-model other");
+        for scope in scopes {
+            group.decide(&format!("authorize-agent booker {scope}"));
+        }
+        let mcp = &mut connect_to(&group, "", &tools_with_a_total());
+        let search = call(r#"{"name":"search","arguments":{"page":2}}"#);
+        let response = mcp.send(&search).json();
+        assert_eq!(response["result"]["content"], "done", "{scopes:?}");
+    }
+}
+
+#[test]
+fn no_number_passes_in_an_answer_while_a_limit_matches_no_argument() {
+    let group = Group::granting("authorize-agent booker --scope tool=pay --scope max_amount=100");
+    let mcp = &mut connect_to(&group, "", &tools_with_a_total());
+    ask(mcp, 1, "tools/call", json!({"name": "pay"}), &[&form(&[])]);
+    let refusal = refusal_of(mcp, &json!({"total": 900})).unwrap();
+    assert!(refusal.contains("--map amount=total"), "{refusal}");
+    assert_eq!(refusal_of(mcp, &json!({"to": "ann", "amount": 80})), None);
 }
 
 #[test]

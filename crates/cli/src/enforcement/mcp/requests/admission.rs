@@ -210,7 +210,7 @@ impl Requests {
         let input = Input {
             is_tool_call: true,
             arguments: params.get("arguments")?,
-            declared: None,
+            ..Input::default()
         };
         let base = guard.context_for(&tool).map_err(deny)?;
         let judged = guard.judge(&base, input, limits, || self.declared(&tool, params));

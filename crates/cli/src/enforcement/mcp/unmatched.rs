@@ -1,0 +1,142 @@
+//! A limit that matches no argument. Any number in a call could then be the amount, so the call may hold none.
+
+use serde_json::value::RawValue;
+
+use super::arguments::{Input, is_for, limited, states};
+use super::guard::{Checked, Guard, lock};
+use super::message::{Object, items, scalar};
+use super::reading::is_json;
+use crate::error::CliError;
+use althing_hosting::internal::Lease;
+
+impl Guard {
+    /// Returns whether a limit of the grant that allows a tool call applies to no argument of that grant's tools.
+    pub fn is_unmatched(
+        &self,
+        limit: &str,
+        input: &Input<'_>,
+        allowed: &Checked,
+    ) -> Result<bool, CliError> {
+        if !input.is_tool_call
+            || counts_calls(limit)
+            || states(&self.context, limit)
+            || self.mappings.reaches_call(input, limit)
+        {
+            return Ok(false);
+        }
+
+        let mut reached_tools = Vec::new();
+        for (tool, declared) in lock(&self.tools).iter() {
+            if self.mappings.reaches(declared, limit) {
+                reached_tools.push(tool.clone());
+            }
+        }
+        // The `amount` of a tool that this grant does not cover can't be what its limit was meant for.
+        for tool in reached_tools {
+            let mut pairs = Lease::pairs(&allowed.context);
+            pairs.insert("tool".to_owned(), tool);
+            let decision = self.decide(&Lease::context_from(&pairs))?;
+            if decision.allowed && decision.grant == allowed.decision.grant {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// These limits are on the number of calls, which no argument states.
+fn counts_calls(limit: &str) -> bool {
+    matches!(limit, "max_uses" | "max_rate") || limit.starts_with("max_rate_")
+}
+
+/// Returns the text of a denial if a field holds a number, at any depth, that is not checked under the limit's own name.
+pub fn unchecked_number<'a>(
+    fields: impl Iterator<Item = (&'a str, &'a RawValue)>,
+    limit: &str,
+) -> Result<Option<String>, String> {
+    for (key, value) in fields {
+        if let Some(path) = find_number(key, value, limit)? {
+            let name = limited(limit);
+            return Ok(Some(format!(
+                "The limit {limit} matches no argument of the tools that it covers, so no number can pass. If {path} is the {name}, the operator has to start `althing mcp` with --map {name}={path}. If no tool takes one, --context {name}=0 says so."
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// The path of the first number in the field `key`.
+fn find_number(key: &str, value: &RawValue, limit: &str) -> Result<Option<String>, String> {
+    if is_for(limit, key) {
+        return Ok(None);
+    }
+    if value.get().starts_with('[') {
+        for item in items(value)? {
+            if let Some(path) = find_number(key, item, limit)? {
+                return Ok(Some(path));
+            }
+        }
+        return Ok(None);
+    }
+    if value.get().starts_with('{') {
+        for (name, field) in Object::parse(value.get())?.fields() {
+            if let Some(path) = find_number(name, field, limit)? {
+                return Ok(Some(format!("{key}.{path}")));
+            }
+        }
+        return Ok(None);
+    }
+    Ok(is_number(&scalar(key, value)?).then(|| key.to_owned()))
+}
+
+/// Whether a server might read a text as a number, with or without a currency or unit, or as JSON that has one.
+fn is_number(text: &str) -> bool {
+    if is_json(text) && text.trim_end().ends_with(['}', ']']) {
+        return text.contains(char::is_numeric);
+    }
+
+    let is_currency = |c: char| !c.is_alphanumeric() || c.is_ascii_uppercase();
+    let text = text.trim_start_matches(is_currency).to_lowercase();
+    // JavaScript's `Number` reads these bases.
+    if ["0x", "0o", "0b"].iter().any(|base| text.starts_with(base)) {
+        return true;
+    }
+
+    let number = text.trim_end_matches(|c: char| !c.is_numeric());
+    let is_separator = |c: char| c.is_whitespace() || ".,_'".contains(c);
+    let has_only_digits = number.chars().all(|c| c.is_numeric() || is_separator(c));
+    !number.is_empty() && (has_only_digits || number.parse::<f64>().is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_number;
+
+    #[test]
+    fn an_amount_counts_as_a_number_in_any_notation_but_a_date_or_name_does_not() {
+        for (text, expected) in [
+            ("900", true),
+            (" -900.50 ", true),
+            ("9000e-1", true),
+            ("1_000", true),
+            ("1.000,50 €", true),
+            ("USD 900", true),
+            ("$900", true),
+            ("900 euros", true),
+            ("９００", true),
+            ("0x384", true),
+            (r#"{"total": 900}"#, true),
+            ("", false),
+            ("true", false),
+            ("Nan", false),
+            ("2027-01-08", false),
+            ("report-2.txt", false),
+            ("3f2a91c0", false),
+            ("Meet me at 5", false),
+            ("[Invoice 7] is late", false),
+            (r#"{"to": "ann"}"#, false),
+        ] {
+            assert_eq!(is_number(text), expected, "{text}");
+        }
+    }
+}
