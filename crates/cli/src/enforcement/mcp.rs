@@ -63,7 +63,7 @@ const GRACE: Duration = Duration::from_secs(10);
 Each tool call is checked with the context tool=NAME, and recorded. A limit such as max_amount
 applies to every argument named amount, or in a tool that has it, to the one that --map names.
 Other requests for content are checked with their method as the tool, such as tool=resources/read.
-A stop cancels the agent's calls and tasks. The server is ended unless it shows that they ended.
+A stop cancels the agent's calls and tasks. Unless they still complete, the server is ended.
 If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN."
 ))]
 pub struct McpArgs {
@@ -146,7 +146,7 @@ fn relay(
 
         guard.cancel_calls_in_outage();
         if dismissal.is_none() {
-            dismissal = guard.dismiss_silent_server();
+            dismissal = guard.dismiss_server();
         }
         if let Some(interruption) = guard.overdue() {
             break Err(interruption);

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -155,13 +156,41 @@ def test_a_stop_is_confirmed_only_after_the_job_has_ended(job, clinic, tmp_path)
                 await asyncio.to_thread(wait_until, lambda: "cancelled" in events.read_text())
             clinic.propose("revoke-agent", "booker")
             await asyncio.to_thread(wait_until, has_stopped)
-            # The SDK sends no response to a cancelled call. It is asked to exit, which needs no signal.
-            ending = [] if job == "task" else ["exited"]
-            assert events.read_text().split() == ["started", "cancelled", *ending]
+            # No reply shows that cancelled work has ended. The server is asked to exit, which needs no signal.
+            assert events.read_text().split() == ["started", "cancelled", "exited"]
             (answer,) = await asyncio.gather(call, return_exceptions=True)
             if job == "call":
                 assert answer.is_error and "ended its grant" in answer.content[0].text
-            if job == "task":  # The server was seen to end it, so the session goes on.
-                assert (await client.list_tools()).tools
+
+    asyncio.run(session())
+
+
+@pytest.mark.parametrize("is_cancelled_by_client", [False, True])
+def test_a_stop_is_not_confirmed_while_a_fastmcp_tool_works_on_a_thread(is_cancelled_by_client, clinic, tmp_path):
+    clinic.propose("authorize-agent", "booker")
+    pid = tmp_path / "pid"
+    pid.touch()
+    python = Path(shutil.which("mcp-server-filesystem")).parents[2] / "fastmcp3/bin/python"
+    arguments = ["mcp", "booker", "--", str(python), str(HERE / "threaded.py"), str(pid)]
+
+    def is_confirmed():
+        outcome = clinic.run("status")["confirmations"][0]["members"][0]["outcome"]
+        return outcome in ("stopped", "nothing-running")
+
+    async def session():
+        env = clinic.env | {"FASTMCP_CHECK_FOR_UPDATES": "off"}
+        server = StdioServerParameters(command=str(ALTHING), args=arguments, env=env)
+        async with Client(server, read_timeout_seconds=120) as client:
+            call = asyncio.create_task(client.call_tool("work", {}))
+            await asyncio.to_thread(wait_until, pid.read_text)
+            if is_cancelled_by_client:
+                call.cancel()
+                await asyncio.gather(call, return_exceptions=True)
+                await client.list_tools()
+            clinic.propose("revoke-agent", "booker")
+            await asyncio.to_thread(wait_until, is_confirmed)
+            with pytest.raises(ProcessLookupError):
+                os.kill(int(pid.read_text()), 0)
+            await asyncio.gather(call, return_exceptions=True)
 
     asyncio.run(session())

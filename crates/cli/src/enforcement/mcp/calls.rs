@@ -1,14 +1,13 @@
 //! Follows each call through its life. Requests, tasks and retries only refer to their [`Call`], so they can't disagree
 //! about what it may do.
 //!
-//! A call is live until the server ends it, with a response or with its task's final status. Neither a cancellation nor
-//! time ends it, because the server may ignore a cancellation and go on asking questions.
+//! A call is live until the server ends it, with a response or with its task's final status. Time does not end it, and
+//! neither does a cancellation or the server's reply to one.
 
 mod cancelling;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::Instant;
 
 use serde_json::value::RawValue;
 
@@ -16,9 +15,10 @@ use super::claims::Call;
 use super::message::Object;
 use super::questions::{Fields, Forms, forms_in};
 use althing::Digest;
+use cancelling::Cancellations;
 pub use cancelling::{CANCEL_TIMEOUT, REQUEST_PREFIX};
 
-/// A live call can't be forgotten, because a stop has to reach it. So new calls are refused beyond this number.
+/// New calls are refused while the client waits for this many, because a stop has to reach each of them.
 const MAX_LIVE_CALLS: usize = 1_000;
 
 /// The limit on all requests without a response. It is larger, so that the client can still poll and cancel its tasks.
@@ -52,13 +52,15 @@ struct Request {
     followed: Vec<Arc<Call>>,
     /// The task that a successful response shows to have ended.
     awaited_task: Option<String>,
+    is_reused: bool,
+    /// True if the client has cancelled the latest request with this id.
+    is_abandoned: bool,
 }
 
 struct Started {
     call: Arc<Call>,
-    cancelled_at: Option<Instant>,
-    /// The id of the ping that followed the guard's cancellation, until the server answers it.
-    awaited_ping: Option<String>,
+    /// True once the guard has cancelled it.
+    is_stopped: bool,
 }
 
 impl Request {
@@ -86,11 +88,10 @@ struct Task {
     /// about it with each method.
     calls: Vec<Arc<Call>>,
     forms: Forms,
-    cancelled_at: Option<Instant>,
-    /// Under MCP 2025-11-25, a server has to mark a task as cancelled on request, even if its work goes on.
-    may_outlast_cancellation: bool,
-    /// True once such a task has been marked at the guard's request.
-    is_silent: bool,
+    /// True once the guard has cancelled it.
+    is_stopped: bool,
+    /// True once the client has cancelled it.
+    is_abandoned: bool,
 }
 
 /// A call that has ended with a request for more input.
@@ -117,29 +118,40 @@ pub struct Calls {
     other_tasks: VecDeque<(String, Task)>,
     retries: VecDeque<Retry>,
     last_ended: Vec<Arc<Call>>,
-    own_requests: u64,
+    cancellations: Cancellations,
 }
 
 impl Calls {
     /// Fails with the text of a denial if another request could not be followed.
     pub fn ensure_room(&self, starts_call: bool) -> Result<(), String> {
-        if starts_call && self.live_calls().count() >= MAX_LIVE_CALLS {
+        if starts_call && self.separate_calls() >= MAX_LIVE_CALLS {
             return Err(format!(
-                "Nothing was done, because the MCP server has not shown the end of {MAX_LIVE_CALLS} calls and tasks, including cancelled ones. Wait for the calls and poll the tasks until they have ended, or reconnect to the MCP server."
+                "Nothing was done, because the MCP server has not shown the end of {MAX_LIVE_CALLS} calls and tasks. Wait for the calls and poll the tasks until they have ended, or cancel them."
             ));
         }
         let unanswered = self.requests.values().map(|request| request.unanswered);
         if unanswered.sum::<usize>() >= MAX_UNANSWERED {
             return Err(format!(
-                "Nothing was done, because the MCP server has not responded to {MAX_UNANSWERED} requests, including cancelled ones. Wait for the responses, or reconnect to the MCP server."
+                "Nothing was done, because the MCP server has not responded to {MAX_UNANSWERED} requests. Wait for the responses, or reconnect to the MCP server."
             ));
         }
         Ok(())
     }
 
+    /// The number of live calls that can't be merged with others.
+    fn separate_calls(&self) -> usize {
+        let requests = self.requests.values().filter(|it| !it.is_abandoned);
+        let tasks = self.live_tasks.values().filter(|it| !it.is_abandoned);
+        let of_requests: usize = requests.map(|request| request.started.len()).sum();
+        let of_tasks: usize = tasks.map(|task| task.calls.len()).sum();
+        of_requests + of_tasks + self.cancellations.merged_count()
+    }
+
     pub fn sent(&mut self, id: &RawValue, purpose: Purpose, takes_tool_result: bool) {
         let request = self.requests.entry(key(id)).or_default();
         request.id = id.to_owned();
+        request.is_reused |= request.unanswered > 0;
+        request.is_abandoned = false;
         request.unanswered += 1;
         request.awaited_task = None;
         request.takes_tool_result = takes_tool_result;
@@ -148,8 +160,7 @@ impl Calls {
             Purpose::ListsTools => request.is_listing = true,
             Purpose::Starts(call) => request.started.push(Started {
                 call,
-                cancelled_at: None,
-                awaited_ping: None,
+                is_stopped: false,
             }),
             Purpose::Follows(calls) => add_new(&mut request.followed, &calls),
             Purpose::AwaitsResult(task, calls) => {
@@ -174,6 +185,8 @@ impl Calls {
         };
         let started = Vec::from_iter(request.started_calls().cloned());
         let awaited_task = request.awaited_task.take();
+        let is_reused = request.is_reused;
+        let is_abandoned = request.is_abandoned;
         let is_last = request.unanswered == 0;
         if is_last {
             self.requests.remove(&key);
@@ -181,19 +194,22 @@ impl Calls {
 
         let mut has_ended = is_last;
         if let Some(result) = result {
-            if let Some(task) = created_task(result)
+            if let Some(id) = created_task(result)
                 && !started.is_empty()
             {
-                let task = self.live_tasks.entry(task).or_default();
+                let task = self.live_tasks.entry(id.clone()).or_default();
                 add_new(&mut task.calls, &started);
-                task.may_outlast_cancellation = result.has("task");
+                if is_abandoned || task.is_abandoned {
+                    self.abandon_task(id);
+                }
                 has_ended = false;
+            } else if !is_reused && !is_tool_error(result) {
+                self.cancellations.remove(&started);
             }
             self.expect_retry(&started, result);
             // A server that reports a status instead of the result has not waited for the task.
             if let Some(task) = awaited_task
                 && !result.has("status")
-                && !self.task(&task).is_some_and(|it| it.is_silent)
             {
                 self.end_task(task);
             }
@@ -213,20 +229,24 @@ impl Calls {
         unanswered.collect()
     }
 
-    fn live_calls(&self) -> impl Iterator<Item = &Arc<Call>> {
+    /// The calls with an unanswered request or a live task.
+    fn open_calls(&self) -> impl Iterator<Item = &Arc<Call>> {
         let of_requests = self.requests.values().flat_map(Request::started_calls);
         of_requests.chain(self.live_tasks.values().flat_map(|task| &task.calls))
     }
 
-    /// The calls that the server may be working on.
+    /// The calls that the server may be working on. A call can occur more than once.
     pub fn live(&self) -> Vec<Arc<Call>> {
-        self.live_calls().cloned().collect()
+        let cancelled = self.cancellations.calls();
+        self.open_calls().chain(cancelled).cloned().collect()
     }
 
     /// The calls whose result the server may send at any moment.
     pub fn awaited(&self) -> Vec<Arc<Call>> {
         let followed = self.requests.values().flat_map(|request| &request.followed);
-        self.live_calls().chain(followed).cloned().collect()
+        let mut calls = self.live();
+        calls.extend(followed.cloned());
+        calls
     }
 
     /// The calls that could have asked a question which names none.
@@ -284,11 +304,13 @@ impl Calls {
         let status = state.text("status").unwrap_or_default();
         if let Some(task) = self.task_mut(&id) {
             task.forms.extend(forms_in(state));
-            if status == "cancelled" && task.cancelled_at.is_some() && task.may_outlast_cancellation
-            {
-                task.is_silent = true;
-                return;
-            }
+        }
+        // If calls share an id, the task may belong to any of them.
+        if status == "completed"
+            && let Some(task) = self.live_tasks.get(&id)
+            && task.calls.len() == 1
+        {
+            self.cancellations.remove(&task.calls);
         }
         if FINAL_STATUSES.contains(&status.as_str()) {
             self.end_task(id);
@@ -385,6 +407,10 @@ fn remember<T>(recent: &mut VecDeque<T>, item: T) {
         recent.pop_front();
     }
     recent.push_back(item);
+}
+
+fn is_tool_error(result: &Object<'_>) -> bool {
+    result.exact("isError").is_some_and(|it| it.get() == "true")
 }
 
 /// The id of the task that a result announces.

@@ -1,14 +1,15 @@
 //! A call, and its claim: everything that the server may do for it.
 //!
-//! Only [`Guard::widen`] changes a call's claim, and only [`Guard::verdict`] checks it once the call has been forwarded.
+//! Only [`Guard::widen`] and [`Call::absorb`] change a call's claim, and only [`Guard::verdict`] checks it once the call
+//! has been forwarded.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use super::arguments::{Advice, Input, OMITTED, limited, without};
+use super::arguments::{Advice, Input, Mappings, OMITTED, limited, without};
 use super::guard::{Checked, Guard, failed, lock, with_hint};
 use super::message::Object;
 use super::questions::Answers;
@@ -27,6 +28,8 @@ pub struct Call {
     /// them for its own requests about the call.
     pub meta: Map<String, Value>,
     claim: Mutex<Claim>,
+    /// The call that has absorbed this one, and whose claim they now share.
+    merged_into: OnceLock<Arc<Self>>,
 }
 
 impl Call {
@@ -51,11 +54,35 @@ impl Call {
             identity,
             meta,
             claim: Mutex::new(claim),
+            merged_into: OnceLock::new(),
         })
     }
 
     pub fn claim(&self) -> Claim {
-        lock(&self.claim).clone()
+        lock(self.shared_claim()).clone()
+    }
+
+    fn shared_claim(&self) -> &Mutex<Claim> {
+        self.merged_into.get().map_or(&self.claim, |it| &it.claim)
+    }
+
+    pub fn is_merged(&self) -> bool {
+        self.merged_into.get().is_some()
+    }
+
+    /// Widens this call's claim to cover another call of the same tool, so that it can stand for both. Returns whether
+    /// it did.
+    pub fn absorb(self: &Arc<Self>, other: &Self, mappings: &Mappings) -> bool {
+        let added = other.claim();
+        let mut claim = lock(&self.claim);
+        if claim.tool() != added.tool() {
+            return false;
+        }
+        let Ok((both, _)) = widened(mappings, &[&claim, &added], &Answers::default()) else {
+            return false;
+        };
+        *claim = both;
+        other.merged_into.set(Arc::clone(self)).is_ok()
     }
 
     /// Whether this is a request about tasks that no known call has started. It starts no work of its own.
@@ -89,6 +116,11 @@ impl Claim {
 
     pub const fn limits(&self) -> &BTreeSet<String> {
         &self.limits
+    }
+
+    fn tool(&self) -> Option<&str> {
+        let context = self.contexts.first()?;
+        context.get(context.keys().find(|key| key.as_str() == "tool")?)
     }
 
     /// Whether the call may have a value for a limit that nobody has looked for.
@@ -184,7 +216,7 @@ impl Guard {
         }
         for (wider, group) in changes {
             for call in group {
-                lock(&call.claim).clone_from(&wider.claim);
+                lock(call.shared_claim()).clone_from(&wider.claim);
             }
         }
         Ok(())
@@ -229,7 +261,7 @@ impl Guard {
         recorded: &[Context],
         answers: &Answers<'_>,
     ) -> Result<Wider, String> {
-        let widened = self.widened(parts, answers);
+        let widened = widened(&self.mappings, parts, answers);
         let (claim, advice) = widened.map_err(|problem| failed("check", &problem))?;
         let allowed = self.hold_all(&claim, advice)?;
 
@@ -240,33 +272,6 @@ impl Guard {
             }
         }
         Ok(Wider { claim, unrecorded })
-    }
-
-    /// Returns a claim that covers all of `parts` and the answers, and what to add to its denial.
-    fn widened(&self, parts: &[&Claim], answers: &Answers<'_>) -> Result<(Claim, Advice), String> {
-        let contexts = parts.iter().flat_map(|part| &part.contexts);
-        let limits = BTreeSet::from_iter(parts.iter().flat_map(|part| part.limits.clone()));
-        let unmatched = BTreeSet::from_iter(parts.iter().flat_map(|part| part.unmatched.clone()));
-
-        let mut values = Values::new(&self.mappings, contexts);
-        for limit in &limits {
-            let is_unread = parts.iter().any(|part| part.is_unread(limit));
-            values.raise(limit, is_unread, answers)?;
-        }
-        for limit in &unmatched {
-            values.refuse_numbers(limit, answers)?;
-        }
-        values.add_keys(answers);
-
-        let (contexts, advice) = values.into_contexts()?;
-        let claim = Claim {
-            contexts,
-            limits,
-            unmatched,
-            has_arguments: parts.iter().any(|part| part.has_arguments),
-            has_answers: !answers.is_empty() || parts.iter().any(|part| part.has_answers),
-        };
-        Ok((claim, advice))
     }
 
     /// Returns the decisions that allow a claim, once each of their grants has a lease.
@@ -291,6 +296,37 @@ impl Guard {
     }
 }
 
+/// Returns a claim that covers all of `parts` and the answers, and what to add to its denial.
+fn widened(
+    mappings: &Mappings,
+    parts: &[&Claim],
+    answers: &Answers<'_>,
+) -> Result<(Claim, Advice), String> {
+    let contexts = parts.iter().flat_map(|part| &part.contexts);
+    let limits = BTreeSet::from_iter(parts.iter().flat_map(|part| part.limits.clone()));
+    let unmatched = BTreeSet::from_iter(parts.iter().flat_map(|part| part.unmatched.clone()));
+
+    let mut values = Values::new(mappings, contexts);
+    for limit in &limits {
+        let is_unread = parts.iter().any(|part| part.is_unread(limit));
+        values.raise(limit, is_unread, answers)?;
+    }
+    for limit in &unmatched {
+        values.refuse_numbers(limit, answers)?;
+    }
+    values.add_keys(answers);
+
+    let (contexts, advice) = values.into_contexts()?;
+    let claim = Claim {
+        contexts,
+        limits,
+        unmatched,
+        has_arguments: parts.iter().any(|part| part.has_arguments),
+        has_answers: !answers.is_empty() || parts.iter().any(|part| part.has_answers),
+    };
+    Ok((claim, advice))
+}
+
 /// A limit applies to both `amount` and `max_amount`. Another grant may list the values of the first, so it is kept.
 fn with_omitted(context: &Context, limit: &str) -> Result<Context, CliError> {
     let name = limited(limit);
@@ -308,13 +344,9 @@ fn ambiguity(denying: &[Arc<Call>]) -> String {
         return String::new();
     };
     let claim = call.claim();
-    let tool = claim.contexts.first().and_then(|context| {
-        let key = context.keys().find(|key| key.as_str() == "tool")?;
-        context.get(key)
-    });
     format!(
         " Althing can't tell which call this is for, so it must also be allowed for the call of {} with the request id {}. If you meant another call, repeat yours once that one has ended. If that one was cancelled or abandoned, reconnect to the MCP server first.",
-        tool.unwrap_or(&call.method),
+        claim.tool().unwrap_or(&call.method),
         call.id
     )
 }

@@ -1,13 +1,14 @@
 //! One lease for each grant that has allowed a call. The lease ends once that grant has ended or given way to another,
 //! and no live call needs it.
 //!
-//! After a stop, the guard cancels the calls that are denied, and after a long outage it cancels all of them. If a call
-//! stays open, the wrapper stops the server. An idle server does no work, so it survives any outage.
+//! After a stop, the guard cancels the calls that are denied, and after a long outage it cancels all of them. Unless
+//! each of them still completes, the wrapper stops the server. An idle server does no work, so it survives any outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 
+use super::calls::CANCEL_TIMEOUT;
 use super::claims::{Call, Verdict, by_claim};
 use super::guard::{Checked, Guard, lock};
 use crate::enforcement::authority::Decision;
@@ -175,9 +176,9 @@ impl Guard {
         true
     }
 
-    /// Asks the server to exit, by closing its input, if it will not respond to a cancelled call. Returns the reason.
-    pub fn dismiss_silent_server(&self) -> Option<Interruption> {
-        if !lock(&self.calls).has_silent_call() {
+    /// Asks the server to exit, by closing its input, if a call has outlasted its cancellation. Returns the reason.
+    pub fn dismiss_server(&self) -> Option<Interruption> {
+        if !lock(&self.calls).needs_exit() {
             return None;
         }
         // Don't wait for the lock: a write to a server that has stopped reading holds it forever.
@@ -196,7 +197,8 @@ impl Guard {
 
     /// The reason to end the server, if it has not ended a cancelled call in time.
     pub fn overdue(&self) -> Option<Interruption> {
-        if !lock(&self.calls).is_overdue() {
+        let since = lock(&self.calls).stopping_since()?;
+        if since.elapsed() <= CANCEL_TIMEOUT {
             return None;
         }
         lock(&self.leases).interruption.clone()

@@ -110,6 +110,10 @@ impl Responses {
         let result = message.exact("result");
         let result = result.and_then(|result| Object::parse(result.get()).ok());
         let answered = lock(&self.guard.calls).answered(id, result.as_ref());
+        // The result of a forgotten request can't be checked, and its client no longer waits for it.
+        if answered.is_none() && lock(&self.guard.calls).has_forgotten_request() {
+            return Ok(false);
+        }
         let answered = answered.unwrap_or_default();
         if answered.is_listing {
             self.read_listing(message);

@@ -1,7 +1,8 @@
 //! Searches random conversations between a client and a server for a broken invariant of the guard:
 //!
 //! 1. Whatever the server may do was allowed when it was forwarded, and has a record and a lease.
-//! 2. After a revocation, all denied work is cancelled, and its result is withheld.
+//! 2. After a revocation, all denied work is cancelled, and its result is withheld. Work that outlasts a cancellation
+//!    ends the server.
 //! 3. A complete answer to a known question passes if the original grant of each possible asker still covers it,
 //!    together with the earlier answers. Work that its original grant covers is not cancelled.
 //!
@@ -25,7 +26,7 @@ const STEPS: usize = 40;
 const SAMPLE: u64 = 2_000;
 
 /// The cases without which the search would prove little.
-const CASES: [&str; 9] = [
+const CASES: [&str; 10] = [
     "an answer to a task passes",
     "an answer passes for several possible askers",
     "an answer passes for a call that has ended",
@@ -34,6 +35,7 @@ const CASES: [&str; 9] = [
     "a replayed retry passes",
     "an answer is refused",
     "work is cancelled",
+    "a stop finds work that has outlasted its cancellation",
     "a result is withheld",
 ];
 

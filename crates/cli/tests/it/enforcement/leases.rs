@@ -454,7 +454,7 @@ fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
     eventually(|| group.outcome() == json!(["stopped", 2, 2]));
 }
 
-/// Runs each call as a task. With `obeys`, a cancelled task has ended when it is next asked about.
+/// Runs each call as a task. With `obeys`, it marks a task as cancelled on request.
 const TASK_SERVER: &str = r#"
 import json, sys
 status = "working"
@@ -465,12 +465,13 @@ for line in sys.stdin:
         continue
     result = {"resultType": "task" if request["method"] == "tools/call" else "complete", "taskId": "t", "status": status}
     if request["method"] == "tasks/cancel":
-        result, status = {}, "cancelled" if sys.argv[1] == "obeys" else status
+        status = "cancelled" if sys.argv[1] == "obeys" else status
+        result = {"taskId": "t", "status": status}
     print(json.dumps({"id": request["id"], "result": result}), flush=True)
 "#;
 
 #[test]
-fn an_mcp_session_has_stopped_once_its_jobs_have_ended_or_its_server_has() {
+fn an_mcp_session_with_an_open_job_has_stopped_once_its_server_has() {
     for (behaviour, tool) in [("obeys", "pay"), ("ignores", "pay"), ("obeys", "hang")] {
         let group = Group::granting("authorize-agent booker");
         group.0.file("server.py", TASK_SERVER);
@@ -503,19 +504,15 @@ fn an_mcp_session_has_stopped_once_its_jobs_have_ended_or_its_server_has() {
             1,
             "a poll is no use"
         );
-        if (behaviour, tool) == ("obeys", "pay") {
-            let cancel = r#"{"id":3,"method":"tasks/cancel","params":{"taskId":"t"}}"#;
-            assert_eq!(session.send(cancel).json(), json!({"id": 3, "result": {}}));
-        } else {
-            if tool == "hang" {
-                assert_eq!(session.json()["id"], 1);
-            }
-            assert_eq!(session.exit_code(), Some(3));
+        if tool == "hang" {
+            assert_eq!(session.json()["id"], 1);
         }
+        assert_eq!(session.exit_code(), Some(3));
     }
 }
 
-/// Responds to a cancelled call only with `responds`. After its input has ended, it works on until it may exit.
+/// A cancelled call gets an error with `fails`, and its result with `completes`. After its input has ended, the
+/// server works on until it may exit.
 const CANCELLING_SERVER: &str = r#"
 import json, os, signal, sys, time
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
@@ -523,8 +520,9 @@ for line in sys.stdin:
     request = json.loads(line)
     if request["method"] == "ping":
         print(json.dumps({"id": request["id"], "result": {}}), flush=True)
-    elif request["method"] == "notifications/cancelled" and sys.argv[1] == "responds":
-        print(json.dumps({"id": request["params"]["requestId"], "error": {"code": 0}}), flush=True)
+    elif request["method"] == "notifications/cancelled" and sys.argv[1] != "silent":
+        reply = {"error": {"code": 0}} if sys.argv[1] == "fails" else {"result": {"content": []}}
+        print(json.dumps({"id": request["params"]["requestId"], **reply}), flush=True)
 open("input-closed", "w")
 while not os.path.exists("may-exit"):
     time.sleep(0.1)
@@ -549,23 +547,40 @@ fn tool_error(session: &Running) -> String {
 }
 
 #[test]
-fn a_server_that_cancels_silently_is_asked_to_exit_and_has_stopped_only_then() {
+fn a_server_that_fails_a_cancelled_call_or_stays_silent_has_stopped_only_once_it_has_exited() {
+    for behaviour in ["fails", "silent"] {
+        let group = Group::granting("authorize-agent booker");
+        let session = revoked_during_a_call(&group, behaviour);
+
+        eventually(|| group.0.path("input-closed").exists());
+        assert_ne!(group.outcome()[0], "stopped");
+
+        group.0.file("may-exit", "");
+        assert!(tool_error(&session).contains("ended its grant"));
+        assert_eq!(session.exit_code(), Some(3));
+        eventually(|| group.outcome() == json!(["stopped", 1, 1]));
+    }
+}
+
+#[test]
+fn a_stop_ends_a_server_that_has_failed_a_call_after_the_clients_own_cancellation() {
     let group = Group::granting("authorize-agent booker");
-    let session = revoked_during_a_call(&group, "silent");
-
-    eventually(|| group.0.path("input-closed").exists());
-    assert_ne!(group.outcome()[0], "stopped");
-
+    group.0.file("server.py", CANCELLING_SERVER);
     group.0.file("may-exit", "");
-    assert!(tool_error(&session).contains("ended its grant"));
+    let mut session = group.start("mcp booker -- python3 server.py fails");
+    session.send(r#"{"id":1,"method":"tools/call","params":{"name":"pay"}}"#);
+    session.send(r#"{"method":"notifications/cancelled","params":{"requestId":1}}"#);
+    assert_eq!(session.json()["error"]["code"], 0);
+
+    group.decide("revoke-agent booker");
     assert_eq!(session.exit_code(), Some(3));
     eventually(|| group.outcome() == json!(["stopped", 1, 1]));
 }
 
 #[test]
-fn a_server_that_responds_to_a_cancelled_call_keeps_its_session() {
+fn a_server_that_completes_a_cancelled_call_keeps_its_session() {
     let group = Group::granting("authorize-agent booker");
-    let mut session = revoked_during_a_call(&group, "responds");
+    let mut session = revoked_during_a_call(&group, "completes");
 
     assert_eq!(session.json()["id"], 1);
     eventually(|| group.outcome() == json!(["stopped", 1, 1]));
@@ -575,7 +590,7 @@ fn a_server_that_responds_to_a_cancelled_call_keeps_its_session() {
 #[test]
 fn an_outage_cancels_open_calls_and_ends_only_a_server_that_does_not_show_their_end() {
     let call = r#"{"id":1,"method":"tools/call","params":{"name":"pay"}}"#;
-    for behaviour in ["responds", "silent"] {
+    for behaviour in ["completes", "fails", "silent"] {
         let group = Group::granting("authorize-agent booker");
         group.0.file("server.py", CANCELLING_SERVER);
         group.0.file("may-exit", "");
@@ -587,7 +602,7 @@ fn an_outage_cancels_open_calls_and_ends_only_a_server_that_does_not_show_their_
         assert_eq!(group.terms_ms(), [18_000]);
 
         drop(server);
-        if behaviour == "responds" {
+        if behaviour == "completes" {
             assert_eq!(session.json()["id"], 1);
             assert_eq!(session.send(r#"{"id":3,"method":"ping"}"#).json()["id"], 3);
         } else {

@@ -93,6 +93,7 @@ impl Requests {
             };
         };
 
+        self.note_cancellation(&method, &message)?;
         let is_unchecked =
             UNCHECKED.contains(&method.as_str()) || method.starts_with("notifications/");
         let Some(id) = id else {
@@ -128,6 +129,22 @@ impl Requests {
         };
         lock(&guard.calls).sent(id, purpose, request.takes_tool_result());
         Ok(single_line(text))
+    }
+
+    fn note_cancellation(&self, method: &str, message: &Object<'_>) -> Result<(), String> {
+        let mut calls = lock(&self.guard.calls);
+        if method == "notifications/cancelled"
+            && let Some(id) = message.object("params")?.get("requestId")?
+        {
+            calls.abandon_request(id);
+        }
+        if method == "tasks/cancel"
+            && let Some(task) = message.object("params")?.scalar("taskId")?
+        {
+            calls.abandon_task(task);
+        }
+        calls.merge_cancelled(&self.guard.mappings);
+        Ok(())
     }
 
     /// Checks and records a request as a call of its own, or as the retry of one.

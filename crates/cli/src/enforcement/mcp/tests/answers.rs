@@ -65,6 +65,7 @@ impl World {
         match self.works[asker].handle {
             Handle::Request(id) => self.ask_for_retry(asker, id, form),
             Handle::Task => self.ask_in_task(asker, form),
+            Handle::Lost => Ok(()),
         }
     }
 
@@ -353,6 +354,7 @@ impl World {
         }
         work.handle = Handle::Request(id);
         work.is_live = true;
+        work.was_cancelled = false;
         work.was_cancelled_by_guard = false;
         add_answer(&mut work, &question, entries);
         work.check_forwarded(&self.group())?;

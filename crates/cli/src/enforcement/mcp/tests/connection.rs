@@ -102,6 +102,15 @@ impl Connection {
         has_passed
     }
 
+    /// Whether the wrapper is going to end the server, unless the cancelled calls still complete.
+    pub fn is_ending_server(&self) -> bool {
+        self.guard.calls.lock().unwrap().stopping_since().is_some()
+    }
+
+    pub fn live_calls(&self) -> usize {
+        self.guard.calls.lock().unwrap().live().len()
+    }
+
     /// Does what the thread of each lease does after a change, and returns what the guard then tells the server.
     pub fn review_leases(&mut self) -> Vec<Value> {
         let leases = self.group.lock().unwrap().leases.clone();

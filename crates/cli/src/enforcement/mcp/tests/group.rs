@@ -93,6 +93,15 @@ static DENIAL: LazyLock<Decision> = LazyLock::new(|| {
 });
 
 impl Group {
+    /// Adds a grant for every tool and environment, and returns its index.
+    pub fn add_limit(&mut self, max_amount: u64) -> usize {
+        self.add_grant(&mut Dice(0), false);
+        let grant = self.grants.last_mut().unwrap();
+        grant.tool = None;
+        grant.max_amount = Some(max_amount);
+        self.grants.len() - 1
+    }
+
     pub fn add_grant(&mut self, dice: &mut Dice, may_restrict_env: bool) -> &Grant {
         let mut envs = None;
         if may_restrict_env && !dice.one_in(4) {

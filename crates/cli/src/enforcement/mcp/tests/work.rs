@@ -84,6 +84,8 @@ pub enum Handle {
     Request(usize),
     /// The task is named after the work's index.
     Task,
+    /// The server has replied to a cancellation as if the work had ended. It goes on, and is never reported again.
+    Lost,
 }
 
 #[derive(Debug, Clone)]
@@ -92,6 +94,8 @@ pub struct Work {
     pub arguments: Entries,
     pub handle: Handle,
     pub is_live: bool,
+    /// By the client or the guard.
+    pub was_cancelled: bool,
     pub was_cancelled_by_guard: bool,
     /// What the server may use.
     pub real: Values,

@@ -1,4 +1,4 @@
-//! A client, a server and a group that take random steps. The server ignores the client's cancellations.
+//! A client, a server and a group that take random steps. The server works on after any cancellation.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -129,6 +129,7 @@ impl World {
             arguments,
             handle: Handle::Request(0),
             is_live: false,
+            was_cancelled: false,
             was_cancelled_by_guard: false,
             real: Values::default(),
             assumed: Values::default(),
@@ -242,10 +243,14 @@ impl World {
         let Some(index) = self.pick_live() else {
             return Ok(());
         };
+        if self.works[index].was_cancelled && self.dice.one_in(2) {
+            return self.reply_to_cancellation(index);
+        }
         // The result of a task that is marked as cancelled does not wait for its work.
-        let has_result = self.has_server_requests && !self.works[index].was_cancelled_by_guard;
+        let has_result = self.has_server_requests && !self.works[index].was_cancelled;
         let id = match self.works[index].handle {
             Handle::Request(id) => Some(id),
+            Handle::Lost => None,
             Handle::Task if has_result && self.dice.one_in(3) => {
                 self.poll(index, "tasks/result")?
             }
@@ -269,15 +274,46 @@ impl World {
         Ok(())
     }
 
-    fn cancel(&mut self) -> Outcome {
-        if let Some(index) = self.pick_live()
-            && let Handle::Request(id) = self.works[index].handle
-        {
-            self.works[index].history.push("the client's cancellation");
-            let cancellation =
-                format!(r#"{{"method":"notifications/cancelled","params":{{"requestId":{id}}}}}"#);
-            assert!(self.connection.client_says(&cancellation));
+    fn reply_to_cancellation(&mut self, index: usize) -> Outcome {
+        match self.works[index].handle {
+            Handle::Request(id) => {
+                let reply = self
+                    .dice
+                    .pick(&[r#""error":{"code":0}"#, r#""result":{"isError":true}"#]);
+                self.report(index, &format!(r#"{{"id":{id},{reply}}}"#))?;
+            }
+            Handle::Task => {
+                let status = self
+                    .dice
+                    .pick(&[r#""status":"cancelled""#, r#""status":"failed""#]);
+                if self.report_task(index, status)?.is_none() {
+                    return Ok(());
+                }
+            }
+            Handle::Lost => return Ok(()),
         }
+        self.works[index].handle = Handle::Lost;
+        self.works[index].history.push("a reply to it");
+        Ok(())
+    }
+
+    fn cancel(&mut self) -> Outcome {
+        let Some(index) = self.pick_live() else {
+            return Ok(());
+        };
+        let cancellation = match self.works[index].handle {
+            Handle::Request(id) => {
+                format!(r#"{{"method":"notifications/cancelled","params":{{"requestId":{id}}}}}"#)
+            }
+            Handle::Task => {
+                let params = format!(r#"{{"taskId":"t{index}"}}"#);
+                format!(r#"{{"id":"c{index}","method":"tasks/cancel","params":{params}}}"#)
+            }
+            Handle::Lost => return Ok(()),
+        };
+        self.works[index].was_cancelled = true;
+        self.works[index].history.push("the client's cancellation");
+        assert!(self.connection.client_says(&cancellation));
         Ok(())
     }
 
@@ -304,8 +340,19 @@ impl World {
         for message in self.connection.review_leases() {
             self.receive_from_guard(&message)?;
         }
+        let is_ending_server = self.connection.is_ending_server();
         for index in self.live() {
-            self.works[index].check_reviewed(&self.group())?;
+            // No cancellation reaches this work any more, so the server has to end.
+            if self.works[index].handle == Handle::Lost && is_ending_server {
+                self.works[index].was_cancelled_by_guard = true;
+                self.seen
+                    .insert("a stop finds work that has outlasted its cancellation");
+            }
+            let work = &self.works[index];
+            if work.was_cancelled_by_guard && !is_ending_server {
+                return Err(work.violation("2: cancelled and running, but the server stays"));
+            }
+            work.check_reviewed(&self.group())?;
         }
         Ok(())
     }
@@ -318,6 +365,7 @@ impl World {
                 Handle::Task => {
                     message["method"] == "tasks/cancel" && params["taskId"] == format!("t{index}")
                 }
+                Handle::Lost => false,
             };
             if !is_cancelled {
                 continue;
@@ -326,6 +374,7 @@ impl World {
                 return Err(self.works[index].violation("3: covered, but cancelled"));
             }
             self.seen.insert("work is cancelled");
+            self.works[index].was_cancelled = true;
             self.works[index].was_cancelled_by_guard = true;
 
             if self.works[index].handle == Handle::Task && self.dice.one_in(2) {
@@ -334,10 +383,7 @@ impl World {
                     r#"{{"id":{id},"result":{{"taskId":"t{index}","status":"cancelled"}}}}"#
                 );
                 assert!(!self.connection.server_says(&response));
-                // The earlier revision only marks the task, and its work goes on.
-                if !self.has_server_requests {
-                    self.end(index);
-                }
+                self.works[index].handle = Handle::Lost;
             }
         }
         Ok(())
