@@ -39,8 +39,8 @@ impl<'a> Question<'a> {
         }
     }
 
-    /// The question as wrappers and record verdicts ask it. An agent may then also act under a delegation, unless the
-    /// group has since revoked the agent as a whole. Questions of other kinds are unchanged.
+    /// The question as wrappers and record verdicts ask it. An agent may then also act under a delegation. Questions
+    /// of other kinds are unchanged.
     #[must_use]
     pub const fn with_delegations(mut self) -> Self {
         self.includes_delegations = matches!(self.kind, GrantKind::Agent);

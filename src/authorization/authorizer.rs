@@ -11,7 +11,7 @@ mod past;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::delegations::{RevokedAgents, lineage, verdict_unless};
+use super::delegations::verdict_unless;
 use super::installation::digest_of;
 use super::{
     Answer, Block, CLOCK_TOLERANCE, DatabaseProblem, DroppedDecision, Fault, LocalDenial, Question,
@@ -23,6 +23,7 @@ use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;
 use crate::rules::preview::duration;
+use crate::rules::revoked_agents::{RevokedAgents, lineage};
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::{self, Seconds, Timestamp};
@@ -230,7 +231,7 @@ impl Authorizer {
     /// The local fact that keeps a grant from allowing anything now, and the reason that answers then give.
     #[must_use]
     pub fn local_denial(&self, grant: GrantId) -> Option<(CheckReason, LocalDenial)> {
-        self.objection(grant, true, None, self.interval(self.clock))
+        self.objection(grant, None, self.interval(self.clock))
     }
 
     /// A pending or dropped stop that denies this grant here, and that the ledger does not show.
@@ -239,7 +240,7 @@ impl Authorizer {
     pub fn unrecorded_stop(&self, grant: GrantId) -> Option<&DroppedDecision> {
         let time = self.interval(self.clock);
         lineage(&self.state.grants, grant)
-            .find_map(|(id, grant)| self.covering_stop(id, grant, true, time))
+            .find_map(|(id, grant)| self.covering_stop(id, grant, time))
     }
 
     /// The ledger as it is recorded.
@@ -303,7 +304,7 @@ impl Authorizer {
             .state
             .grants
             .of(GrantKind::Delegation, question.subject);
-        let may_be_delegated = question.includes_delegations && !delegations.is_empty();
+        let may_be_delegated = question.kind != GrantKind::Model && !delegations.is_empty();
         let changes = (question.kinds())
             .flat_map(|kind| self.state.grants.changes(kind, question.subject))
             .chain(
@@ -395,17 +396,12 @@ impl Authorizer {
         question: Question<'_>,
         time: Interval,
     ) -> (Verdict, Option<LocalDenial>) {
-        let is_delegated = question.includes_delegations && kind == GrantKind::Delegation;
+        let is_delegated = kind == GrantKind::Delegation;
         verdict_unless(&self.state.grants, kind, question, time.latest, |id| {
             if is_delegated && self.revoked_agents().ends(id, &self.state, time.latest) {
                 return Some((CheckReason::Revoked, None));
             }
-            let (reason, denial) = self.objection(
-                id,
-                question.includes_delegations,
-                Some(question.context),
-                time,
-            )?;
+            let (reason, denial) = self.objection(id, Some(question.context), time)?;
             Some((reason, Some(denial)))
         })
     }
@@ -421,7 +417,6 @@ impl Authorizer {
     fn objection(
         &self,
         id: GrantId,
-        includes_delegations: bool,
         context: Option<&Context>,
         time: Interval,
     ) -> Option<(CheckReason, LocalDenial)> {
@@ -430,10 +425,10 @@ impl Authorizer {
             if self.is_blocked(subject, time) || self.was_blocked(subject, time.latest) {
                 return Some((CheckReason::Frozen, LocalDenial::Blocked));
             }
-            if let Some(stop) = self.covering_stop(id, grant, includes_delegations, time) {
+            if let Some(stop) = self.covering_stop(id, grant, time) {
                 return Some((stop.reason, stop.denial()));
             }
-            if let Some(reason) = self.past_stop(id, grant, includes_delegations, time.latest) {
+            if let Some(reason) = self.past_stop(id, grant, time.latest) {
                 return Some((reason, LocalDenial::Pending));
             }
             Some((
@@ -448,28 +443,21 @@ impl Authorizer {
         &self,
         id: GrantId,
         grant: &Grant,
-        includes_delegations: bool,
         time: Interval,
     ) -> Option<&DroppedDecision> {
         self.unrecorded_stops_in(time)
-            .find(|stop| stop.covers(id, grant, includes_delegations, &self.state))
+            .find(|stop| stop.covers(id, grant, &self.state))
     }
 
     /// The reason with which a pending stop denied a grant at `at`. Like a lifted block, it never denies the present.
-    fn past_stop(
-        &self,
-        id: GrantId,
-        grant: &Grant,
-        includes_delegations: bool,
-        at: Timestamp,
-    ) -> Option<CheckReason> {
+    fn past_stop(&self, id: GrantId, grant: &Grant, at: Timestamp) -> Option<CheckReason> {
         if at >= self.clock {
             return None;
         }
         let stop = self.local.past_stops.iter().find(|stop| {
             (stop.from..stop.until).contains(&at)
                 && stop.is_about(&grant.terms.subject)
-                && stop.reaches(id, grant.kind, includes_delegations, &self.state)
+                && stop.reaches(id, grant.kind, &self.state)
         })?;
         Some(stop.reason())
     }

@@ -1,67 +1,15 @@
 //! Questions that include delegations: an agent may act under its own grant, or under a delegation from another agent.
-//!
-//! Revoking an agent as a whole leaves the delegations that it holds unchanged in the state. This module treats them as
-//! revoked when it answers such a question.
-
-use std::collections::BTreeMap;
 
 use super::Question;
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::grants::{CheckReason, Grant, Grants, Verdict};
-use crate::rules::kind::{GrantKind, ProposalKind};
-use crate::rules::state::ProposalStatus;
-use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::rules::kind::GrantKind;
+use crate::rules::revoked_agents::RevokedAgents;
+use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 
-/// The entries, proposals and times at which agents were revoked as a whole.
-#[doc(hidden)]
-#[derive(Debug, Clone)]
-pub struct RevokedAgents(BTreeMap<Subject, Vec<(u64, ProposalId, Timestamp)>>);
-
-impl RevokedAgents {
-    #[must_use]
-    pub fn of(state: &State) -> Self {
-        let mut revoked = BTreeMap::<_, Vec<_>>::new();
-        let mut votes = state.proposals.of_kinds(&[ProposalKind::RevokeAgent]);
-        votes.retain(|vote| vote.status == ProposalStatus::Passed);
-        for vote in votes {
-            if let (Action::RevokeAgent(terms), Some(end)) = (&vote.content.action, &vote.ended)
-                && terms.grant_id.is_none()
-            {
-                revoked
-                    .entry(terms.subject.clone())
-                    .or_default()
-                    .push((end.entry, vote.id, end.at));
-            }
-        }
-        Self(revoked)
-    }
-
-    pub(super) fn times(&self) -> impl Iterator<Item = Timestamp> {
-        self.0.values().flatten().map(|(.., at)| *at)
-    }
-
-    /// The first revocation of the agent that holds this delegation, or a delegation above it in the chain, after the
-    /// vote on that delegation had opened. As between grants of one kind (CON-15), the later decision wins.
-    #[must_use]
-    pub fn ending(&self, id: GrantId, state: &State) -> Option<(ProposalId, Timestamp)> {
-        let delegations =
-            lineage(&state.grants, id).filter(|(_, grant)| grant.kind == GrantKind::Delegation);
-        let endings = delegations.flat_map(|(id, grant)| {
-            let opened = state.proposals.get(id).map(|vote| vote.entry);
-            let revocations = self.0.get(&grant.terms.subject).into_iter().flatten();
-            revocations.filter(move |(entry, ..)| opened < Some(*entry))
-        });
-        endings.min().map(|(_, by, at)| (*by, *at))
-    }
-
-    pub(super) fn ends(&self, id: GrantId, state: &State, at: Timestamp) -> bool {
-        self.ending(id, state).is_some_and(|(_, time)| time <= at)
-    }
-}
-
-/// As [`Action::overtakes`]. Revoking an agent as a whole also ends its delegations, for questions without a kind.
+/// As [`Action::overtakes`]. Revoking an agent as a whole also ends its delegations.
 #[doc(hidden)]
 #[must_use]
 pub fn overtakes(decision: &Action, older: &Action) -> bool {
@@ -72,12 +20,6 @@ pub fn overtakes(decision: &Action, older: &Action) -> bool {
         _ => false,
     };
     ends_delegation || decision.overtakes(older)
-}
-
-/// A grant, followed by the grants that it was delegated from, nearest first.
-pub(super) fn lineage(grants: &Grants, id: GrantId) -> impl Iterator<Item = (GrantId, &Grant)> {
-    let found = |id| Some((id, grants.get(id)?));
-    std::iter::successors(found(id), move |(_, grant)| found(grant.parent?))
 }
 
 /// The group's verdict from the grants of one kind, ignoring any grant for which `objection` returns a reason.
@@ -133,9 +75,7 @@ impl Question<'_> {
         is_holder_revoked: impl Fn(GrantId) -> bool,
     ) -> (GrantKind, Verdict) {
         let verdict = |kind| {
-            let is_revoked = |id| {
-                self.includes_delegations && kind == GrantKind::Delegation && is_holder_revoked(id)
-            };
+            let is_revoked = |id| kind == GrantKind::Delegation && is_holder_revoked(id);
             let objection = |id| is_revoked(id).then_some((CheckReason::Revoked, None::<()>));
             (kind, verdict_unless(grants, kind, self, at, objection).0)
         };

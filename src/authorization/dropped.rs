@@ -6,12 +6,13 @@
 use serde::Serialize;
 
 use super::LocalDenial;
-use super::delegations::{RevokedAgents, overtakes};
+use super::delegations::overtakes;
 use super::installation::digest_of;
 use super::markers::{Marker, Note};
 use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::grants::{CheckReason, Grant};
+use crate::rules::revoked_agents::RevokedAgents;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, ProposalId};
@@ -114,19 +115,11 @@ impl DroppedDecision {
         }
     }
 
-    pub(super) fn covers(
-        &self,
-        id: GrantId,
-        grant: &Grant,
-        includes_delegations: bool,
-        state: &State,
-    ) -> bool {
+    pub(super) fn covers(&self, id: GrantId, grant: &Grant, state: &State) -> bool {
         let is_target = self.target.covers(&grant.terms.subject);
         match self.marker {
             Marker::DroppedRevocation { grant, .. } => grant == id,
-            Marker::Pending(stop) => {
-                is_target && stop.reaches(id, grant.kind, includes_delegations, state)
-            }
+            Marker::Pending(stop) => is_target && stop.reaches(id, grant.kind, state),
             _ => is_target,
         }
     }

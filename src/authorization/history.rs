@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 
 use super::Question;
-use super::delegations::{RevokedAgents, lineage};
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::event::Event;
 use crate::rules::grants::{Grant, Grants, Verdict};
 use crate::rules::kind::ProposalKind;
+use crate::rules::revoked_agents::{RevokedAgents, lineage};
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, ProposalId};
 use crate::values::time::Timestamp;

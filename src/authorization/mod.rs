@@ -47,6 +47,8 @@ mod unfinished;
 
 use crate::values::time::{Seconds, Timestamp};
 
+#[doc(hidden)]
+pub use crate::rules::revoked_agents::RevokedAgents;
 pub use answer::{Answer, LocalDenial, Question, Unavailable};
 pub use authorizer::Authorizer;
 pub use checkpoints::{HeadError, host_signature, verify_tree_head};
@@ -54,7 +56,7 @@ pub use checkpoints::{HeadError, host_signature, verify_tree_head};
 pub use contacts::Contacts;
 pub(crate) use database::DatabaseProblem;
 #[doc(hidden)]
-pub use delegations::{RevokedAgents, overtakes};
+pub use delegations::overtakes;
 pub use dropped::DroppedDecision;
 pub use fault::Fault;
 pub use health::Health;

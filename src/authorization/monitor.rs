@@ -5,7 +5,6 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use super::delegations::RevokedAgents;
 use super::dropped::target_with;
 use super::facts::{Facts, FactsCache, Stamp};
 use super::fault::ReportedFault;
@@ -21,6 +20,7 @@ use crate::chain::line::Head;
 use crate::chain::lines::LineReader;
 use crate::ledger_files::{LedgerError, LedgerView};
 use crate::rules::State;
+use crate::rules::revoked_agents::RevokedAgents;
 use crate::rules::tree_head::TreeHead;
 use crate::side_files;
 use crate::storage::backend::Storage;

@@ -87,7 +87,7 @@ impl PendingDenial {
     pub fn denies(&self, id: GrantId, state: &State, now: Timestamp) -> bool {
         let in_force = self.marker.in_force(&self.marker().1, state);
         match (in_force, state.grants.get(id)) {
-            (Some(stop), Some(grant)) => now < self.until() && stop.covers(id, grant, true, state),
+            (Some(stop), Some(grant)) => now < self.until() && stop.covers(id, grant, state),
             _ => false,
         }
     }
@@ -215,7 +215,7 @@ impl PendingMarker {
         let is_revoked = |vote: &ProposalState| {
             vote.content.action.grants().is_some_and(|(kind, _)| {
                 (vote.ended.is_none() || state.grants.stands(vote.id))
-                    && self.reaches(vote.id, kind, true, state)
+                    && self.reaches(vote.id, kind, state)
             })
         };
         match target {
@@ -225,21 +225,14 @@ impl PendingMarker {
     }
 
     /// Returns whether the stop denies this grant of its target.
-    pub(super) fn reaches(
-        self,
-        id: GrantId,
-        kind: GrantKind,
-        includes_delegations: bool,
-        state: &State,
-    ) -> bool {
+    pub(super) fn reaches(self, id: GrantId, kind: GrantKind, state: &State) -> bool {
         match self.scope {
             StopScope::Freeze => true,
             StopScope::Grant(revoked) => {
                 revoked == id || self.reaches_successor(id, revoked, state)
             }
             StopScope::Kind(revoked) => {
-                let is_delegate = includes_delegations
-                    && (revoked, kind) == (GrantKind::Agent, GrantKind::Delegation);
+                let is_delegate = (revoked, kind) == (GrantKind::Agent, GrantKind::Delegation);
                 (revoked == kind || is_delegate) && self.earlier_grant(id, state).is_some()
             }
         }

@@ -8,6 +8,7 @@ use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
 use crate::codes;
 use crate::replay::{Replay, ReplayError};
 use crate::rules::record::HeldGrant;
+use crate::rules::revoked_agents::RevokedAgents;
 use crate::rules::statements::RecordsAnchor;
 use crate::rules::{Event, State};
 use crate::values::id::GrantId;
@@ -138,11 +139,15 @@ fn is_about(event: &Event, grant: GrantId) -> bool {
 }
 
 /// The grant and those that it is delegated from, with their inclusion proofs. Any that have ended are left out.
+///
+/// That includes the delegations to a revoked agent, which the state record still commits to (RCPT-2).
 fn held(state: &State, grant: GrantId) -> Vec<ReceiptGrant> {
     let all = state.held_grants();
     let tree = WholeTree::over(all.iter().map(HeldGrant::leaf));
     let lineage = std::iter::successors(Some(grant), |id| state.grants.get(*id)?.parent);
-    let shown = lineage.filter_map(|id| {
+    let revoked_agents = RevokedAgents::of(state);
+    let standing = lineage.filter(|id| revoked_agents.ending(*id, state).is_none());
+    let shown = standing.filter_map(|id| {
         let index = all.iter().position(|it| it.grant_id == id)?;
         let proof = tree.prove(index as u64).ok()?;
         Some(ReceiptGrant {

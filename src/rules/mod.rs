@@ -62,6 +62,7 @@ mod proposals;
 pub mod record;
 mod reformatted;
 mod refusal;
+pub(crate) mod revoked_agents;
 #[cfg(feature = "schemars")]
 mod schemas;
 pub mod state;

@@ -422,6 +422,30 @@ fn a_receipt_is_refused_under_the_name_of_another_ledger() {
 }
 
 #[test]
+fn a_receipt_denies_a_revoked_agents_delegation_but_not_a_later_one() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let (parent, earlier) = delegate(&mut group);
+    let helper = actions::agent("helper");
+    let terms = RevocationTerms {
+        grant_id: None,
+        subject: helper.clone(),
+    };
+    group.pass(&[0, 1], Action::RevokeAgent(terms));
+    let terms = GrantTerms {
+        scope: only("sha256:aa"),
+        ..GrantTerms::unlimited(helper.clone())
+    };
+    let later = group.pass(&[0, 1], Action::Delegation { parent, terms });
+
+    for (delegation, expected) in [(earlier, "revoked"), (later, "granted")] {
+        let receipt = receipt(&mut group, delegation);
+        let verified = receipt.verify(&founders(&group), &StandInVerifier).unwrap();
+        let question = (GrantKind::Delegation, &helper, &context("sha256:aa"));
+        assert_eq!(answer(&verified, question, group.now), expected);
+    }
+}
+
+#[test]
 fn a_delegation_allows_nothing_if_its_parent_is_left_out() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     let (_, delegation) = delegate(&mut group);

@@ -301,7 +301,7 @@ impl CheckView {
         subject: &Subject,
         context: &Context,
     ) -> Self {
-        let found = state.grants.check(kind, subject, context, state.at);
+        let (_, found) = Question::new(kind, subject, context).in_history(state, state.at);
         Self::of_verdict(state, kind, subject, context, found)
     }
 

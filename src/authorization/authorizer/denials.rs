@@ -1,11 +1,11 @@
 //! The local denials in a grant's standing. A check reports only the first, whereas a standing lists them all.
 
 use super::Authorizer;
-use crate::authorization::delegations::lineage;
 use crate::authorization::installation::digest_of;
 use crate::authorization::{DenialCause, GrantStanding, LocalDenial, Permission};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
+use crate::rules::revoked_agents::lineage;
 use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 
@@ -38,7 +38,7 @@ impl Authorizer {
 
             let stops = self
                 .unrecorded_stops_in(time)
-                .filter(|stop| stop.covers(id, grant, true, state));
+                .filter(|stop| stop.covers(id, grant, state));
             causes.extend(stops.map(|stop| DenialCause {
                 local: Some(stop.denial()),
                 since: stop.since,
@@ -69,7 +69,7 @@ impl Authorizer {
             ..Verdict::without_grant(CheckReason::Granted)
         };
 
-        let problem = match self.objection(standing.id, true, None, self.interval(at)) {
+        let problem = match self.objection(standing.id, None, self.interval(at)) {
             Some((reason, denial)) => {
                 standing.permission = Permission::Denied;
                 standing.local_denials.push(DenialCause {

@@ -19,7 +19,7 @@ impl Interval {
 impl Authorizer {
     /// Returns whether a block, or a stop that the ledger lacked, denied a grant here at `at`.
     pub(crate) fn was_stopped_here(&self, grant: GrantId, at: Timestamp) -> bool {
-        let objection = self.objection(grant, true, None, Interval::exactly(at));
+        let objection = self.objection(grant, None, Interval::exactly(at));
         objection.is_some_and(|(_, denial)| denial != LocalDenial::Unconfirmed)
     }
 

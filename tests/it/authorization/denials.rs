@@ -169,11 +169,38 @@ fn revoking_an_agent_ends_its_delegations_at_that_instant() {
     for at in [before(revoked), revoked] {
         let answer = authorizer.authorize_at(question, at).unwrap();
         assert_eq!(answer.is_allowed(), at < revoked);
+        let by_kind = Question::new(GrantKind::Delegation, &helper, &context);
+        let answer = authorizer.authorize_at(by_kind, at).unwrap();
+        assert_eq!(answer.is_allowed(), at < revoked);
+        let (_, verdict) = by_kind.in_history(&group.state, at);
+        assert_eq!(verdict.is_allowed(), at < revoked);
         let permission = authorizer
             .standings()
             .permission(GrantKind::Agent, &helper, at);
         assert_eq!(permission == Permission::Allowed, at < revoked);
     }
+}
+
+#[test]
+fn a_pending_revocation_of_an_agent_denies_a_check_of_its_delegation() {
+    let mut group = group();
+    let helper = actions::agent("helper");
+    let parent = group.pass(ALL, actions::authorize_agent("planner"));
+    let terms = GrantTerms::unlimited(helper.clone());
+    group.pass(ALL, Action::Delegation { parent, terms });
+
+    let site = Site::host(&group);
+    let terms = RevocationTerms {
+        grant_id: None,
+        subject: helper.clone(),
+    };
+    let from = group.now;
+    enforce(&site, &mut group, Action::RevokeAgent(terms), from);
+    let context = Context::default();
+    let verdict = site
+        .at(group.now)
+        .check(GrantKind::Delegation, &helper, &context);
+    assert!(!verdict.unwrap().is_allowed());
 }
 
 #[test]

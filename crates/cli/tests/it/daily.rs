@@ -182,16 +182,16 @@ fn a_delegation_is_renewed_after_its_parent() {
 }
 
 #[test]
-fn a_delegate_is_not_told_to_check_the_kind_that_ignores_its_revocation() {
+fn a_delegate_is_told_which_kind_to_check() {
     let place = Place::founded();
     let parent = place.pass("authorize-agent porter");
     place.pass(&format!("delegation helper --parent {parent}"));
     let denied = place.run("check helper --kind agent").exits(3);
-    assert!(denied.stdout.says("leave the kind out"), "{denied:?}");
+    assert!(denied.stdout.says("of the kind delegation"), "{denied:?}");
 
-    place.ok("check helper");
+    place.ok("check helper --kind delegation");
     place.pass("revoke-agent helper");
-    place.run("check helper").exits(3);
+    place.run("check helper --kind delegation").exits(3);
 }
 
 #[test]

@@ -253,15 +253,9 @@ fn ungranted(
     let subject = question.subject;
     let mut kinds = [Model, Agent, Delegation].into_iter();
     if let Some(kind) = kinds.find(|kind| state.grants.standing(*kind, subject).next().is_some()) {
-        // A check of the kind `delegation` would go on allowing the agent after the group has revoked it.
-        let advice = if kind == Delegation {
-            "leave the kind out"
-        } else {
-            "check that kind instead"
-        };
         let noun = vocabulary.grant();
         return Some(format!(
-            "Its {noun} is of the kind {}: {advice}.",
+            "Its {noun} is of the kind {}: check that kind instead.",
             kind.name()
         ));
     }

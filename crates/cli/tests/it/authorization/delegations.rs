@@ -77,6 +77,28 @@ fn commands(host: &Machine, subject: &str) -> [Outcome; 2] {
 }
 
 #[test]
+fn a_check_of_the_kind_delegation_denies_only_a_revoked_delegate() {
+    let host = agents();
+    let server = host.serve("");
+    for (subject, expected) in [("delegate", Allowed), ("revoked-delegate", Denied)] {
+        let with_kind = format!("{subject}&kind=delegation");
+        let (_, checked) = server.get(&format!("/v1/check?subject={with_kind}"));
+        let (_, explained) = server.get(&format!("/v1/why?subject={with_kind}"));
+        let (gated, _) = server.get(&format!("/v1/gate?subject={with_kind}"));
+        let of_json = |text: &str| {
+            Outcome::of(serde_json::from_str::<Value>(text).unwrap()["allowed"].as_bool())
+        };
+        let found = [
+            of_exit(host.run(&format!("check {subject} --kind delegation")).code),
+            of_json(&checked),
+            of_json(&explained),
+            Outcome::of(matches!(gated, 200 | 403).then_some(gated == 200)),
+        ];
+        assert_eq!(found, [expected; 4], "{subject}");
+    }
+}
+
+#[test]
 fn an_unreadable_ledger_allows_nothing_and_keeps_its_blocks() {
     let host = agents();
     let (server, node) = (host.serve(""), Node::builder(host.dir()).open().unwrap());
