@@ -1,10 +1,13 @@
 //! What a member wants to do.
 
+use std::collections::BTreeSet;
+
 use crate::ledger::signing::ProposalDraft;
 use crate::names::SubjectName;
 use crate::rules::kind::Decision;
 use crate::values::id::ProposalId;
 use crate::values::label::Prose;
+use crate::values::time::Seconds;
 
 /// What a member wants to do. A [`Plan`](super::Plan) says which statements that takes.
 #[derive(Debug, Clone)]
@@ -18,6 +21,9 @@ pub struct Intent {
     /// True for a change of a grant whose proposer gave no title. It repeats that change under any title.
     #[doc(hidden)]
     pub is_untitled_change: bool,
+    /// The durations that the proposal's term has at other times of the year. Each of them counts as the same terms.
+    #[doc(hidden)]
+    pub same_durations: BTreeSet<Seconds>,
     /// True if the statement goes to a file. It then has no extras, and the rules judge it when it is submitted.
     #[doc(hidden)]
     pub is_for_file: bool,
@@ -67,6 +73,7 @@ impl From<Wish> for Intent {
             skips_repeat: false,
             is_confirmed: false,
             is_untitled_change: false,
+            same_durations: BTreeSet::new(),
             is_for_file: false,
         }
     }

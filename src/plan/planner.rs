@@ -11,6 +11,7 @@ mod repeats;
 mod steps;
 
 use super::offers::is_worth_approving;
+use super::repeat::in_any_month;
 use super::{Caution, Intent, Plan, Prospect, Wish};
 use crate::authorization::Authorizer;
 use crate::builders::StatementFailure;
@@ -246,16 +247,21 @@ impl<'a> Planner<'a> {
     ) -> Result<ProposalId, PlanError> {
         if plan.intent.avoids_repeats() {
             let draft = &self.with_earlier_claim(draft);
-            if let Some(id) = self.passed_repeat(&plan.intent, draft, approval.is_some()) {
+            let drafts = in_any_month(&plan.intent, draft);
+            let approves = approval.is_some();
+            let passed = drafts
+                .iter()
+                .find_map(|draft| self.passed_repeat(&plan.intent, draft, approves));
+            if let Some(id) = passed {
                 plan.cautions.push(Caution::AlreadyPassed(id));
                 plan.steps.push(self.step_on(id)?);
                 return Ok(id);
             }
 
-            let open = self.open_repeat(draft, approval.is_some());
-            if approval.is_some()
-                && let Some(caution) = self.reason_to_withhold(&plan.intent, &draft.action, open)
-            {
+            let open = drafts
+                .iter()
+                .find_map(|draft| self.open_repeat(draft, approves));
+            if approves && let Some(caution) = self.reason_to_withhold(&plan.intent, draft, open) {
                 plan.cautions.push(caution);
                 approval = None;
             }

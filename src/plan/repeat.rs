@@ -1,7 +1,9 @@
 //! What counts as asking for the same grant again, both for a member's proposal and for a pipeline's request.
 
+use super::Intent;
 use super::renewal::{is_half_over, last_renewal};
 use crate::authorization::Standings;
+use crate::ledger::signing::ProposalDraft;
 use crate::rules::State;
 use crate::rules::action::{Action, RevocationTerms};
 use crate::rules::state::ProposalState;
@@ -16,6 +18,21 @@ pub(super) fn is_same_grant(one: &Action, other: &Action) -> bool {
     };
     terms.replaces.clone_from(&others.replaces);
     one == *other
+}
+
+/// `draft`, followed by the drafts that the same request would have made in other months.
+pub(super) fn in_any_month(intent: &Intent, draft: &ProposalDraft) -> Vec<ProposalDraft> {
+    let mut drafts = vec![draft.clone()];
+    for duration in &intent.same_durations {
+        let mut other = draft.clone();
+        if let Some(terms) = other.action.grant_terms_mut()
+            && terms.duration_seconds != Some(*duration)
+        {
+            terms.duration_seconds = Some(*duration);
+            drafts.push(other);
+        }
+    }
+    drafts
 }
 
 /// The grant that a rerun of `proposal` renews instead of repeating it: its own or its latest renewal, once half of the

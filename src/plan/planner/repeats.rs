@@ -8,7 +8,7 @@ use crate::plan::dormant::{is_abandoned, is_lost};
 use crate::plan::outgrown::has_other_members;
 use crate::plan::renewal::last_renewal;
 use crate::plan::repeat::{
-    due_grant, is_same_grant, open_revocations, revocation_of, still_allows,
+    due_grant, in_any_month, is_same_grant, open_revocations, revocation_of, still_allows,
 };
 use crate::plan::stale::{has_grant_since, is_stale};
 use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
@@ -132,9 +132,10 @@ impl Planner<'_> {
     pub(super) fn reason_to_withhold(
         &self,
         intent: &Intent,
-        action: &Action,
+        draft: &ProposalDraft,
         open: Option<ProposalId>,
     ) -> Option<Caution> {
+        let action = &draft.action;
         if action.is_stop() {
             return None;
         }
@@ -153,7 +154,12 @@ impl Planner<'_> {
         }
 
         // The latest vote that passed overrules whatever came before it.
-        let identical = Vec::from_iter(self.signed.proposals.identical(action));
+        let drafts = in_any_month(intent, draft);
+        let mut identical = Vec::new();
+        for draft in &drafts {
+            identical.extend(self.signed.proposals.identical(&draft.action));
+        }
+        identical.sort_by_key(|vote| vote.entry);
         for vote in identical.into_iter().rev() {
             if vote
                 .electorate

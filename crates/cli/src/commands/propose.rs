@@ -303,10 +303,13 @@ impl Desk<'_> {
         action: impl Fn(&State, &NamedFiles) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
         let files = grant.files(self.session)?;
-        self.sign(&proposed.case, |state| {
+        let case = &proposed.case;
+        case.signing.run(self.session, self.output, &|state| {
             let action = action(state, &files)?;
             let parameters = files.parameters(&action, grant.lists_names(), self.session);
-            Ok(proposed.case.draft(action, parameters))
+            let mut intent = intent(case.draft(action, parameters), case.approve);
+            intent.same_durations = grant.same_durations();
+            Ok(intent)
         })
     }
 
@@ -324,20 +327,10 @@ impl Desk<'_> {
         proposed: &Proposed<T>,
         action: impl Fn(&T, &State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        self.sign(&proposed.case, |state| {
-            Ok(proposed
-                .case
-                .draft(action(&proposed.terms, state)?, Map::new()))
-        })
-    }
-
-    fn sign(
-        &self,
-        case: &CaseArgs,
-        draft: impl Fn(&State) -> Result<ProposalDraft, CliError>,
-    ) -> Result<ExitReason, CliError> {
+        let case = &proposed.case;
         case.signing.run(self.session, self.output, &|state| {
-            Ok(intent(draft(state)?, case.approve))
+            let draft = case.draft(action(&proposed.terms, state)?, Map::new());
+            Ok(intent(draft, case.approve))
         })
     }
 }

@@ -1,5 +1,7 @@
 //! Parses durations and end dates that are written in everyday words.
 
+use std::collections::BTreeSet;
+
 use chrono::{DateTime, Months, Utc};
 
 use super::{MONTHS, number_in, time, time_in_order};
@@ -39,6 +41,17 @@ impl Length {
     pub fn nominal(self) -> Seconds {
         let days = self.months / 12 * 365 + self.months % 12 * 30;
         self.with_months_as(Seconds::days(days).get())
+    }
+
+    /// Every length that this one has from some start, including the [`nominal`](Self::nominal) one.
+    pub fn all_lengths(self) -> BTreeSet<Seconds> {
+        let mut lengths = BTreeSet::from([self.nominal()]);
+        // Months and leap years repeat after four years.
+        for day in 0..4 * 366 {
+            let start = Timestamp::EARLIEST.saturating_add(Seconds::days(day));
+            lengths.insert(self.counted_from(start));
+        }
+        lengths
     }
 
     fn with_months_as(self, seconds: u64) -> Seconds {
@@ -305,6 +318,19 @@ mod tests {
         }
         assert_eq!(duration("12 months"), Ok(Seconds::days(365)));
         assert_eq!(duration("90s"), Ok(Seconds::new(90).unwrap()));
+    }
+
+    #[test]
+    fn only_months_and_years_have_several_lengths() {
+        for (text, days) in [
+            ("180d", 180..=180),
+            ("1 month", 28..=31),
+            ("6 months", 180..=184),
+            ("1 year and 2 weeks", 379..=380),
+        ] {
+            let expected = BTreeSet::from_iter(days.map(Seconds::days));
+            assert_eq!(length(text).unwrap().all_lengths(), expected, "{text}");
+        }
     }
 
     #[test]

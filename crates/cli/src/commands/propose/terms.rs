@@ -61,6 +61,12 @@ impl GrantArgs {
         !self.no_file_list
     }
 
+    pub fn same_durations(&self) -> BTreeSet<Seconds> {
+        self.duration
+            .map(input::Length::all_lengths)
+            .unwrap_or_default()
+    }
+
     /// There is no `state` with `--remote`.
     pub fn terms(
         &self,

@@ -128,6 +128,45 @@ fn a_rerun_approves_again_only_after_an_expiry() {
     }
 }
 
+/// Six months from the group's founding in May have 184 days, and from June they have 183.
+const SIX_MONTHS: &str = "authorize-model triage --duration '6 months'";
+
+#[test]
+fn a_rerun_in_another_month_repeats_a_term_in_months_and_does_not_undo_its_revocation() {
+    let place = Place::founded();
+    let rerun = || {
+        place.json(&format!(
+            "propose {SIX_MONTHS} --title Test --approve --as ada"
+        ))
+    };
+    let first = rerun();
+    approve(&place, &first);
+    place.wait_days(31);
+    assert_eq!(rerun()["proposal_id"], first["proposal_id"]);
+
+    place.pass("revoke-model triage");
+    let again = rerun();
+    let duration = |report: &Value| report["action"]["duration_seconds"].as_u64().unwrap();
+    assert_ne!(duration(&again), duration(&first));
+    assert_eq!(again["status"], "open");
+    assert_ne!(again["decision"], "approve");
+}
+
+#[test]
+fn a_rerun_joins_an_open_vote_on_any_length_of_its_months_but_another_term_is_a_new_request() {
+    let place = Place::founded();
+    let run = |terms: &str| place.json(&format!("propose {terms} --title Test --approve --as ada"));
+    let open = run("authorize-model triage --duration 183d");
+    assert_eq!(run(SIX_MONTHS)["proposal_id"], open["proposal_id"]);
+
+    approve(&place, &open);
+    place.pass("revoke-model triage");
+    for duration in ["184d", "'7 months'"] {
+        let other = run(&format!("authorize-model triage --duration {duration}"));
+        assert_eq!(other["decision"], "approve", "{duration}");
+    }
+}
+
 #[test]
 fn a_rerun_changes_no_ballot_and_a_repeated_vote_signs_nothing() {
     for (member, decision) in [("bea", "reject"), ("bea", "abstain"), ("ada", "reject")] {
