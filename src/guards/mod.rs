@@ -154,6 +154,19 @@ impl Hazard {
         }
     }
 
+    /// A ballot that is meant to prevent something, on a vote that has passed.
+    pub(crate) fn late_ballot(vote: ProposalId) -> Self {
+        Self {
+            code: Refusal::VoteOver.code(),
+            message: format!(
+                "the vote {} has passed, and no ballot can undo that, so nothing was signed",
+                vote.short()
+            ),
+            hint: "to stop a model or agent, run `althing stop NAME --reason TEXT`; to put a late ballot on record, \
+                   name the vote by its id",
+        }
+    }
+
     /// The acceptance of an offered stop whose other approvals may no longer be meant.
     pub(crate) fn stale_stop() -> Self {
         Self::contested(

@@ -24,6 +24,9 @@ pub struct Intent {
     /// The durations that the proposal's term has at other times of the year. Each of them counts as the same terms.
     #[doc(hidden)]
     pub same_durations: BTreeSet<Seconds>,
+    /// True if a new ballot is refused once the vote has passed, instead of being recorded as a late one.
+    #[doc(hidden)]
+    pub needs_open_vote: bool,
     /// True if the statement goes to a file. It then has no extras, and the rules judge it when it is submitted.
     #[doc(hidden)]
     pub is_for_file: bool,
@@ -74,6 +77,7 @@ impl From<Wish> for Intent {
             is_confirmed: false,
             is_untitled_change: false,
             same_durations: BTreeSet::new(),
+            needs_open_vote: false,
             is_for_file: false,
         }
     }

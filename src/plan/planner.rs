@@ -311,7 +311,9 @@ impl<'a> Planner<'a> {
         reason: &Prose,
     ) -> Result<ProposalId, PlanError> {
         let last = self.last_ballot(id);
-        if last.is_some_and(|last| last.decision == decision && last.rationale == *reason) {
+        let is_repeat =
+            last.is_some_and(|last| last.decision == decision && last.rationale == *reason);
+        if is_repeat {
             plan.cautions.push(Caution::RepeatedBallot(id));
             if plan.intent.avoids_repeats() {
                 self.resend_ballot(plan, id);
@@ -321,6 +323,9 @@ impl<'a> Planner<'a> {
         }
 
         self.check_ballot(id, decision)?;
+        if plan.intent.needs_open_vote && !is_repeat && !self.is_open(id) {
+            return Err(Hazard::late_ballot(id).into());
+        }
         plan.steps
             .push(self.ballot_step(id, decision, reason, plan.intent.is_for_file)?);
         Ok(id)

@@ -86,10 +86,9 @@ pub fn run(
             has_explained.call_once(|| output.note(&note));
         }
 
-        Ok(Intent::vote(
-            proposal.id,
-            vote.decision,
-            vote.rationale.clone(),
-        ))
+        let mut intent = Intent::vote(proposal.id, vote.decision, vote.rationale.clone());
+        // Only a vote that has passed takes late ballots, so a late approval gets what it asks for.
+        intent.needs_open_vote = is_by_name && vote.decision != Decision::Approve;
+        Ok(intent)
     })
 }

@@ -191,6 +191,35 @@ fn each_help_opens_with_examples_and_only_one_has_the_global_options() {
 }
 
 #[test]
+fn a_rejection_by_name_needs_an_open_vote_unless_it_is_a_repeat() {
+    let place = Place::founded();
+    let id = place.propose("authorize-model triage --approve");
+    place.ok("vote triage reject --as cid");
+    place.ok("vote triage approve --as bea");
+    assert_eq!(
+        place.json("vote triage approve --as dan")["status"],
+        "passed"
+    );
+
+    let entries = place.json_lines("log").len();
+    for ballot in [
+        "reject --as bea",
+        "abstain --as bea",
+        "reject --as bea --out ballot.json",
+        "reject --as cid --reason New",
+    ] {
+        let refused = place.run(&format!("vote triage {ballot} --json")).exits(3);
+        assert_eq!(refused.json()["error"]["code"], "vote.over", "{ballot}");
+    }
+    assert_eq!(place.json("vote triage reject --as cid")["recorded"], false);
+    assert_eq!(place.json_lines("log").len(), entries);
+    assert!(!place.path("ballot.json").exists());
+
+    let late = place.json(&format!("vote {id} reject --as bea"));
+    assert_eq!(late["recorded"], true);
+}
+
+#[test]
 fn a_vote_by_name_says_if_several_votes_are_open_or_none() {
     let place = Place::founded();
     let passed = place.pass("authorize-model triage");
