@@ -50,7 +50,7 @@ pub const PENDING_STOPS: SideFile = SideFile::versioned("pending-stops.json").ad
 pub const PEERS: SideFile = SideFile::versioned("peers.json");
 /// The replicas that this server has heard from.
 pub const REPLICAS: SideFile = SideFile::versioned("replicas.json");
-/// When the host last heard from the other members' servers.
+/// When this installation last heard from the group.
 pub const CONTACTS: SideFile = SideFile::versioned("contacts.json").advise(REBUILT);
 /// This member's own election.
 pub const CANDIDACY: SideFile = SideFile::bare("candidacy.json");

@@ -4,6 +4,7 @@
 //! turn it into a denial. Finally, an answer that still allows becomes unavailable if this installation may be missing
 //! a revocation.
 
+pub(super) mod cut_off;
 mod denials;
 mod doubts;
 mod past;
@@ -45,6 +46,7 @@ pub struct Authorizer {
     pub(super) unreadable: Option<Box<Unavailable>>,
     /// Why the database can't be read, if the files are a cache of one.
     pub(super) database_problem: Option<Box<DatabaseProblem>>,
+    ignores_cut_off: bool,
 }
 
 // An authorizer is immutable, so a panic can't leave it inconsistent. The compiler can't infer that, because of the
@@ -114,6 +116,7 @@ impl Authorizer {
             state,
             unreadable: None,
             database_problem: None,
+            ignores_cut_off: false,
             view,
             local,
             clock,
@@ -315,6 +318,7 @@ impl Authorizer {
             )
             .chain([self.present_from(), self.clock, self.view.state.now])
             .chain(stale.flatten())
+            .chain(self.cut_off_at().map(Timestamp::next))
             .chain(
                 local
                     .past_stops
@@ -563,7 +567,10 @@ impl Authorizer {
             .find(|reported| matters(reported.fault))
         {
             Some(reported) => Err(reported.to_error()),
-            None => self.check_age(at, self.local.max_staleness, "--max-staleness"),
+            None => {
+                self.check_in_touch(at)?;
+                self.check_age(at, self.local.max_staleness, "--max-staleness")
+            }
         }
     }
 

@@ -9,16 +9,16 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CLOCK_TOLERANCE, Role};
+use super::{CLOCK_TOLERANCE, Exchanges, Role};
 use crate::rules::State;
 use crate::side_files::CONTACTS;
 use crate::values::id::NodeId;
 use crate::values::time::{Seconds, Timestamp};
 
-/// The host's last contacts with the members' servers, by this machine's clock. It is not part of the stable API.
+/// An installation's last contacts with the group, by this machine's clock. It is not part of the stable API.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contacts {
-    /// The term in which the contacts were made. They are ignored in any other term.
+    /// The term of `servers` and `inherited`. They are ignored in any other term.
     pub term: u64,
     /// On the host: each other member with an announced address.
     pub servers: BTreeMap<NodeId, Timestamp>,
@@ -26,6 +26,9 @@ pub struct Contacts {
     pub strictest: Option<Seconds>,
     /// On a replica whose host is overdue: that host's [`informed_at`](Self::informed_at).
     pub inherited: Option<Timestamp>,
+    /// What the limit for an installation that is cut off counts from.
+    #[serde(default)]
+    pub exchanges: Exchanges,
 }
 
 impl Contacts {
@@ -33,6 +36,36 @@ impl Contacts {
     #[must_use]
     pub fn load(dir: &Path) -> Self {
         CONTACTS.load(dir).ok().flatten().unwrap_or_default()
+    }
+
+    /// Returns whether the clock has been set back since a time was stored.
+    pub(super) fn has_future_times(&self, now: Timestamp) -> bool {
+        let exchanges = &self.exchanges;
+        let mut times = self
+            .servers
+            .values()
+            .chain(exchanges.peers.values())
+            .chain(&exchanges.synced_at)
+            .chain(&exchanges.counts_from);
+        times.any(|at| is_future(*at, now))
+    }
+
+    /// If the clock has been set back, replaces the times that are now in the future, and restarts the count of the days
+    /// out of touch.
+    pub fn drop_future_times(&mut self, now: Timestamp) {
+        if !self.has_future_times(now) {
+            return;
+        }
+        for at in self.servers.values_mut() {
+            if is_future(*at, now) {
+                *at = Timestamp::EARLIEST;
+            }
+        }
+        self.exchanges = Exchanges {
+            synced_at: self.exchanges.synced_at.min(Some(now)),
+            counts_from: Some(now),
+            ..Exchanges::default()
+        };
     }
 
     /// The time since which servers with enough weight to revoke have all gone unheard. `None` if there are no such
@@ -49,11 +82,10 @@ impl Contacts {
         let mut servers = Vec::new();
         for (id, at) in &self.servers {
             // A contact from before the clock was set back proves nothing.
-            let is_credible = *at <= now.saturating_add(CLOCK_TOLERANCE);
-            let at = if is_credible {
-                *at
-            } else {
+            let at = if is_future(*at, now) {
                 Timestamp::EARLIEST
+            } else {
+                *at
             };
             servers.extend(
                 state
@@ -72,4 +104,8 @@ impl Contacts {
             (unheard > half).then_some(at)
         })
     }
+}
+
+fn is_future(at: Timestamp, now: Timestamp) -> bool {
+    at > now.saturating_add(CLOCK_TOLERANCE)
 }

@@ -28,7 +28,7 @@ pub(crate) struct Facts {
     pub(super) markers: Vec<(Marker, Note)>,
     /// The name of a marker that this version can't read.
     pub(super) unknown: Option<String>,
-    /// The last checkpoint, on a replica or a cluster node.
+    /// The last checkpoint, except on a host.
     pub(super) checkpoint: Option<String>,
     pub(super) contacts: Contacts,
 }
@@ -49,9 +49,7 @@ impl Facts {
             contacts: Contacts::load(dir),
             has_replicas: names.iter().any(|name| name == side_files::REPLICAS.name()),
             markers: found.map(|marker| (marker, note(marker))).collect(),
-            checkpoint: matches!(role, Role::Replica | Role::ClusterNode)
-                .then(checkpoint)
-                .flatten(),
+            checkpoint: (role != Role::Host).then(checkpoint).flatten(),
             unknown: names
                 .into_iter()
                 .find(|name| markers::is_newer_format(name)),

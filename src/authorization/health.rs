@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::authorizer::ISOLATION_HINT;
+use super::authorizer::cut_off::to_the_minute;
 use super::{Authorizer, Fault, Role, Unavailable, elapsed};
 use crate::codes;
 use crate::values::time::{self, Seconds, Timestamp};
@@ -33,6 +34,10 @@ pub struct Health {
     lag_entries: u64,
     /// When the operator's override ends, if one is in force.
     override_until: Option<Timestamp>,
+    /// When grants become unavailable unless the installation gets in touch with the group. It is set once the
+    /// installation has been out of touch for five minutes, if the operator has set no freshness limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allows_until: Option<Timestamp>,
     /// What people should be told, if anything is wrong.
     warning: Option<String>,
     #[serde(skip)]
@@ -62,7 +67,7 @@ impl Health {
     }
 
     /// `ok`, `silent` (unconfirmed for five minutes), `no-quorum` (a cluster node, for 15 seconds), `isolated` (the
-    /// host could have missed a revocation, for a minute), `stale` (past the staleness limit), `rolled-back`,
+    /// host could have missed a revocation, for a minute), `stale` (past a freshness limit), `rolled-back`,
     /// `unreadable`, or the name of the most serious [`Fault`].
     #[must_use]
     pub const fn state(&self) -> &'static str {
@@ -104,6 +109,27 @@ impl Health {
     pub const fn override_until(&self) -> Option<Timestamp> {
         self.override_until
     }
+
+    /// When grants become unavailable unless the installation gets in touch with the group. `None` while it is in touch,
+    /// once it is unavailable, and if the operator has set a freshness limit.
+    #[must_use]
+    pub const fn allows_until(&self) -> Option<Timestamp> {
+        self.allows_until
+    }
+
+    /// The sentence of the [`warning`](Self::warning) that gives [that date](Self::allows_until).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cut_off_warning(&self) -> Option<String> {
+        self.allows_until.map(describe_cut_off)
+    }
+}
+
+fn describe_cut_off(until: Timestamp) -> String {
+    format!(
+        "Models and agents will stop here at {}, unless this installation gets in touch with the group.",
+        to_the_minute(until)
+    )
 }
 
 impl Authorizer {
@@ -126,6 +152,12 @@ impl Authorizer {
             && self.check_complete().is_ok()
             && (is_overridden || self.check_following(now).is_ok());
 
+        let allows_until = if is_available {
+            self.allows_until()
+        } else {
+            None
+        };
+
         let (state, problem) = self.worst_problem().unzip();
         let effect = if !is_available {
             "No model or agent is allowed here"
@@ -143,6 +175,7 @@ impl Authorizer {
             override_until.map(|until| {
                 format!("An operator's override keeps existing grants usable until {until}.")
             }),
+            allows_until.map(describe_cut_off),
         ];
 
         let signed = self.local.faults.iter().map(|reported| reported.size).max();
@@ -153,12 +186,21 @@ impl Authorizer {
             host_age_seconds: self.host_age_at(now),
             lag_entries: signed.unwrap_or(0).saturating_sub(self.view().head.seq),
             override_until,
+            allows_until,
             warning: sentences
                 .into_iter()
                 .flatten()
                 .reduce(|first, second| format!("{first} {second}")),
             problem,
         }
+    }
+
+    fn allows_until(&self) -> Option<Timestamp> {
+        let now = self.now();
+        if elapsed(self.in_touch_at()?, now) <= SILENCE {
+            return None;
+        }
+        Some(self.cut_off_at()?).max(self.override_until(now))
     }
 
     fn worst_problem(&self) -> Option<(&'static str, Unavailable)> {

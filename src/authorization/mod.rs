@@ -31,6 +31,7 @@ mod contacts;
 mod database;
 mod delegations;
 mod dropped;
+mod exchanges;
 mod facts;
 mod fault;
 mod health;
@@ -58,6 +59,8 @@ pub(crate) use database::DatabaseProblem;
 #[doc(hidden)]
 pub use delegations::overtakes;
 pub use dropped::DroppedDecision;
+#[doc(hidden)]
+pub use exchanges::Exchanges;
 pub use fault::Fault;
 pub use health::Health;
 pub use installation::{Block, Installation, Role};

@@ -37,6 +37,8 @@ pub(crate) struct Snapshot {
     pub(super) confirmed_at: Option<Timestamp>,
     /// How many entries the host had signed then.
     pub(super) signed_size: Option<u64>,
+    /// On a copy: when the checkpoint that came with it was signed.
+    pub(super) copied_at: Option<Timestamp>,
     /// The most serious first.
     pub(super) faults: Vec<ReportedFault>,
     /// How the ledger differs from a head that was seen earlier, and that head if it is known.
@@ -137,6 +139,15 @@ impl Snapshot {
         let Some((head, signed_at)) = self.vouched else {
             return;
         };
+        let signed_at = Timestamp::from_micros(signed_at.saturating_mul(1_000_000));
+
+        // A copy's checkpoint only dates it. One that does not match is for `althing verify` to report.
+        if self.role == Role::Copy {
+            if verify_tree_head(&head, view, files).is_ok() {
+                self.copied_at = signed_at;
+            }
+            return;
+        }
 
         // A checkpoint that is shorter than the ledger was verified when replication stored it. Verifying it again
         // would read the ledger after each new entry.
@@ -147,7 +158,6 @@ impl Snapshot {
             return;
         }
 
-        let signed_at = Timestamp::from_micros(signed_at.saturating_mul(1_000_000));
         self.confirmed_at = self.confirmed_at.max(signed_at);
         self.signed_size = Some(head.tree.size);
     }
@@ -286,6 +296,7 @@ impl Monitor {
             role: facts.role,
             confirmed_at: None,
             signed_size: None,
+            copied_at: None,
             faults: Vec::from_iter(is_stalled.then(ReportedFault::stalled_disk)),
             rollback: known.verify_heads(view, files).err(),
             is_unfinished: false,

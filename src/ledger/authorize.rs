@@ -67,8 +67,8 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Ok(self.live().authorizer_at(LiveView::current, Some(at))?)
     }
 
-    /// Makes every grant unavailable once the host's last signature is older than `limit`. By default only a grant's
-    /// own `fresh_within` does. The limit applies to all clones of this ledger.
+    /// Makes every grant unavailable once the host's last signature is older than `limit`. Without a limit, grants
+    /// are unavailable after seven days out of touch with the group. The limit applies to all clones of this ledger.
     pub fn set_max_staleness(&self, limit: Option<Seconds>) {
         self.live().monitor.set_max_staleness(limit);
     }

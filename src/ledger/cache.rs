@@ -170,6 +170,13 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().cache.freshness().complete_at = Some(complete_at);
     }
 
+    /// When the cache was last known to be complete; `None` if the files are no cache.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cache_complete_at(&self) -> Option<Timestamp> {
+        self.live().cache.freshness().complete_at
+    }
+
     /// Fetches what the database had when this was called, if there is a database. The outcome shows in the health.
     #[doc(hidden)]
     pub fn read_database(&self) -> Result<(), Arc<LedgerError>> {

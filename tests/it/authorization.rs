@@ -1,5 +1,6 @@
 //! How a check's answer depends on the installation's own condition: freshness, clock, faults, blocks and failovers.
 
+mod cut_off;
 mod denials;
 
 use std::fs;

@@ -54,7 +54,7 @@ pub struct GlobalArgs {
     /// The timeout for the write lock, in seconds.
     #[arg(long, global = true, value_name = "SECONDS")]
     pub wait: Option<u64>,
-    /// Allow nothing once the host's last signature is older than this: 10m, 4h. [default: no limit]
+    /// Allow nothing once the host's last signature is older than this: 10m, 4h. [default: 7 days out of touch with the group]
     #[arg(
         long,
         global = true,

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::node::{Node, NodeBuilder, NodeError};
+use crate::node::{Node, NodeBuilder, NodeError, Replication};
 use althing::authorization::{Answer, Authorizer, Question, Unavailable};
 use althing::ledger::past::{AsOf, NoSuchPoint};
 use althing::ledger::{Moment, reading_pages};
@@ -18,10 +18,13 @@ impl Node {
 
     /// Decides whether a model or agent may act now. An agent may also act by delegation.
     ///
+    /// After seven days out of touch with the group, it first tries to sync, at most once a minute. That takes a few
+    /// seconds if the host hangs.
+    ///
     /// # Errors
     /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
     pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
-        let mut authorizer = self.authorizer()?;
+        let mut authorizer = Replication::of(self).authorizer_in_touch()?;
         // Another process may have appended the entries that this answer depends on, so pin them before answering.
         if self.has_head_to_pin() && !self.run_unless_stalled(Self::pin_if_new) {
             authorizer = self.authorizer()?;
@@ -33,7 +36,8 @@ impl Node {
     }
 
     /// The ledger and this installation's health as of now, for questions about one kind of grant, and for several
-    /// consistent answers. Blocks and pending stops deny even while the ledger can't be read.
+    /// consistent answers. Blocks and pending stops deny even while the ledger can't be read. This contacts nobody, so
+    /// call [`follow`](Self::follow) or [`sync`](Self::sync) first.
     ///
     /// # Errors
     /// [`Unavailable`] if the ledger directory can't be listed.
@@ -51,6 +55,9 @@ impl Node {
     /// # Errors
     /// If the ledger can't be read, or has no such point.
     pub fn state_at(&self, asked: AsOf) -> Result<Moment, NodeError> {
+        if asked.known.is_none() && asked.judged.is_none() {
+            Replication::of(self).authorizer_in_touch()?;
+        }
         Ok(self.ledger().moment(asked)?.ok_or(NoSuchPoint)?)
     }
 

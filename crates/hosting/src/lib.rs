@@ -101,7 +101,7 @@ pub mod internal {
     pub use crate::store::place::{check_room, is_node_running, link_node_keys};
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};
-    pub use crate::transport::http::{ISOLATION_HEADER, http_date};
+    pub use crate::transport::http::{ISOLATION_HEADER, OUT_OF_TOUCH_HEADER, http_date};
     pub use crate::transport::liveness::WRITER_BUSY_HEADER;
     pub use crate::transport::roots::trusted_authorities;
 }

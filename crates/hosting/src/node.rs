@@ -14,12 +14,13 @@
 //!
 //! A thread that holds one of [`Node`]'s mutexes may take only those further down this list:
 //!
-//! 1. `follower` or `sender`, which are held during a request to the host;
-//! 2. `changing`;
-//! 3. `receiver` or `collecting`;
-//! 4. `heads`;
-//! 5. `gate`;
-//! 6. `pins`, `snapshot` and the caches in `peers`, `acknowledgements`, `freshness`, `rotations` and `confirming`.
+//! 1. `attempts`, which is held during a sync;
+//! 2. `follower` or `sender`, which are held during a request to the host;
+//! 3. `changing`;
+//! 4. `receiver` or `collecting`;
+//! 5. `heads`;
+//! 6. `gate`;
+//! 7. `pins`, `snapshot` and the caches in `peers`, `acknowledgements`, `freshness`, `rotations` and `confirming`.
 //!
 //! The file locks, which other processes share, are either only tried or have a timeout, so they can't deadlock.
 //!
@@ -65,6 +66,7 @@
 //! | [`election`] | stands for host, signs for a candidate, and resumes hosting |
 //! | [`restoring`] | collects the replicas' reports that end a host's wait after a restore |
 //! | [`freshness`] | tracks for how long the host could have missed a revocation |
+//! | [`cut_off`] | stores when the installation was last in touch, and tries to get in touch before a refusal |
 //! | [`reliance`] | tracks whether this process, or another one of the directory, has recently reached the group |
 //! | [`key_health`] | reports a replica whose keys or token no longer let it receive stops |
 //!
@@ -104,6 +106,7 @@ mod builder;
 mod cluster;
 mod confirm;
 pub(crate) mod cosigning;
+mod cut_off;
 mod database;
 mod delivery;
 mod election;
@@ -232,6 +235,7 @@ pub struct Node {
     acknowledgements: delivery::Acknowledgements,
     attendant: Mutex<Weak<Attendant>>,
     freshness: freshness::Freshness,
+    attempts: cut_off::Attempts,
     /// The entries that replaced the keys with which machines have tried to log in, by term and key fingerprint.
     rotations: Mutex<BTreeMap<(u64, Digest), Option<u64>>>,
     confirming: confirm::Confirming,

@@ -5,6 +5,7 @@
 
 pub(crate) mod claim;
 pub(crate) mod confirmations;
+pub(crate) mod contacts;
 pub(crate) mod denied_starts;
 pub(crate) mod installation;
 pub(crate) mod invitations;

@@ -35,7 +35,7 @@ use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
 use althing_app::Access;
 use althing_app::situation::{RecordCache, Situation};
 use althing_app::status::Inquiry;
-use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
+use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Replication, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::wording::vocabulary::Vocabulary;
 
@@ -310,9 +310,13 @@ impl Service {
     }
 
     /// Like [`authorizer`](Self::authorizer), but for checks. While the ledger can't be read, blocks and pending stops
-    /// still deny.
+    /// still deny. A server that is cut off, as after a suspend, first tries to get in touch.
     pub(crate) async fn authorizer_or_last(&self) -> Result<Authorizer, HttpError> {
-        let current = self.current_authorizer().await;
+        let mut current = self.current_authorizer().await;
+        if current.as_ref().is_ok_and(Authorizer::is_cut_off) {
+            let node = Arc::clone(&self.node);
+            current = blocking(move || Replication::of(&node).authorizer_in_touch()).await?;
+        }
         Ok(current.or_else(|cause| self.ledger.last_authorizer(cause))?)
     }
 

@@ -9,6 +9,7 @@ mod tap;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
 
 use althing::rules::tree_head::{Cosignature, LedgerOrigin, TreeHead};
 use althing::side_files::PENDING_STOPS;
@@ -242,6 +243,7 @@ impl World<'_> {
         }
 
         self.gossip_if_useful(member, &node);
+        keep_in_touch(&node);
         if let Err(error) | Ok(Some(error)) = outcome {
             self.follow_advice(member, &error);
         }
@@ -454,4 +456,13 @@ fn lines(files: &LedgerFiles, first: u64, last: u64) -> Vec<u8> {
         lines.push(b'\n');
     }
     lines
+}
+
+/// Stands in for a real server's polls of its peers, without which it would be cut off after a quiet week.
+fn keep_in_touch(node: &Node) {
+    let server = Replication::of(node);
+    let age = server.time_out_of_touch().unwrap_or_default();
+    if age > Duration::from_micros(2 * DAY) {
+        server.gossip(false);
+    }
 }

@@ -137,7 +137,7 @@ impl Authority {
     ) -> Result<Decision, CliError> {
         match self {
             Self::Local { node, .. } => {
-                let authorizer = node.authorizer()?;
+                let authorizer = Replication::of(node).authorizer_in_touch()?;
                 let question = Question::new(kind, subject, context).with_delegations();
                 let answer = authorizer.authorize(question)?;
                 Ok(Decision::from(&AnswerView::check(

@@ -7,6 +7,7 @@ mod delivery;
 mod following;
 mod hearing;
 mod machine_list;
+mod out_of_touch;
 mod outdated;
 mod pipeline;
 mod proving;

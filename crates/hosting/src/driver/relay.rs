@@ -342,6 +342,10 @@ impl Relay {
                 let summary = reply.summary;
                 let polled = RelayEvent::Input(Input::Polled(peer.clone(), summary));
                 events.send(polled).ok()?;
+                // A replica with an address sends no probes. The host does, because its limits can be seconds.
+                if !node.is_host() {
+                    node.note_contact(peer.member, summary.term);
+                }
                 // A server that is shutting down answers at once.
                 let pause = if summary == seen { TICK } else { BETWEEN_POLLS };
                 signal.pause(pause).then_some(())?;

@@ -129,7 +129,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Makes every grant unavailable once the host's last signature is older than `limit`.
+    /// Makes every grant unavailable once the host's last signature is older than `limit`. Without a limit, grants are
+    /// unavailable after seven days out of touch with the group.
     pub fn max_staleness(mut self, limit: impl Into<Option<Seconds>>) -> Self {
         self.max_staleness = limit.into();
         self
@@ -325,6 +326,7 @@ impl NodeBuilder {
             acknowledgements: Default::default(),
             attendant: Mutex::default(),
             freshness: super::freshness::Freshness::default(),
+            attempts: super::cut_off::Attempts::default(),
             rotations: Mutex::default(),
             confirming: super::confirm::Confirming::default(),
             server: None,
@@ -333,6 +335,11 @@ impl NodeBuilder {
             ledger,
         };
         node.refuse_hosting_a_cluster();
+        if node.is_cache && self.is_cache_current && node.is_host() {
+            node.note_sync(node.now());
+        } else {
+            node.review_contacts();
+        }
         Ok(node)
     }
 }

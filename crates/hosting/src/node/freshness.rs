@@ -1,5 +1,5 @@
-//! Tracks when the host last heard from each member's server. From these [`Contacts`], the host and its replicas know
-//! for how long they could have missed a revocation.
+//! Tracks when this installation last heard from each member's server. From these [`Contacts`], the host and its
+//! replicas know for how long they could have missed a revocation.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -9,9 +9,8 @@ use super::Node;
 use super::parts::Replication;
 use crate::lock;
 use crate::time::difference;
-use althing::authorization::{Contacts, Fault};
-use althing::side_files::CONTACTS;
-use althing::{Head, NodeId, Seconds, Timestamp};
+use althing::authorization::{Contacts, Fault, Role};
+use althing::{Head, NodeId, Seconds, State, Timestamp};
 
 /// The longest time between two syncs or polls.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
@@ -94,15 +93,11 @@ impl Node {
         limit
     }
 
-    /// On a host, notes that a member's server has just reported its stops. `term` is the term that the server is in.
+    /// Notes that a member's server has just reported its stops. `term` is the term that the server is in.
     pub(crate) fn note_contact(&self, member: NodeId, term: u64) {
-        // A server that follows a later host no longer brings this one the group's decisions.
-        if self.is_host()
-            && self
-                .ledger
-                .last_view()
-                .is_some_and(|view| term <= view.state.term)
-        {
+        // A server that follows a later host no longer brings this installation the group's decisions.
+        let view = self.ledger.last_view();
+        if view.is_some_and(|view| term <= view.state.term) {
             lock(&self.freshness.unstored).insert(member, self.now());
         }
     }
@@ -111,24 +106,37 @@ impl Node {
         !lock(&self.freshness.unstored).is_empty()
     }
 
-    /// Stores a host's contacts, so that every process of its directory sees them. A new server counts as contacted
-    /// when its address is first seen.
+    /// Stores the contacts, so that every process of this directory sees them.
     pub(crate) fn store_contacts(&self) {
         let mut unstored = lock(&self.freshness.unstored);
         let heard = std::mem::take(&mut *unstored);
         let Some(view) = self.ledger.last_view() else {
             return;
         };
-        if !self.is_host() || self.options.is_offline {
-            return;
-        }
+        self.update_contacts(|contacts| {
+            if self.is_host() {
+                self.update_servers(contacts, &heard, &view.state);
+            } else if self.role() == Role::Replica
+                && let Some(member) = self.own_member(&view.state)
+            {
+                contacts.exchanges.note_peers(member, heard);
+            }
+        });
+    }
+
+    /// Updates a host's contacts with the announced servers. A new server counts as contacted when its address is first
+    /// seen.
+    fn update_servers(
+        &self,
+        stored: &mut Contacts,
+        heard: &BTreeMap<NodeId, Timestamp>,
+        state: &State,
+    ) {
         // A database's client depends on the host's server for that, unless it shares that server's directory.
-        if self.situation().is_database_client() && !CONTACTS.exists(self.dir()) {
+        if self.situation().is_database_client() && stored.servers.is_empty() {
             return;
         }
 
-        let state = &view.state;
-        let mut stored = Contacts::load(self.dir());
         if stored.term != state.term {
             stored.servers.clear();
         }
@@ -156,14 +164,10 @@ impl Node {
         {
             return;
         }
-        let contacts = Contacts {
-            term: state.term,
-            servers,
-            strictest,
-            inherited: None,
-        };
-        // If the write fails, the earlier contacts stay, so the host only looks more isolated than it is.
-        let _ = CONTACTS.store(self.dir(), &contacts);
+        stored.term = state.term;
+        stored.servers = servers;
+        stored.strictest = strictest;
+        stored.inherited = None;
     }
 
     /// Starts an exchange with a host that reports itself isolated, in case it can't open connections to the members'

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use super::Node;
 use crate::heads::{merge, sign_head};
 use crate::machine_key::MachineKey;
-use crate::time::{TOLERANCE, seconds};
+use crate::time::{TOLERANCE, from_seconds, seconds};
 use althing::authorization::quorum::{attestor, quorum_time};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
@@ -177,6 +177,7 @@ impl Heartbeats {
         // If the write fails, the stored checkpoint ages, which the health report shows.
         if self.stored != summary && CHECKPOINT.write(node.dir(), &merged.to_string()).is_ok() {
             self.stored = summary;
+            node.note_sync(from_seconds(at));
         }
         Some(())
     }

@@ -154,8 +154,9 @@ impl Node {
             true => Executor::InOrder,
             false => self.settings.executor,
         };
+        let asks_peers = options.asks_everyone || !self.is_polled();
         let mut synced = executor.join(&mut sync_host, || {
-            if options.asks_everyone || !self.is_polled() {
+            if asks_peers {
                 self.gossip_with(options.asks_everyone, mode);
             }
             if let Some(allowance) = &allowance {
@@ -199,6 +200,11 @@ impl Node {
         // A check must not write, and a stop delivers the kept statements after its own.
         if options.asks_everyone && !options.is_brief {
             synced = synced.map(|report| self.after_delivery(report));
+        }
+
+        self.review_contacts();
+        if asks_peers {
+            self.note_attempt();
         }
 
         // The caller sees a rollback in its answers, or asks `pin` itself.
@@ -321,6 +327,7 @@ impl Node {
         if self.must_judge_again() {
             self.refresh_stops();
         }
+        self.review_contacts();
         outcome.map(|warning| self.unconfirmed_term().or(warning))
     }
 

@@ -94,6 +94,13 @@ pub trait HostConnection {
         None
     }
 
+    /// For how long the server had been out of touch with the group, if it said so with its last checkpoint. Unlike its
+    /// [`isolation`](Self::isolation), this is short while the host is down and enough peers answer.
+    #[doc(hidden)]
+    fn time_out_of_touch(&self) -> Option<Duration> {
+        None
+    }
+
     /// Makes the requests that are under way fail, and all later ones.
     #[doc(hidden)]
     fn shut_down(&self) {}

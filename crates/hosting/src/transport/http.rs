@@ -42,6 +42,8 @@ const CHECKPOINT: &str = "/v1/checkpoint";
 const STATEMENTS: &str = "/v1/statements";
 /// With a checkpoint: for how many milliseconds the host could have missed a revocation, if its polls are overdue.
 pub const ISOLATION_HEADER: &str = "x-althing-isolated-ms";
+/// With a checkpoint: for how many milliseconds the server has been out of touch with the group.
+pub const OUT_OF_TOUCH_HEADER: &str = "x-althing-out-of-touch-ms";
 
 /// An HTTP connection to a host's server.
 pub struct HttpHost {
@@ -66,6 +68,7 @@ pub struct HttpHost {
     session: Mutex<Option<Zeroizing<String>>>,
     clock_offset: Mutex<Option<i64>>,
     isolation: Mutex<Option<Duration>>,
+    time_out_of_touch: Mutex<Option<Duration>>,
 }
 
 impl std::fmt::Debug for HttpHost {
@@ -150,6 +153,7 @@ impl HttpHost {
             session: Mutex::default(),
             clock_offset: Mutex::default(),
             isolation: Mutex::default(),
+            time_out_of_touch: Mutex::default(),
             breaker: None,
             is_patient: false,
             allowance: None,
@@ -351,9 +355,12 @@ impl HttpHost {
         let date = response.headers().get("date").filter(|_| status == 200);
         *lock(&self.clock_offset) = date.and_then(|date| offset_of(date.to_str().ok()?));
         if is_checkpoint(path) {
-            let stated = response.headers().get(ISOLATION_HEADER);
-            let millis = stated.and_then(|value| value.to_str().ok()?.parse().ok());
-            *lock(&self.isolation) = millis.map(Duration::from_millis);
+            let stated = |name| {
+                let millis = response.headers().get(name)?.to_str().ok()?;
+                Some(Duration::from_millis(millis.parse().ok()?))
+            };
+            *lock(&self.isolation) = stated(ISOLATION_HEADER);
+            *lock(&self.time_out_of_touch) = stated(OUT_OF_TOUCH_HEADER);
         }
 
         let limit = if self.is_peer {
@@ -563,6 +570,10 @@ impl HostConnection for HttpHost {
 
     fn isolation(&self) -> Option<Duration> {
         *lock(&self.isolation)
+    }
+
+    fn time_out_of_touch(&self) -> Option<Duration> {
+        *lock(&self.time_out_of_touch)
     }
 
     fn shut_down(&self) {

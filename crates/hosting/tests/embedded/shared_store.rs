@@ -149,3 +149,21 @@ fn one_sync_reads_to_the_end_of_a_store_that_returns_few_rows_at_a_time() {
         assert_eq!(recorded_stops(&node), 1);
     }
 }
+
+#[test]
+fn the_days_out_of_touch_count_from_the_last_read_across_restarts() {
+    let (site, store) = found();
+    let answer_on = |day| {
+        let node = site.builder("bo", Seconds::days(day)).open().unwrap();
+        is_allowed(&node)
+    };
+    assert_eq!(answer_on(0), Some(true));
+    // A monthly job reads the store before it would refuse.
+    assert_eq!(answer_on(30), Some(true));
+
+    store.fail(Some(Failure::Outage));
+    assert_eq!(answer_on(36), Some(true));
+    assert_eq!(answer_on(38), None);
+    store.fail(None);
+    assert_eq!(answer_on(39), Some(true));
+}

@@ -17,6 +17,7 @@
 )]
 
 mod budget;
+mod cut_off;
 mod delivery;
 mod elections;
 mod events;

@@ -23,7 +23,7 @@ use althing::rules::statements::HostElection;
 use althing::values::time::Seconds;
 use althing::{Checkpoint, Timestamp};
 use althing_hosting::internal::{
-    ClusterRole, ClusterStatus, Elections, ISOLATION_HEADER, Replication,
+    ClusterRole, ClusterStatus, Elections, ISOLATION_HEADER, OUT_OF_TOUCH_HEADER, Replication,
 };
 use althing_hosting::{HostLogin, RestoredEntries};
 use althing_views::View;
@@ -172,16 +172,21 @@ pub(crate) async fn checkpoint(
     let (member, seen) = (parameters.take("member")?, parameters.take("seen")?);
     let signed = service.on_node(move |node| {
         let server = Replication::of(node);
-        Ok((server.checkpoint_for(member, seen)?, server.isolation()))
+        let checkpoint = server.checkpoint_for(member, seen)?;
+        let ages = [
+            (ISOLATION_HEADER, server.isolation()),
+            (OUT_OF_TOUCH_HEADER, server.time_out_of_touch()),
+        ];
+        Ok((checkpoint, ages))
     });
-    let (checkpoint, isolation) = signed.await?;
+    let (checkpoint, ages) = signed.await?;
 
     let mut response = note(&checkpoint);
-    if let Some(age) = isolation {
-        let millis = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-        response
-            .headers_mut()
-            .insert(ISOLATION_HEADER, millis.into());
+    for (name, age) in ages {
+        if let Some(age) = age {
+            let millis = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+            response.headers_mut().insert(name, millis.into());
+        }
     }
     Ok(response)
 }

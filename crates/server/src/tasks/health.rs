@@ -45,10 +45,11 @@ pub(crate) fn is_current(authorizer: &Authorizer) -> bool {
 pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
     let mut alerts = Alerts::default();
     repeat(move || {
-        let (state, text) = describe(&service.ledger);
-        if !alerts.is_due(state, Instant::now()) {
+        let (condition, text) = describe(&service.ledger);
+        if !alerts.is_due(condition, Instant::now()) {
             return;
         }
+        let state = condition.state;
 
         tracing::warn!(state, text, "the installation's health changed");
         let group = service
@@ -63,7 +64,7 @@ pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
         if let Some(mail) = &mail {
             mail.queue_warning(&service, subject, format!("{text}\n{link}\n"));
         }
-        alerts.announced = Some(state);
+        alerts.announced = condition;
     })
     .await;
 }
@@ -83,12 +84,12 @@ pub(crate) async fn repeat(mut work: impl FnMut() + Send + 'static) {
     }
 }
 
-fn describe(ledger: &Ledger) -> (&'static str, String) {
+fn describe(ledger: &Ledger) -> (Condition, String) {
     let health = match ledger.authorizer() {
         Ok(authorizer) => authorizer.health(),
         Err(error) => {
             return (
-                UNREADABLE,
+                Condition::of(UNREADABLE),
                 format!(
                     "The ledger can't be read: {error}.\nWhat to do: {}.",
                     error.hint()
@@ -104,22 +105,48 @@ fn describe(ledger: &Ledger) -> (&'static str, String) {
         text += &format!("\nWhat to do: {}.", problem.hint());
     }
 
-    (
-        health
+    let condition = Condition {
+        state: health
             .override_until()
             .map_or(health.state(), |_| "overridden"),
-        text,
-    )
+        has_end_date: health.allows_until().is_some(),
+    };
+    (condition, text)
+}
+
+/// What the operator is told of whenever it changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Condition {
+    state: &'static str,
+    /// True if the installation is out of touch, so that its models will stop. That can begin and end while the host
+    /// stays unreachable, because it depends on the peers too.
+    has_end_date: bool,
+}
+
+impl Condition {
+    const fn of(state: &'static str) -> Self {
+        Self {
+            state,
+            has_end_date: false,
+        }
+    }
+}
+
+impl Default for Condition {
+    fn default() -> Self {
+        Self::of(OK)
+    }
 }
 
 #[derive(Default)]
 struct Alerts {
-    announced: Option<&'static str>,
+    announced: Condition,
     unhealthy_since: Option<Instant>,
 }
 
 impl Alerts {
-    fn is_due(&mut self, state: &'static str, now: Instant) -> bool {
+    fn is_due(&mut self, condition: Condition, now: Instant) -> bool {
+        let state = condition.state;
         let since = self.unhealthy_since.unwrap_or(now);
         self.unhealthy_since = (state != OK).then_some(since);
         let may_pass = [
@@ -131,7 +158,7 @@ impl Alerts {
             "stale",
         ]
         .contains(&state);
-        state != self.announced.unwrap_or(OK) && (!may_pass || now - since >= GRACE)
+        condition != self.announced && (!may_pass || now - since >= GRACE)
     }
 }
 
@@ -154,11 +181,27 @@ mod tests {
             (502, "fork", true),
             (503, "fork", false),
         ] {
-            let is_due = alerts.is_due(state, start + Duration::from_secs(second));
+            let is_due = alerts.is_due(Condition::of(state), start + Duration::from_secs(second));
             assert_eq!(is_due, expected, "{second}");
             if is_due {
-                alerts.announced = Some(state);
+                alerts.announced = Condition::of(state);
             }
         }
+    }
+
+    #[test]
+    fn the_date_on_which_models_stop_is_announced_although_the_state_stays() {
+        let start = Instant::now();
+        let unreachable = Condition::of("unreachable");
+        let mut alerts = Alerts {
+            announced: unreachable,
+            unhealthy_since: Some(start),
+        };
+        let out_of_touch = Condition {
+            has_end_date: true,
+            ..unreachable
+        };
+        assert!(!alerts.is_due(unreachable, start + GRACE));
+        assert!(alerts.is_due(out_of_touch, start + GRACE));
     }
 }

@@ -265,6 +265,10 @@ impl<F: Faults> HostConnection for Wire<F> {
         Replication::of(&*self.network.node(self.to)?).isolation()
     }
 
+    fn time_out_of_touch(&self) -> Option<Duration> {
+        Replication::of(&*self.network.node(self.to)?).time_out_of_touch()
+    }
+
     fn clock_offset(&self) -> Option<i64> {
         let skew = |machine| {
             let found: &Machine = self.network.machines.get(machine)?;

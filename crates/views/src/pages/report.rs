@@ -135,7 +135,12 @@ impl Report<'_> {
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.sort_by_key(|(at, _)| *at);
 
-        let mut systems = by_use(self.authorizer, &self.names, self.uses.as_ref(), last, None);
+        // An auditor may read a copy months later, and the report says up to when it covers the history.
+        let authorizer = match self.outcomes {
+            Some(_) => self.authorizer.clone(),
+            None => self.authorizer.ignoring_cut_off(),
+        };
+        let mut systems = by_use(&authorizer, &self.names, self.uses.as_ref(), last, None);
         mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);

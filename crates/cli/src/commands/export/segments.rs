@@ -8,7 +8,8 @@ use crate::exit::ExitReason;
 use crate::filling::{check_finished, entries_of, fill_directory};
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use althing::authorization::Installation;
+use althing::authorization::{Contacts, Installation};
+use althing::side_files::CONTACTS;
 
 pub(super) fn run(
     export: &ExportLedgerArgs,
@@ -25,6 +26,7 @@ pub(super) fn run(
         records::run(dir, session, output)?;
     } else {
         let entries = write(dir, session, output)?;
+        date_export(dir, session)?;
         output.note(&format!("exported {entries} entries"));
         let blocks = Installation::at(session.ledger_dir()).blocks();
         if session.upstream().is_some() && blocks.is_ok_and(|blocks| !blocks.is_empty()) {
@@ -35,6 +37,20 @@ pub(super) fn run(
         }
     }
     Ok(ExitReason::Ok)
+}
+
+/// Makes an export as recent as this installation. It has no checkpoint, so its days out of touch would otherwise count
+/// from the last entry, which is old in a quiet group.
+fn date_export(dir: &Path, session: &CliSession) -> Result<(), CliError> {
+    // A ledger that this version can't replay is exported all the same.
+    let Ok(authorizer) = session.authorizer() else {
+        return Ok(());
+    };
+    let mut contacts = Contacts::default();
+    contacts.exchanges.counts_from = Some(authorizer.in_touch_at().unwrap_or(authorizer.now()));
+    CONTACTS
+        .store(dir, &contacts)
+        .map_err(|error| CliError::file(dir, &error))
 }
 
 /// Verifies the ledger and writes its segment files to `dir`. Returns the number of entries.

@@ -228,6 +228,9 @@ impl StatusReport<'_> {
             ));
             text.indented(Text::of(dim(&escaped(cause))));
         }
+        if let Some(warning) = self.status.health.cut_off_warning() {
+            text.warning(warning);
+        }
         text
     }
 

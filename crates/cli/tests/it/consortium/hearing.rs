@@ -17,7 +17,7 @@ use crate::support::waiting::eventually;
 
 impl Year {
     /// The host `a`, the peer `b`, and `c` and `d` without servers.
-    fn with_spare_machine() -> Self {
+    pub(super) fn with_spare_machine() -> Self {
         let group = Self::begin(&["a", "b", "c", "d", "spare"]);
         super::stopping::found_four(&group);
         group

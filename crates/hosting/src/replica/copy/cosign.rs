@@ -1,12 +1,14 @@
 //! Storing the host's checkpoint, and adding this member's signature where that is safe.
 
 use std::io;
+use std::time::Duration;
 
 use super::{CopyStatus, LedgerCopy, Synced};
 use crate::error::CopyError;
 use crate::heads::{has_majority, merge, sign_head};
 use crate::history::contains;
 use crate::local_error::LocalError;
+use crate::store::contacts;
 use crate::store::installation::restored;
 use crate::store::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
@@ -17,7 +19,7 @@ use althing::authorization::{Contacts, host_signature};
 use althing::chain::line::Line;
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
-use althing::side_files::{CHECKPOINT, CONTACTS, SETTLED};
+use althing::side_files::{CHECKPOINT, SETTLED};
 use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
 /// The maximum age of a host signature that is still cosigned, in seconds.
@@ -59,6 +61,7 @@ impl LedgerCopy {
         let signed_at = host_time(shown, state).ok_or(CopyError::Unsigned)?;
         // This comes first, so that an isolated host's new signature never looks fresh.
         self.inherit_isolation(host, state, now)?;
+        self.note_sync(host, now);
         if let Err(error) = check_not_future(signed_at, now) {
             self.keep_when_due(shown, view, now)?;
             return Err(error);
@@ -135,19 +138,23 @@ impl LedgerCopy {
         state: &State,
         now: Timestamp,
     ) -> io::Result<()> {
-        let Some(age) = host.isolation() else {
-            return CONTACTS.remove(&self.dir);
-        };
-        let since = seconds(now).saturating_sub(age.as_secs());
-        let contacts = Contacts {
-            term: state.term,
-            inherited: Some(from_seconds(since.max(seconds(Timestamp::EARLIEST)))),
-            ..Contacts::default()
-        };
-        if Contacts::load(&self.dir) == contacts {
-            return Ok(());
-        }
-        CONTACTS.store(&self.dir, &contacts)
+        let inherited = host.isolation().map(|age| earlier_by(now, age));
+        contacts::update(&self.dir, |contacts| {
+            *contacts = Contacts {
+                term: state.term,
+                inherited,
+                exchanges: std::mem::take(&mut contacts.exchanges),
+                ..Contacts::default()
+            };
+        })
+    }
+
+    /// Stores that this replica is as well informed as its server, whatever the date on the checkpoint.
+    fn note_sync(&self, host: &dyn HostConnection, now: Timestamp) {
+        let age = host.time_out_of_touch().or_else(|| host.isolation());
+        let at = earlier_by(now, age.unwrap_or_default());
+        // If the write fails, the earlier time stays. The checkpoint must be stored all the same.
+        let _ = contacts::update(&self.dir, |contacts| contacts.exchanges.note_sync(at));
     }
 
     /// Holds back a checkpoint that is dated in the future, and stores it once its date is within the tolerance.
@@ -227,6 +234,10 @@ impl LedgerCopy {
         }
         Ok(())
     }
+}
+
+fn earlier_by(now: Timestamp, age: Duration) -> Timestamp {
+    from_seconds(seconds(now).saturating_sub(age.as_secs()))
 }
 
 /// When the host or a cluster's quorum signed a checkpoint that has been verified already.
