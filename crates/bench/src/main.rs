@@ -199,7 +199,7 @@ fn served(dir: &Path) -> Outcome<SocketAddr> {
     };
     let (told, address) = channel();
     thread::spawn(move || {
-        let node = althing_hosting::Node::builder(&config.ledger);
+        let node = althing_hosting::Node::builder(&config.ledger).pinned_heads(None);
         let open = |serving| -> Outcome<_> { Ok(node.serve(serving)?) };
         serve_node(config, open, |address| {
             told.send(address).unwrap_or_default();

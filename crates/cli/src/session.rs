@@ -78,7 +78,7 @@ impl CliSession {
     /// Like [`new`](Self::new), but `urgency` sets how long to wait for a database.
     pub fn with_urgency(global: &GlobalArgs, urgency: Urgency) -> Result<Self, CliError> {
         let keys = global.keys.clone().map_or_else(default_key_dir, Ok)?;
-        let memory = StateDirectory::new(global.state.clone().or_else(default_state_dir));
+        let memory = StateDirectory::new(global.state.clone());
 
         let named = global.ledger.clone();
         let named = named.unwrap_or_else(|| PathBuf::from("./althing-ledger"));
@@ -461,15 +461,6 @@ fn wait_of(global: &GlobalArgs) -> LockTimeout {
         Some(seconds) => LockTimeout::For(Duration::from_secs(seconds)),
         None => LockTimeout::default(),
     }
-}
-
-/// The default state directory; `None` if the user has no home directory.
-fn default_state_dir() -> Option<PathBuf> {
-    let strategy = etcetera::choose_base_strategy().ok()?;
-    // Not every system has a directory for state.
-    let base = strategy.state_dir().unwrap_or_else(|| strategy.data_dir());
-    // An empty `HOME` gives a relative path, which counts as no home directory.
-    base.is_absolute().then(|| base.join("althing"))
 }
 
 fn no_state_dir() -> CliError {

@@ -1,7 +1,5 @@
 //! The user's state directory: pinned heads, and the last entry that `althing status` showed.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use super::error::CliError;
@@ -9,28 +7,16 @@ use super::exit::ExitReason;
 use althing::authorization::{HeadError, PinnedHead, PinnedHeads};
 use althing::storage::files;
 use althing::values::id::LedgerId;
-use althing_hosting::internal::codes;
+use althing_hosting::internal::{codes, state_directory};
 
 /// The state directory, or the reason why there is none.
 pub struct StateDirectory(Result<PathBuf, String>);
 
 impl StateDirectory {
-    /// Uses `dir` as the state directory. It need not exist yet. If this user can't access it, they are treated as
+    /// Uses `dir` as the state directory, or else the default one. If this user can't access it, they are treated as
     /// having no state directory.
     pub fn new(dir: Option<PathBuf>) -> Self {
-        use io::ErrorKind::{NotADirectory, PermissionDenied};
-        let Some(dir) = dir else {
-            return Self(Err("there is no home directory".to_owned()));
-        };
-        match fs::metadata(&dir) {
-            Ok(found) if !found.is_dir() => {
-                Self(Err(format!("{} is not a directory", dir.display())))
-            }
-            Err(error) if matches!(error.kind(), NotADirectory | PermissionDenied) => {
-                Self(Err(format!("{}: {error}", dir.display())))
-            }
-            _ => Self(Ok(dir)),
-        }
+        Self(state_directory(dir))
     }
 
     /// The directory, if there can be one.

@@ -58,7 +58,10 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
         .try_for_each(|peer| multiaddr(peer).map(drop))?;
 
     let store = KeyStore::new(keys);
-    let node = Node::builder(dir).keys(store.clone()).open()?;
+    let node = Node::builder(dir)
+        .pinned_heads(None)
+        .keys(store.clone())
+        .open()?;
     let is_node = node.role() == Role::ClusterNode;
     let start = (!is_node)
         .then(|| ClusterRole::of(&node).cluster_start())

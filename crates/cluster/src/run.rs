@@ -129,6 +129,7 @@ async fn run_engine(
     quorum: watch::Sender<Quorum>,
 ) -> Result<(), ClusterError> {
     let node = Node::builder(dir)
+        .pinned_heads(None)
         .keys(KeyStore::new(dir.join(KEY_DIR)))
         .continue_from(replica.view())
         .open()?;

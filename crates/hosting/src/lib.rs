@@ -32,6 +32,7 @@ mod published;
 mod replica;
 mod restore;
 mod service_client;
+mod state_directory;
 mod store;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -92,6 +93,7 @@ pub mod internal {
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
     pub use crate::protocol::use_lists::{GroupUse, LocalUse, UseList};
+    pub use crate::state_directory::state_directory;
     pub use crate::store::confirmations::Holdings;
     pub use crate::store::installation::restored::{
         Restoration, check_can_cancel_move, discard_history, mark_moved, mark_restored,

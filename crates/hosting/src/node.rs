@@ -188,11 +188,10 @@ pub use sync::{SyncOptions, SyncPurpose, SyncReport};
 ///
 /// ```no_run
 /// use althing::{Context, KeyStore};
-/// use althing::authorization::PinnedHeads;
 /// use althing_hosting::Node;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let node = Node::builder("ledger").keys(KeyStore::new("keys")).pinned_heads(PinnedHeads::new("state")).open()?;
+/// let node = Node::builder("ledger").keys(KeyStore::new("keys")).open()?;
 /// let _follower = node.follow()?;
 /// match node.authorize(&"triage".parse()?, &Context::default()) {
 ///     Ok(answer) if answer.is_allowed() => println!("allowed"),

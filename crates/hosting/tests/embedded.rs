@@ -12,6 +12,8 @@
 mod anchors;
 #[path = "embedded/clocks.rs"]
 mod clocks;
+#[path = "embedded/default_state.rs"]
+mod default_state;
 #[path = "../examples/nodes/events.rs"]
 mod events;
 #[path = "embedded/example.rs"]
@@ -66,7 +68,11 @@ fn open(dir: &Path, now: Timestamp) -> Arc<Node> {
         clock: Arc::new(move || now),
         ..LedgerOptions::default()
     };
-    Node::builder(dir).ledger_options(options).open().unwrap()
+    Node::builder(dir)
+        .pinned_heads(None)
+        .ledger_options(options)
+        .open()
+        .unwrap()
 }
 
 #[test]
@@ -165,6 +171,7 @@ fn a_replica_stops_waiting_once_it_has_heard_from_its_host() {
         ..LedgerOptions::default()
     };
     let node = Node::builder(dir.path())
+        .pinned_heads(None)
         .ledger_options(options)
         .open()
         .unwrap();
@@ -319,13 +326,14 @@ fn a_node_verifies_entries_with_the_given_verifier() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("ledger")).unwrap();
     fs::write(dir.path().join(SEGMENT), undecided().bytes()).unwrap();
-    assert!(Node::builder(dir.path()).open().is_err());
+    assert!(Node::builder(dir.path()).pinned_heads(None).open().is_err());
 
     let options = LedgerOptions {
         verifier: Arc::new(StandInVerifier),
         ..LedgerOptions::default()
     };
     Node::builder(dir.path())
+        .pinned_heads(None)
         .ledger_options(options)
         .open()
         .unwrap();

@@ -88,7 +88,10 @@ fn members_detect_a_split_view_by_comparing_checkpoints() {
     assert!(matches!(decided, Ok(Some(Event::ByzantineDetected(_)))));
 
     // The proof is reported until the ledger has it.
-    let node = Node::builder(place("mine")).open().unwrap();
+    let node = Node::builder(place("mine"))
+        .pinned_heads(None)
+        .open()
+        .unwrap();
     let mut state = State::clone(&view.state);
     let reported = Replication::of(&node).unrecorded_fork(&state);
     assert_eq!(

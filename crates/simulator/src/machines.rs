@@ -229,6 +229,7 @@ impl<F: Faults> Machines<F> {
         };
         let network = Arc::clone(&self.network);
         Node::builder(self.dir(from))
+            .pinned_heads(None)
             .keys(self.machines[from].keys.clone())
             .ledger_options(LedgerOptions {
                 clock: Arc::new(move || network.clock(from)),

@@ -14,6 +14,7 @@ use crate::heads::SignedHeads;
 use crate::lock;
 use crate::machine_key::MachineKey;
 use crate::replica::{Replica, Settings};
+use crate::state_directory::state_directory;
 use crate::store::installation::pins::Pins;
 use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
@@ -92,7 +93,7 @@ pub(super) struct Server {
 
 impl NodeBuilder {
     pub(crate) fn new(dir: &Path) -> Self {
-        Self {
+        let builder = Self {
             settings: Settings::new(dir, None),
             options: Options {
                 is_offline: false,
@@ -109,7 +110,8 @@ impl NodeBuilder {
             is_cache_current: false,
             verifies_all: false,
             view: None,
-        }
+        };
+        builder.pinned_heads(state_directory(None).ok().map(PinnedHeads::new))
     }
 
     /// A member's keys, to log in, cosign and reach peers with. A host's directory then takes writes only if the
@@ -119,8 +121,12 @@ impl NodeBuilder {
         self
     }
 
-    /// Detects a rollback of the ledger, and keeps a snapshot, so that opening replays only the latest entries. The
-    /// snapshot determines answers: keep this directory private, and out of the ledger's backups.
+    /// The state directory, in which the node pins its head to detect a rollback, and keeps a snapshot so that opening
+    /// replays only the latest entries. The snapshot determines answers: keep this directory private, and out of the
+    /// ledger's backups.
+    ///
+    /// The default is that of the `althing` command: `ALTHING_STATE`, or else `~/.local/state/althing`. With `None`, or
+    /// if this user has no such directory, the node notices no rollback.
     pub fn pinned_heads(mut self, heads: impl Into<Option<PinnedHeads>>) -> Self {
         self.pinned_heads = heads.into();
         let heads = self.pinned_heads.as_ref();

@@ -21,7 +21,11 @@ fn serve(is_obedient: bool) -> (u64, u64) {
     let mut ada = keys.create_signer("ada").unwrap();
     let founding = Founding::builder("Clinic").founder(keys.public("ada").unwrap());
     Ledger::found(&dir, &founding.sign([&ada]).unwrap()).unwrap();
-    let node = Node::builder(&dir).keys(keys).open().unwrap();
+    let node = Node::builder(&dir)
+        .pinned_heads(None)
+        .keys(keys)
+        .open()
+        .unwrap();
     let mut decide = |proposal| {
         let vote = node.propose(&ada, proposal).unwrap().proposal();
         node.vote(&mut ada, vote, Decision::Approve, Default::default())

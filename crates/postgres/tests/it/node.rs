@@ -20,6 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub fn builder(cluster: &PostgresCluster, dir: &Path, now: Timestamp) -> NodeBuilder {
     let database: Arc<dyn Upstream> = table(&cluster.url());
     Node::builder(dir)
+        .pinned_heads(None)
         .database(database)
         .ledger_options(options_at(now))
 }

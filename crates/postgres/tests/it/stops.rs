@@ -69,6 +69,7 @@ fn only_an_outage_leaves_a_followers_grants_usable() {
     let url = cluster.url().replace("//althing@", "//althing_reader@");
     let database: Arc<dyn Upstream> = table(&url);
     let node = Node::builder(cluster.new_dir())
+        .pinned_heads(None)
         .database(database)
         .ledger_options(options_at(group.now))
         .open()
@@ -134,6 +135,7 @@ fn an_outage_does_not_end_a_refusal() {
     let address = cluster.url().parse().unwrap();
     let hasty = althing_postgres::PostgresTable::new(address).interactive();
     let node = Node::builder(cluster.new_dir())
+        .pinned_heads(None)
         .database(Arc::new(hasty) as Arc<dyn Upstream>)
         .ledger_options(options_at(group.now))
         .open()

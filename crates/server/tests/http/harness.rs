@@ -240,7 +240,7 @@ fn serve_in_this_process() {
             _ => panic!("{option}"),
         }
     }
-    let mut node = althing_hosting::Node::builder(&config.ledger);
+    let mut node = althing_hosting::Node::builder(&config.ledger).pinned_heads(None);
     if let Some(machine) = &config.machine {
         node = node.keys(machine.key_store().clone());
     }

@@ -101,7 +101,10 @@ fn a_check_of_the_kind_delegation_denies_only_a_revoked_delegate() {
 #[test]
 fn an_unreadable_ledger_allows_nothing_and_keeps_its_blocks() {
     let host = agents();
-    let (server, node) = (host.serve(""), Node::builder(host.dir()).open().unwrap());
+    let (server, node) = (
+        host.serve(""),
+        Node::builder(host.dir()).pinned_heads(None).open().unwrap(),
+    );
     for (subject, expected, _) in SUBJECTS {
         assert_eq!(running(&server, &node, subject), [expected; 3], "{subject}");
     }

@@ -201,7 +201,9 @@ impl Entrances<'_> {
 
         // This node has no state directory, so it can't know of a rollback.
         if is_pinned {
-            let builder = Node::builder(self.machine.dir()).max_staleness(self.max_staleness);
+            let builder = Node::builder(self.machine.dir())
+                .pinned_heads(None)
+                .max_staleness(self.max_staleness);
             let node = builder.open().unwrap();
             self.expect("Node::authorize", |case| {
                 let answer = node.authorize(&case.bare_name(), &context).ok();

@@ -312,6 +312,7 @@ fn evidence_beyond_the_daily_limit_is_shown_and_recorded_first_on_the_next_day()
         key,
     };
     let node = Node::builder(place.path(LEDGER))
+        .pinned_heads(None)
         .given_time(Some(now))
         .open()
         .unwrap();

@@ -39,6 +39,7 @@ fn library(machine: &Machine, statement: &str) -> String {
     let keys = KeyStore::new(machine.0.path(".local/share/althing/keys"));
     let commands = [Command::from_reformatted(statement).unwrap()];
     let submitted = Node::builder(machine.dir())
+        .pinned_heads(None)
         .keys(keys)
         .open()
         .and_then(|node| node.submit(&commands));

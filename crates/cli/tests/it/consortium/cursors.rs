@@ -39,6 +39,7 @@ fn no_stream_skips_a_revocation_that_took_the_place_of_entries_it_had_sent() {
         );
     }
     let old_host = Node::builder(group.one("a").home.join("althing-ledger"))
+        .pinned_heads(None)
         .open()
         .unwrap();
     let seen = old_host.ledger().view().unwrap().head;
@@ -73,6 +74,7 @@ fn no_stream_skips_a_revocation_that_took_the_place_of_entries_it_had_sent() {
     let status = events(&group, "b", &token, &cursor).next().unwrap();
     assert!(status.contains(" 409 "), "{status}");
     let node = Node::builder(group.one("b").home.join("althing-ledger"))
+        .pinned_heads(None)
         .open()
         .unwrap();
     assert_eq!(

@@ -207,6 +207,7 @@ fn a_join_works_through_a_slow_proxy_that_rewrites_the_host_header() {
     let home = &group.one("b").home;
     eventually(|| {
         Node::builder(home.join("second"))
+            .pinned_heads(None)
             .keys(KeyStore::new(home.join(".local/share/althing/keys")))
             .timeout(Duration::from_secs(1))
             .join(&proxy, None)
@@ -243,7 +244,7 @@ fn a_read_token_is_enough_for_the_cli_and_for_a_follower() {
     .exits(0);
 
     let start = || {
-        let builder = Node::builder(home.join("embedded"));
+        let builder = Node::builder(home.join("embedded")).pinned_heads(None);
         let node = builder.open_or_join(&url, Some(&token)).unwrap();
         (node.follow().unwrap(), node)
     };

@@ -49,7 +49,7 @@ fn serve(group: &Year, name: &str) {
 
 pub(super) fn open(group: &Year, name: &str) -> Arc<Node> {
     let home = &group.one(name).home;
-    let builder = Node::builder(home.join("althing-ledger"));
+    let builder = Node::builder(home.join("althing-ledger")).pinned_heads(None);
     builder.keys(KeyStore::new(home.join(KEYS))).open().unwrap()
 }
 

@@ -132,6 +132,7 @@ fn only_the_first_start_of_a_replica_needs_its_host() {
     let replica = Place::empty();
     let start = || {
         Node::builder(replica.path(LEDGER))
+            .pinned_heads(None)
             .open_or_join(&url, Some(&token))
             .unwrap()
     };

@@ -149,6 +149,7 @@ fn a_passkey_has_the_safeguards() {
 fn a_node_has_the_safeguards() {
     check(|site| {
         let node = Node::builder(site.installed.ledger_dir())
+            .pinned_heads(None)
             .keys(site.installed.keys().clone())
             .open()
             .unwrap();

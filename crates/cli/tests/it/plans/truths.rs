@@ -170,7 +170,10 @@ fn the_library_words_a_plan_as_the_command_line_does() {
     now("init --name Pair --founder ada --founder bea");
     let printed = now("propose authorize-model fraud --title Test --approve --as ada --dry-run");
 
-    let node = Node::builder(place.path("althing-ledger")).open().unwrap();
+    let node = Node::builder(place.path("althing-ledger"))
+        .pinned_heads(None)
+        .open()
+        .unwrap();
     let state = node.signing_state(system_time()).unwrap();
     let (ada, _) = state.members.named("ada").unwrap();
     let intent =

@@ -44,6 +44,7 @@ impl Server {
             ..LedgerOptions::default()
         };
         let builder = Node::builder(dir.path().join("ledger"))
+            .pinned_heads(None)
             .keys(KeyStore::new(dir.path().join("keys")))
             .ledger_options(options);
         let node = builder.serve(Serving::default()).unwrap();
