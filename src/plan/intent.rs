@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::ledger::signing::ProposalDraft;
 use crate::names::SubjectName;
-use crate::rules::kind::Decision;
-use crate::values::id::ProposalId;
+use crate::rules::State;
+use crate::rules::kind::{Decision, GrantKind};
+use crate::values::id::{ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Seconds;
 
@@ -49,7 +50,7 @@ pub enum Wish {
     Stop {
         subject: SubjectName,
         reason: Prose,
-        revokes: bool,
+        mode: StopMode,
     },
     /// The freeze of everything, unless that is in force.
     FreezeEverything {
@@ -67,6 +68,29 @@ pub enum Wish {
     },
     /// Only the approval of stops that are identical to an approved one.
     IdenticalStops,
+}
+
+/// What a member's stop of one subject signs.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StopMode {
+    /// The revocation, and also the freeze unless this ballot decides the revocation. So a minority's stop lapses, and
+    /// a majority's does not.
+    Lasting,
+    Freeze,
+    Revoke,
+}
+
+impl StopMode {
+    /// A subject that has never had a grant has none to revoke, so its lasting stop is a freeze.
+    #[must_use]
+    pub fn for_subject(self, state: &State, subject: &Subject) -> Self {
+        let mut kinds = GrantKind::ALL.iter();
+        if self == Self::Lasting && kinds.all(|kind| state.grants.of(*kind, subject).is_empty()) {
+            return Self::Freeze;
+        }
+        self
+    }
 }
 
 impl From<Wish> for Intent {
@@ -128,8 +152,8 @@ impl Intent {
     ///
     /// A proposal joins an identical open vote, and is not made again while an identical one that has passed is in
     /// force. Its approval is left out if the member has voted on that open vote, has rejected an identical proposal, or
-    /// if an identical grant was revoked or replaced by other terms. A replacement that goes back to a revoked version
-    /// gets no approval either. Use [`vote`](Self::vote) to approve it anyway.
+    /// if an identical grant was revoked or replaced by other terms. A replacement of a revoked grant, or one that goes
+    /// back to a revoked version, gets no approval either. Use [`vote`](Self::vote) to approve it anyway.
     #[must_use]
     pub const fn unless_repeated(mut self) -> Self {
         self.skips_repeat = true;
@@ -141,6 +165,16 @@ impl Intent {
     #[must_use]
     pub const fn avoids_repeats(&self) -> bool {
         self.skips_repeat && !self.is_for_file
+    }
+
+    /// `None` unless this is the stop of one subject.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn stop_mode(&self) -> Option<StopMode> {
+        match self.wish {
+            Wish::Stop { mode, .. } => Some(mode),
+            _ => None,
+        }
     }
 
     #[doc(hidden)]

@@ -26,6 +26,8 @@ pub mod renewal;
 mod repeat;
 #[doc(hidden)]
 pub mod request;
+#[doc(hidden)]
+pub mod restoration;
 mod reversal;
 #[doc(hidden)]
 pub mod stale;
@@ -54,7 +56,7 @@ pub use changes::{Consequences, GrantChange, VoteForecast};
 pub use future::Future;
 pub use intent::Intent;
 #[doc(hidden)]
-pub use intent::Wish;
+pub use intent::{StopMode, Wish};
 #[doc(hidden)]
 pub use past::past_of;
 #[doc(hidden)]
@@ -97,8 +99,8 @@ pub struct Plan {
     pub member: NodeId,
     /// When the plan was made.
     pub at: Timestamp,
-    /// One step for each vote that the intent is about. A stop has several if its subject has grants of several
-    /// kinds, and none if the ledger has stopped it already.
+    /// One step for each vote that the intent is about. A stop has several if it both freezes and revokes, or if
+    /// its subject has grants of several kinds. It has none if the ledger has stopped the subject already.
     pub steps: Vec<PlanStep>,
     /// What the member also signs, so that the steps do what it means. These may fail without failing the plan.
     pub extras: Vec<ExtraStep>,

@@ -9,6 +9,7 @@ mod kept;
 mod lifts;
 mod repeats;
 mod steps;
+mod stops;
 
 use super::offers::is_worth_approving;
 use super::repeat::in_any_month;
@@ -207,23 +208,8 @@ impl<'a> Planner<'a> {
             Wish::Stop {
                 subject,
                 reason,
-                revokes,
-            } => {
-                let (kind, subject) = subject.resolve(&self.ledger)?;
-                let verb = if *revokes { "Revoke" } else { "Freeze" };
-                let title = format!("{verb} {:.240}", subject.as_str());
-
-                let mut votes = Vec::new();
-                for action in self.stops.left_to_decide(kind, &subject, *revokes) {
-                    let mut draft = Proposal::builder(action).title(&title).build()?;
-                    draft.description = reason.clone();
-                    votes.push(self.join_stop(plan, &draft, reason)?);
-                }
-                if !revokes && votes.is_empty() {
-                    self.name_open_revocations(plan, &subject);
-                }
-                return Ok(votes);
-            }
+                mode,
+            } => return self.stop(plan, subject, *mode, reason),
             Wish::FreezeEverything { reason } => {
                 let Some(action) = self.stops.freeze_of_everything() else {
                     return Ok(Vec::new());

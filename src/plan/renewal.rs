@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::ADDED_TERM;
 use super::repeat::{due_grant, still_allows};
-use crate::authorization::Standings;
+use super::restoration::{restored_as, revoking_vote};
 use crate::model_files::{ModelContents, ProposedFiles};
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
@@ -49,6 +49,8 @@ pub enum RenewalError {
     NoGrant,
     #[error("several grants match")]
     SeveralGrants(Vec<GrantId>),
+    #[error("a delegation that can't be renewed before its parent")]
+    ParentEnded(GrantId),
     #[error(transparent)]
     Scope(#[from] ParseScopeError),
 }
@@ -78,7 +80,9 @@ impl Renewal {
 
     /// The vote by which an earlier run has replaced the chosen grant, while the new grant is not due for renewal.
     pub fn passed_vote<'a>(&self, state: &'a State) -> Option<&'a ProposalState> {
-        let (by, _) = state.grants.get(self.grant?)?.ended?;
+        let old = self.grant?;
+        let replaced_by = || Some(state.grants.get(old)?.ended?.0);
+        let by = restored_as(state, old).or_else(replaced_by)?;
         let vote = state.proposals.get(by)?;
         let (_, terms) = vote.content.action.grants()?;
         let is_repeat = self.asks_for(state, self.grant, by, terms)
@@ -115,16 +119,11 @@ impl Renewal {
 
     /// Expired grants are considered only if there is no current one, and revoked ones never.
     fn old_grant<'a>(&self, state: &'a State) -> Result<(GrantId, &'a Grant), RenewalError> {
-        let standings = Standings::of(state);
         let (expired, current): (Vec<_>, Vec<_>) = GrantKind::ALL
             .iter()
             .flat_map(|kind| state.grants.standing(*kind, &self.subject))
             .filter(|id| self.grant.is_none_or(|chosen| chosen == *id))
-            .filter(|id| {
-                standings
-                    .grant(*id, state.now)
-                    .is_some_and(|it| it.ended_by.is_none())
-            })
+            .filter(|id| revoking_vote(state, *id).is_none())
             .filter_map(|id| Some((id, state.grants.get(id)?)))
             .filter(|(_, grant)| grant.terms.scope.lists(&self.selector))
             .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
@@ -162,7 +161,7 @@ impl Renewal {
                 .all(|one| limits.iter().all(|other| one.overlaps(other)))
     }
 
-    fn action(&self, state: &State, id: GrantId, old: &Grant, scope: Scope) -> Action {
+    pub(super) fn action(&self, state: &State, id: GrantId, old: &Grant, scope: Scope) -> Action {
         let lasted = term(state, id);
         let not_before = old.terms.not_before.filter(|start| *start > state.now);
         let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {

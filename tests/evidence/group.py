@@ -72,7 +72,7 @@ class Group:
 
     def sign_stops(self, signer: str, revokes: bool, is_deciding: bool) -> None:
         for subject in SUBJECTS:
-            words = ["stop", subject, *["--revoke"] * revokes, "--reason", "Unsafe"]
+            words = ["stop", subject, "--revoke" if revokes else "--freeze", "--reason", "Unsafe"]
             reply = self._deployment[signer].run(*words).json
             if not reply.get("stops") or reply["stopped"] != is_deciding:
                 raise SetupError(f"`althing {' '.join(words)}` on {signer} gave {reply.get('error') or reply}")

@@ -150,7 +150,7 @@ fn stop(dir: &Path) -> Outcome {
         run(dir, "propose lift-freeze live-1 --title Lift --as member-2")?;
         run(dir, "vote live-1 approve --as member-0")?;
     }
-    run(dir, "stop live-1 --reason Drill --as member-0")
+    run(dir, "stop live-1 --freeze --reason Drill --as member-0")
 }
 
 /// A host's directory with roughly `entries` entries, three members' keys, and a snapshot.

@@ -34,7 +34,7 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
     (
         "",
         &["freeze", "pause"],
-        "to freeze it for the whole group: `althing stop <NAME> --reason TEXT`; \
+        "to freeze it for the whole group: `althing stop <NAME> --freeze --reason TEXT`; \
          to deny it on this installation only: `althing block <NAME>`",
     ),
     (

@@ -43,8 +43,8 @@ Examples:
   # Renew it. That is another vote.
   althing propose renew triage --approve --as ada
 
-  # Stop it. Members run this until it has stopped. Without --revoke, it is frozen for three days.
-  althing stop triage --revoke --reason 'Unsafe' --as ada
+  # Stop it. Over a third of the members freeze it for three days, and a majority revokes it.
+  althing stop triage --reason 'Unsafe' --as ada
 
 Common options:
   --ledger DIR   The ledger's directory [default: ./althing-ledger]

@@ -169,6 +169,18 @@ pub(crate) fn evidence_anchor(seq: u64) -> String {
     format!("evidence-{seq}")
 }
 
+/// The parameter that makes the Stop page only freeze.
+pub const FREEZE_ONLY: &str = "freeze";
+
+/// The Stop page, for a freeze without a revocation.
+#[must_use]
+pub fn freeze(subject: &Subject) -> String {
+    query(
+        "/stop",
+        [("subject", subject.as_str()), (FREEZE_ONLY, "on")],
+    )
+}
+
 /// A path with parameters; those without a value are left out.
 #[must_use]
 pub fn query<N: AsRef<str>, V: AsRef<str>>(

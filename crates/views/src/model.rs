@@ -26,3 +26,4 @@ pub mod timeline;
 pub mod versions;
 pub mod vote_state;
 pub mod voters;
+pub mod way_back;

@@ -43,4 +43,5 @@ pub mod version_label;
 pub mod versions;
 pub mod vocabulary;
 pub mod warnings;
+pub mod way_back;
 pub mod words;

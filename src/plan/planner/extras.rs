@@ -7,7 +7,9 @@ use crate::guards::revokes_replaced_grant;
 use crate::plan::dormant::{is_dormant, is_lost, is_moot_stop};
 use crate::plan::offers::{SHORTEST_FREEZE, could_freeze, is_worth_approving};
 use crate::plan::reversal::{contemporaries, undoes};
-use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown, wider_votes};
+use crate::plan::{
+    Caution, ExtraStep, Plan, Prospect, Purpose, StopMode, Wish, outgrown, wider_votes,
+};
 use crate::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
 use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
@@ -86,7 +88,7 @@ impl Planner<'_> {
     fn freeze_meanwhile(&mut self, plan: &mut Plan) {
         let Wish::Stop {
             reason,
-            revokes: true,
+            mode: StopMode::Revoke,
             ..
         } = plan.intent.wish.clone()
         else {
@@ -289,6 +291,7 @@ impl Planner<'_> {
             .all_steps()
             .any(|step| step.action.is_stop() && step.prospect == Prospect::DecidesNow);
         if is_stopped
+            || plan.intent.stop_mode() == Some(StopMode::Lasting)
             || !self.is_open(revocation.id)
             || terms.grant_id.is_some()
             || !could_freeze(

@@ -10,6 +10,7 @@ use crate::plan::renewal::last_renewal;
 use crate::plan::repeat::{
     due_grant, in_any_month, is_same_grant, open_revocations, revocation_of, still_allows,
 };
+use crate::plan::restoration::revoking_vote;
 use crate::plan::stale::{has_grant_since, is_stale};
 use crate::plan::{ADDED_TERM, Caution, Intent, crossing};
 use crate::rules::action::Action;
@@ -149,7 +150,7 @@ impl Planner<'_> {
         if intent.is_confirmed {
             return None;
         }
-        if let Some(id) = self.revoked_version(action) {
+        if let Some(id) = self.restored_grant(action).or(self.revoked_version(action)) {
             return Some(Caution::GrantEnded(id));
         }
 
@@ -175,6 +176,13 @@ impl Planner<'_> {
             }
         }
         None
+    }
+
+    /// The revoked grant that an action names as the one that it replaces.
+    fn restored_grant(&self, action: &Action) -> Option<GrantId> {
+        let (_, terms) = action.grants()?;
+        let mut replaced = terms.replaces.iter().copied();
+        replaced.find(|id| revoking_vote(&self.ledger, *id).is_some())
     }
 
     /// The last grant of the version that a replacement goes back to, if it was revoked or is up for revocation. Its

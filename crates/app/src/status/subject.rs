@@ -13,7 +13,9 @@ use althing_hosting::internal::{ConfirmedStop, WaitingWrapper};
 use althing_views::View;
 use althing_views::model::notices::Notice;
 use althing_views::model::switch_off::StoppedUse;
+use althing_views::wording::advice::Advice;
 use althing_views::wording::standing::misfiled_grants;
+use althing_views::wording::way_back;
 
 #[derive(Serialize)]
 pub struct SubjectStatus<'a> {
@@ -31,6 +33,9 @@ pub struct SubjectStatus<'a> {
     pub details: AlertDetails<'a>,
     /// What the members have confirmed of its recent stops. A member without a server raises no alert by its silence.
     pub confirmations: Vec<ConfirmedStop>,
+    /// The commands that undo its stop after a false alarm.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub way_back: Vec<Advice>,
     pub refused: Vec<RefusalView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waiting_wrappers: Vec<&'a WaitingWrapper>,
@@ -100,6 +105,7 @@ impl Status<'_> {
             agenda,
             details,
             confirmations,
+            way_back: way_back::commands(names, subject, state.at),
             refused: self.refusal_views(Some(subject)),
             waiting_wrappers: Vec::from_iter(
                 self.own

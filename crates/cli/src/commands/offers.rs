@@ -163,10 +163,11 @@ impl<'a> Offers<'a> {
         let Some(passed) = self.passed.last() else {
             return Ok(None);
         };
+        // A stop that both freezes and revokes has succeeded once the subject is frozen.
         let is_enough = self
             .wanted
             .iter()
-            .all(|wanted| lasts_as_long(passed, wanted))
+            .any(|wanted| lasts_as_long(passed, wanted))
             && !Plans::of(self.session.unsynced_node()?).may_still_run(&self.wanted)?;
         Ok(is_enough.then(|| passed.clone()))
     }
@@ -188,7 +189,7 @@ impl<'a> Offers<'a> {
     }
 
     /// Says who has voted for what.
-    pub fn introduce(&self, other: &OtherStop) -> Result<String, CliError> {
+    fn introduce(&self, other: &OtherStop) -> Result<String, CliError> {
         let state = present_state(self.session)?;
         let vote = state.proposals.get(other.proposal);
         let sentence =

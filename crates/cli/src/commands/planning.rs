@@ -185,7 +185,8 @@ pub fn agree(
     }
 
     let text = format!("{}\n", shown.text);
-    match plan.steps.first() {
+    // A revocation comes after its freeze, and does more.
+    match plan.steps.last() {
         Some(stop) if plan.opposing_vote().is_some() => {
             let state = present_state(session)?;
             let deed = deed(&Names::of(&state).for_terminal(), &stop.action);

@@ -87,7 +87,8 @@ pub enum ProposeCommand {
   althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'
 
 To upgrade without an outage, give the new version its own grant with `authorize-model`.
-With --artifact or --version, `renew` stops the old version at the deciding vote."
+With --artifact or --version, `renew` stops the old version at the deciding vote.
+With the id of a revoked grant, it proposes that grant again, and --approve counts only at a prompt."
     ))]
     Renew(Requestable<RenewalArgs>),
     /// Stop a model or agent, or everything, for a while.

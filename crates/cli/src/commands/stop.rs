@@ -18,9 +18,8 @@ use althing::SubjectName;
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
 use althing::names::NameError;
-use althing::plan::{Intent, Wish};
+use althing::plan::{Intent, StopMode, Wish};
 use althing::values::label::Prose;
-use althing_hosting::StopRequest;
 use althing_hosting::internal::{Plans, SyncOptions, codes};
 use althing_views::layout::escaped;
 use althing_views::wording::plan::WordedPlan;
@@ -33,10 +32,12 @@ const MAY_BE_BEHIND: &str = "this replica could not sync, so it may lack a new m
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing stop triage --reason 'Wrong dosages, incident 4711'
-  althing stop triage --revoke --reason 'Withdrawn by its maker'
+  althing stop triage --freeze --reason 'Drill'
 
-This approves the open freeze, or proposes one and approves it. It works while the host is down.
-If that is not enough, it offers other members' open votes to stop the same model.
+Each member who agrees runs this once. It works while the host is down.
+More than a third of the weight freezes the model or agent for three days.
+More than half, within a day, revokes it: it stays stopped until the group approves it again.
+After a false alarm, `althing status NAME` gives the commands that undo the stop.
 Exit code 0 means stopped. 3 means that more members have to run it, or that you have to repeat it.
 It covers every version and environment. For only one, use `propose revoke-model` with --grant."
 ))]
@@ -46,7 +47,10 @@ pub struct StopArgs {
     /// Your reason, visible to everyone who can read the ledger.
     #[arg(long, value_name = "TEXT")]
     reason: Prose,
-    /// Revoke all its grants, instead of freezing it for three days.
+    /// Only freeze it for three days, as for a drill, or before revoking one version.
+    #[arg(long, conflicts_with = "revoke")]
+    freeze: bool,
+    /// Only revoke its grants, and propose no freeze.
     #[arg(long)]
     revoke: bool,
     /// Show what this would do, and sign nothing.
@@ -77,11 +81,22 @@ impl FromStr for StopTarget {
 impl StopArgs {
     fn intent(&self) -> Result<Intent, CliError> {
         let reason = self.reason.clone();
-        match (self.subject.clone(), self.revoke) {
-            (StopTarget::Named(name), true) => Ok(StopRequest::revoke(name, reason).into()),
-            (StopTarget::Named(name), false) => Ok(StopRequest::freeze(name, reason).into()),
-            (StopTarget::Everything, false) => Ok(Wish::FreezeEverything { reason }.into()),
-            (StopTarget::Everything, true) => {
+        let mode = if self.freeze {
+            StopMode::Freeze
+        } else if self.revoke {
+            StopMode::Revoke
+        } else {
+            StopMode::Lasting
+        };
+        match self.subject.clone() {
+            StopTarget::Named(subject) => Ok(Wish::Stop {
+                subject,
+                reason,
+                mode,
+            }
+            .into()),
+            StopTarget::Everything if !self.revoke => Ok(Wish::FreezeEverything { reason }.into()),
+            StopTarget::Everything => {
                 let message = "a revocation names one model or agent, so --revoke can't take '*'";
                 let hint = "freeze everything first, with `althing stop '*' --reason TEXT`, and then revoke each one";
                 Err(CliError::usage("usage", message).hint(hint))
@@ -141,7 +156,6 @@ pub fn run(
         output,
         offers: &mut Offers::after(&plan.plan, stop.reason.clone(), session, output),
         plan: &plan,
-        revokes: stop.revoke,
         was_running: running.unwrap_or(false),
     };
     let is_done = signed.follow_up(committed, &mut key)?;
@@ -153,7 +167,6 @@ struct SignedStop<'a, 's> {
     session: &'a CliSession,
     output: &'a CliOutput,
     plan: &'a WordedPlan,
-    revokes: bool,
     /// False also on a replica that has missed the grant.
     was_running: bool,
     offers: &'a mut Offers<'s>,

@@ -11,7 +11,7 @@ from common import Browser, check
 
 
 def stop_in_different_words(site, people, subject):
-    """Two members vote to revoke, and a third presses Stop."""
+    """Two members vote to revoke, and a third only to freeze."""
     asa, ben, chen, *_ = people
     asa.goto(f"{site.url}/propose?kind=revoke-model&subject={quote(subject)}&title=Unsafe")
     asa.click("button:has-text('Preview')")
@@ -20,7 +20,7 @@ def stop_in_different_words(site, people, subject):
     approve(ben, asa.url)
     says(ben, "what you signed was there already")
 
-    chen.goto(f"{site.url}/stop?subject={quote(subject)}")
+    chen.goto(f"{site.url}/stop?subject={quote(subject)}&freeze=on")
     sign(chen)
     says(chen, "your approval would pass that")
     check(site.ask(subject)["allowed"], "an offer signs nothing")

@@ -142,7 +142,7 @@ def stop_together(site, people, subject):
     """Both open the page before either has signed."""
     first, second, *_ = people
     for page in first, second:
-        page.goto(f"{site.url}/stop?{urlencode({'subject': subject})}")
+        page.goto(f"{site.url}/stop?{urlencode({'subject': subject, 'freeze': 'on'})}")
     for page in first, second:
         sign(page)
     says(second, "is frozen until")

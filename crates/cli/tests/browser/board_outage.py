@@ -57,6 +57,7 @@ def stop_without_the_host(site):
     birch.click("form.login button")
     birch.click("tr:has-text('triage') th a")
     birch.click("main a.stop >> nth=0")
+    birch.click("#freeze-only")
     birch.fill("[name=rationale]", "Wrong dosages.")
     sign(birch)
     missing = "Not stopped yet. Needs one more approval, from "
@@ -88,7 +89,7 @@ def stop_without_the_host(site):
 
     for name in "coast", "delta":
         site.run("stop", "sepsis", "--revoke", "--reason", "Late alarms", *at(name), code=3)
-    birch.goto(urls["birch"] + "/stop?subject=urn:model:sepsis")
+    birch.goto(urls["birch"] + "/stop?subject=urn:model:sepsis&freeze=on")
     sign(birch)
     wait_until(lambda: birch.reload() and birch.is_visible("[data-offer]"), "the revocation is offered")
     birch.click("[data-offer]")

@@ -178,7 +178,7 @@ def import_the_inventory(board):
 def a_freeze_runs_out(board):
     board.go_to_day(8)
     for person in "wang", "olga":
-        page = board.open(person, f"/stop?subject=urn:model:{SEPSIS}")
+        page = board.open(person, f"/stop?subject=urn:model:{SEPSIS}&freeze=on")
         page.fill("[name=rationale]", "It missed two infants." if person == "wang" else "")
         sign(page)
     check(not board.may_run(SEPSIS), "it is frozen")

@@ -948,7 +948,7 @@ fn a_stop_that_nothing_enforces_names_the_owner_and_claims_nothing() {
         place.ok(&format!("vote urn:model:Scribe approve --as {name}"));
     }
 
-    let stopped = place.ok("stop Scribe --reason Test --as dan");
+    let stopped = place.ok("stop Scribe --freeze --reason Test --as dan");
     let warning = "Ask its owner, Ward, to switch it off.";
     assert!(stopped.stderr.says(warning), "{stopped:?}");
 

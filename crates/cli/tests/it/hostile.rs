@@ -244,7 +244,7 @@ fn a_freeze_gets_a_receipt_whatever_the_date_of_the_last_entry() {
         }
 
         assert_eq!(
-            by_the_clock(&place, "stop triage --reason Drift")["stopped"],
+            by_the_clock(&place, "stop triage --freeze --reason Drift")["stopped"],
             true
         );
         let alerts = by_the_clock(&place, "status")["attention"].to_string();

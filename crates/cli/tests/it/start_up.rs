@@ -42,7 +42,7 @@ fn commands_say_the_same_with_and_without_a_snapshot() {
     place.ok(&format!(
         "vote triage approve --as member-0 {options} --state state"
     ));
-    let stop = format!("stop model-3 --reason Drill {options} --state state");
+    let stop = format!("stop model-3 --freeze --reason Drill {options} --state state");
     place.run(&format!("{stop} --as member-0")).exits(3);
     place.ok(&format!("{stop} --as member-1"));
     assert!(has_snapshot(&place));

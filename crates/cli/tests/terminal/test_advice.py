@@ -63,12 +63,12 @@ class Advice(GroupTest):
         self.decide("authorize-model fraud --scope environment=staging", "reject --reason Untested")
         later = f"--as ada --dry-run {in_days(8)}"
         self.assertIn("Untested", self.host.output("propose authorize-model fraud --title Again", later))
-        self.assertNotIn("Untested", self.host.output("stop fraud --reason Leaks", later))
+        self.assertNotIn("Untested", self.host.output("stop fraud --freeze --reason Leaks", later))
 
     def test_a_freeze_explains_its_denial_and_leaves_the_status_once_it_is_over(self):
         grant = self.decide("authorize-model fraud")
-        self.host.run("stop fraud --reason Leaks --as ada", code=3)
-        self.host.run("stop fraud --reason Agreed --as bo")
+        self.host.run("stop fraud --freeze --reason Leaks --as ada", code=3)
+        self.host.run("stop fraud --freeze --reason Agreed --as bo")
         why = self.host.output("check fraud --why", code=3)
         self.assertRegex(why, "(?s)Leaks.*Agreed")
         self.assertNotIn(grant[:8], why)

@@ -12,7 +12,7 @@ from support.terminal import typed
 
 from group import GroupTest, Machine
 
-FREEZE = "stop triage --reason Unsafe"
+STOP = "stop triage --reason Unsafe"
 WAITING = "Press Enter to stop waiting"
 
 
@@ -67,10 +67,10 @@ class Delivery(GroupTest):
         self.laptop = Machine(env=env, cwd=self.home)
         self.laptop.run(f"join http://127.0.0.1:{self.link.server_port}")
 
-    def at_question(self, first=FREEZE):
+    def at_question(self, first=STOP, second=STOP):
         """Has one member sign at the host, and starts the deciding member's command on the laptop."""
         self.host.run(f"{first} --as ada", code=3)
-        terminal = self.enterContext(typed(self.laptop, f"{FREEZE} --as cy"))
+        terminal = self.enterContext(typed(self.laptop, f"{second} --as cy"))
         terminal.read_until("Sign this?")
         return terminal
 
@@ -106,7 +106,7 @@ class Delivery(GroupTest):
         self.assertEqual(terminal.exit_code(), 0)
 
     def test_an_offer_does_not_wait_for_the_ledger(self):
-        terminal = self.at_question(first=f"{FREEZE} --revoke")
+        terminal = self.at_question(first=f"{STOP} --revoke", second=f"{STOP} --freeze")
         self.link.held = ("/v1/statements",)
         terminal.answer("", "y")
         terminal.read_until("[y/N]")
@@ -119,14 +119,14 @@ class Delivery(GroupTest):
 
     def test_the_first_voter_is_told_when_its_vote_has_arrived(self):
         self.link.is_down = True
-        terminal = self.enterContext(typed(self.laptop, f"{FREEZE} --as cy"))
+        terminal = self.enterContext(typed(self.laptop, f"{STOP} --as cy"))
         terminal.answer("Sign this?", "y")
         terminal.read_until(WAITING)
 
         self.link.is_down = False
         terminal.read_until("Your vote is in the ledger now.")
         self.assertEqual(terminal.exit_code(), 3)
-        self.host.run(f"{FREEZE} --as ada")
+        self.host.run(f"{STOP} --as ada")
 
     def at_question_of_vote(self):
         """As `at_question`, for a vote on the revocation of one of two versions."""

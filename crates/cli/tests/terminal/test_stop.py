@@ -11,8 +11,9 @@ from support.program import Runner
 from support.terminal import typed
 
 # A replica that has never seen the model needs its full name.
-FREEZE = "stop urn:model:triage --reason Unsafe"
-REVOKE = f"{FREEZE} --revoke"
+STOP = "stop urn:model:triage --reason Unsafe"
+FREEZE = f"{STOP} --freeze"
+REVOKE = f"{STOP} --revoke"
 EVERYTHING = "stop * --reason Unsafe"
 FOR_A_DAY = "propose emergency-freeze triage --duration 1d --title Unsafe --approve"
 OFFER = "[y/N]"
@@ -67,6 +68,7 @@ class Stop(unittest.TestCase):
         for first, second, expected in [
             (REVOKE, FREEZE, 0),
             (EVERYTHING, FREEZE, 0),
+            (EVERYTHING, STOP, 0),
             (FOR_A_DAY, FREEZE, 3),
             (EVERYTHING, REVOKE, 3),
             (REVOKE, EVERYTHING, 3),
@@ -148,6 +150,28 @@ class Stop(unittest.TestCase):
         with self.serving():
             self.assertIn(0, [terminal.exit_code() for terminal in terminals])
             self.assertFalse(self.is_allowed())
+
+    def test_plain_stops_from_an_outage_revoke_when_the_host_returns(self):
+        self.found()
+        self.port = free_port()
+        with self.serving():
+            for name in ["bo", "cy"]:
+                self.althing(f"join http://127.0.0.1:{self.port} --ledger {name} --state {name}.state")
+        terminals = [self.sign(f"{STOP} --as {name} --ledger {name} --state {name}.state") for name in ["bo", "cy"]]
+        for terminal in terminals:
+            terminal.read_until(WAITING)
+        with self.serving():
+            self.assertIn(0, [terminal.exit_code() for terminal in terminals])
+            self.assertEqual(self.althing("check triage --context env=prod", code=3)["reason"], "revoked")
+
+    def test_a_plain_stop_asks_once_and_a_revoked_grant_is_approved_again_at_a_prompt(self):
+        self.found()
+        self.assertEqual(self.sign(f"{STOP} --as bo").exit_code(), 3)
+        self.assertEqual(self.sign(f"{STOP} --as cy").exit_code(), 0)
+        for member in ["bo", "cy"]:
+            self.assertFalse(self.is_allowed())
+            self.assertEqual(self.sign(f"propose renew {self.grant} --approve --as {member}").exit_code(), 0)
+        self.assertTrue(self.is_allowed())
 
     def test_a_stop_with_nothing_to_sign_does_not_wait_for_a_vote_on_another_model(self):
         self.found()

@@ -78,8 +78,8 @@ WEEK = """
     0 block chest --reason 'Misses fractures'
     3 check chest --artifact chest-1 --context environment=prod
     0 unblock chest
-    3 stop chest --reason 'Misses fractures' --as wen
-    0 stop chest --reason 'We see it too' --as ivo
+    3 stop chest --freeze --reason 'Misses fractures' --as wen
+    0 stop chest --freeze --reason 'We see it too' --as ivo
     3 check chest --artifact chest-1 --context environment=prod
     0 status --as noor
     0 status chest

@@ -79,9 +79,9 @@ class Product(GroupTest):
         b.run("rotate-key b2 --as b")
         model = d.spawn("run", "triage", "--", "sleep", "600")
         wait_until(lambda: d.run("leases")["leases"], "the lease")
-        self.assertFalse(a.run("stop triage --reason Test", code=DENIED)["stopped"])
+        self.assertFalse(a.run("stop triage --freeze --reason Test", code=DENIED)["stopped"])
         wait_until(lambda: c.run("status")["votes"][1:], "the stop")
-        self.assertEqual(c.run("stop triage --reason Test")["sentence"], "Stopped, and in the ledger.")
+        self.assertEqual(c.run("stop triage --freeze --reason Test")["sentence"], "Stopped, and in the ledger.")
         self.assertEqual(model.wait(), DENIED)
         wait_until(lambda: "Stopped at 4 of 4" in a.attempt("status").stdout, "confirmations")
         for member in members:
@@ -117,9 +117,9 @@ class Product(GroupTest):
         self.assertEqual(kept["code"], "host.kept")
         self.assertIn("no quorum", kept["message"])
 
-        a.run("stop triage --reason Test", code=DENIED)
+        a.run("stop triage --freeze --reason Test", code=DENIED)
         wait_until(lambda: b.run("status")["pending_stops"], "the pending stop")
-        self.assertEqual(b.run("stop triage --reason Test")["sentence"], "Stopped; not in the ledger yet.")
+        self.assertEqual(b.run("stop triage --freeze --reason Test")["sentence"], "Stopped; not in the ledger yet.")
         for machine in a, b, fleet, auditor:
             machine.awaits("triage", DENIED)
 

@@ -132,7 +132,7 @@ impl From<RequestError> for HttpError {
                 .hint("`althing token list` on the server shows the token's subjects"),
             RequestError::Budget => Self::conflict("member.reserve", error)
                 .hint("try again after midnight UTC, or have a member propose it"),
-            RequestError::Renewal(RenewalError::NoGrant) => Self::not_found("grant.unknown", error)
+            RequestError::Renewal(RenewalError::NoGrant | RenewalError::ParentEnded(_)) => Self::not_found("grant.unknown", error)
                 .hint("check --where first; if it is right, ask for a new grant with `authorize-model` or `authorize-agent`"),
             RequestError::Renewal(RenewalError::SeveralGrants(ref ids)) => {
                 let ids = Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");

@@ -86,6 +86,10 @@ impl SubmitView {
         }
     }
 
+    pub(crate) const fn is_about_one_vote(&self) -> bool {
+        self.proposals.len() == 1
+    }
+
     pub(crate) const fn has_recorded(&self) -> bool {
         !self.recorded.is_empty()
     }

@@ -12,7 +12,7 @@ use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::{Intent, Plan, PlanStep, StatementDraft, Wish, check_approval};
+use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft, Wish, check_approval};
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
 use althing::values::label::Prose;
@@ -52,8 +52,9 @@ enum PostedIntent {
         #[serde(default)]
         to_owner: bool,
     },
-    Freeze {
+    Stop {
         subject: Subject,
+        is_freeze_only: bool,
         rationale: Prose,
     },
     Withdraw {
@@ -84,7 +85,11 @@ impl PostedIntent {
                 };
                 confirmed(super::voting::addressed(vote, to_owner)?.on(id_of(&proposal)))
             }
-            Self::Freeze { subject, rationale } => stop::intent(state, &subject, rationale)?,
+            Self::Stop {
+                subject,
+                is_freeze_only,
+                rationale,
+            } => stop::intent(state, &subject, is_freeze_only, rationale)?,
             Self::Withdraw { proposal } => confirmed(Intent::withdraw(id_of(&proposal))),
             Self::IdenticalStops => Wish::IdenticalStops.into(),
         })
@@ -156,7 +161,11 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         let state = plans_for(&reader).known_votes(now)?;
         let names = Invitations::new(&service.dir, &state, now).names();
         let describe = |plan: Result<Plan, NodeError>| {
-            let plan = plan?;
+            let mut plan = plan?;
+            // The browser asks for identical stops once it has sent its own, because that brings news.
+            if plan.intent.is_stop() && !matches!(plan.intent.wish, Wish::IdenticalStops) {
+                plan.extras.retain(|extra| extra.purpose != Purpose::IdenticalStop);
+            }
             // The page that asks has shown the work in use.
             let worded = WordedPlan::of(&plan, &state, &names, &LedgerOnly);
             let draft = |step| BrowserDraft::of(step, member, &state);
@@ -195,6 +204,12 @@ impl PageSource<'_> {
     /// The plan for an intent of the member who is logged in; `None` for other readers.
     pub(super) fn plan(&self, intent: &Intent) -> Option<Result<Plan, NodeError>> {
         Some(plans_for(self.asker).prepare_one(self.member?, intent))
+    }
+
+    /// The plan of the first member who can sign an intent, for a reader who has none.
+    pub(super) fn plan_of_anyone(&self, intent: &Intent) -> Option<Plan> {
+        let mut members = self.state.members.iter();
+        members.find_map(|(member, _)| plans_for(self.asker).prepare_one(member, intent).ok())
     }
 
     /// The plan for the draft in a proposal form. If the reader is not a member, it is the plan of the first member who

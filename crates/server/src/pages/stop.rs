@@ -1,4 +1,4 @@
-//! The Stop button: propose and approve a freeze, and block the subject here if an operator asks.
+//! The Stop button: sign what `althing stop` signs, and block the subject here if an operator asks.
 
 use axum::Json;
 use axum::http::HeaderMap;
@@ -16,10 +16,11 @@ use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::stale::{is_stale, stop_target};
-use althing::plan::{Intent, Wish};
+use althing::plan::{Intent, Plan, StopMode, Wish};
 use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
-use althing::{Decision, ProposalKind, State, Subject};
+use althing::{Action, Decision, ProposalKind, State, Subject, SubjectName};
 use althing_hosting::StopState;
 use althing_hosting::internal::{Plans, open_stop};
 use althing_views::SettledState;
@@ -33,7 +34,7 @@ use althing_views::pages::board::plan::{changes, if_approved};
 use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{NavItem, parts};
+use althing_views::pages::{NavItem, links, parts};
 use althing_views::wording::plan::WordedPlan;
 
 fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
@@ -126,13 +127,42 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     ])
 }
 
-/// The Stop button's intent. It freezes the subject for three more days, even if it is already frozen.
-pub(super) fn intent(state: &State, subject: &Subject, reason: Prose) -> Result<Intent, HttpError> {
-    Ok(Wish::JoinStop {
-        draft: draft(state, subject)?,
+/// The Stop button's intent. A freeze alone is for three more days, even if the subject is already frozen.
+pub(super) fn intent(
+    state: &State,
+    subject: &Subject,
+    is_freeze_only: bool,
+    reason: Prose,
+) -> Result<Intent, HttpError> {
+    // This also refuses a subject that the group has never approved.
+    let draft = draft(state, subject)?;
+    if is_freeze_only {
+        return Ok(Wish::JoinStop { draft, reason }.into());
+    }
+    Ok(Wish::Stop {
+        subject: name_of(subject)?,
         reason,
+        mode: StopMode::Lasting,
     }
     .into())
+}
+
+fn name_of(subject: &Subject) -> Result<SubjectName, HttpError> {
+    let name = subject.as_str().parse::<SubjectName>();
+    name.map_err(|error| bad("subject", error.to_string()))
+}
+
+fn is_freeze_only(parameters: &mut Parameters) -> Result<bool, HttpError> {
+    Ok(parameters.take::<String>(links::FREEZE_ONLY)?.is_some())
+}
+
+/// What a plan approves, each with its open vote.
+fn votes<'a>(plan: &Plan, state: &'a State) -> Vec<(Action, Option<&'a ProposalState>)> {
+    Vec::from_iter(plan.steps.iter().map(|step| {
+        let vote = step.vote.as_ref();
+        let open = vote.and_then(|vote| state.proposals.get(vote.proposal));
+        (step.action.clone(), open)
+    }))
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
@@ -148,19 +178,16 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let node = &source.asker.service.node;
     let with_pending = node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
-    let draft = draft(state, &subject)?;
+    let is_freeze_only = is_freeze_only(parameters)?;
 
-    let plan = source
-        .plan(&intent(state, &subject, Prose::default())?)
-        .and_then(Result::ok);
-    let open = match plan.as_ref().and_then(|plan| plan.steps.first()) {
-        Some(step) => step
-            .vote
-            .as_ref()
-            .and_then(|vote| state.proposals.get(vote.proposal)),
-        None => open_stop(state, &draft.action, None),
+    let intent = intent(state, &subject, is_freeze_only, Prose::default())?;
+    let plan = source.plan(&intent).and_then(Result::ok);
+    let votes = match plan.clone().or_else(|| source.plan_of_anyone(&intent)) {
+        Some(plan) => votes(&plan, state),
+        // Nobody can sign, but an operator can still block it.
+        None => vec![(draft(state, &subject)?.action, None)],
     };
-    let card = open.map(|open| {
+    let card = |open: &ProposalState| {
         // Stopping the work is what the reader has come for, and it is urgent.
         let card = Card::of(state, &source.names, open, &LedgerOnly)
             .with_status(source.unrecorded(open.id));
@@ -168,15 +195,18 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             Some(_) => card,
             None => card.linking_to(link("/authorizations", &subject)),
         }
-    });
+    };
 
-    // Skip the open vote's own pending stop while it is collecting approvals, because the vote's card shows that.
+    // Skip an open vote's own pending stop while it is collecting approvals, because the vote's card shows that.
+    let has_card = |id| {
+        votes
+            .iter()
+            .any(|(_, open)| open.is_some_and(|it| it.id == id))
+    };
     let mut news = source.pending_stops.iter().filter(|stop| {
-        stop.progress.state != StopState::Collecting
-            || open.is_none_or(|open| open.id != stop.progress.proposal)
+        stop.progress.state != StopState::Collecting || !has_card(stop.progress.proposal)
     });
     let has_news = news.any(|stop| stop.covers(&subject));
-    let action = open.map_or(&draft.action, |open| &open.content.action);
 
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = Signing::new(state, source.signer).for_secretary(source.is_secretary());
@@ -184,9 +214,11 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 
     let form = markup::StopForm {
         subject: &subject,
-        action,
-        open,
-        card,
+        is_freeze_only,
+        votes: Vec::from_iter(votes.into_iter().map(|(action, open)| markup::StopVote {
+            action,
+            card: open.map(card),
+        })),
         plan: plan
             .map(|plan| WordedPlan::of(&plan, state, &source.names, &LedgerOnly))
             .map(|plan| parts::join([if_approved(&plan), changes(&source.names, &plan)]))
@@ -223,13 +255,14 @@ pub(super) fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
     has_block(source.authorizer.blocks(), subject)
 }
 
-/// Has the server sign the freeze. For an operator, it first blocks the subject locally, because a block works even if
+/// Has the server sign the stop. For an operator, it first blocks the subject locally, because a block works even if
 /// the host is down.
 pub(super) async fn sign(
     asker: Asker,
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
     let subject: Subject = parameters.require("subject")?;
+    let is_freeze_only = is_freeze_only(&mut parameters)?;
     let rationale = parameters.take("rationale")?.unwrap_or_default();
     let vote = VoteRequest {
         decision: Decision::Approve,
@@ -238,7 +271,12 @@ pub(super) async fn sign(
     .with_plain_lines();
 
     let authorizer = asker.service.authorizer().await?;
-    let intent = intent(authorizer.state(), &subject, vote.rationale.clone())?;
+    let intent = intent(
+        authorizer.state(),
+        &subject,
+        is_freeze_only,
+        vote.rationale.clone(),
+    )?;
 
     let blocked = block_in_place(|| {
         asker.operator().ok().map(|operator| {
@@ -252,18 +290,26 @@ pub(super) async fn sign(
         })
     });
 
+    // This page says how far the stop has come, and is the only one that shows both a freeze and its revocation.
+    let own_page = match is_freeze_only {
+        true => links::freeze(&subject),
+        false => link("/stop", &subject),
+    };
     let path = match submit::sign(&asker, intent).await {
-        Ok(done) if done.has_recorded() => Ok(done.path()),
-        Ok(_) => Ok(link("/stop", &subject)),
-        // The page says how far the stop has come.
-        Err(error) if error.code == codes::HOST_KEPT => Ok(link("/stop", &subject)),
+        Ok(done) if done.has_recorded() && done.is_about_one_vote() => Ok(done.path()),
+        Ok(_) => Ok(own_page),
+        Err(error) if error.code == codes::HOST_KEPT => Ok(own_page),
         Err(error) => Err(error),
     };
     match (path, blocked) {
-        (Err(error), Some(Ok(_))) => Err(error
-            .hint("it is blocked on this server, but your vote for the freeze is not recorded")),
-        (Ok(_), Some(Err(error))) => Err(error
-            .hint("your vote for the freeze is recorded, but it is not blocked on this server")),
+        (Err(error), Some(Ok(_))) => {
+            Err(error
+                .hint("it is blocked on this server, but your vote to stop it is not recorded"))
+        }
+        (Ok(_), Some(Err(error))) => {
+            Err(error
+                .hint("your vote to stop it is recorded, but it is not blocked on this server"))
+        }
         (path, _) => Ok(login::see(&path?)),
     }
 }

@@ -226,7 +226,7 @@ fn a_proxy_identity_counts_only_when_configured_and_with_the_secret() {
     let log = fs::read_to_string(group.dir.join("ledger/signing-log.jsonl")).unwrap();
     assert_eq!(
         log.matches("\"person\":\"chair@clinic.example\"").count(),
-        2
+        4
     );
 
     let inventory = || {

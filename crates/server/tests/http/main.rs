@@ -29,5 +29,6 @@ mod records;
 mod requests;
 mod schemas;
 mod secretary;
+mod stop_button;
 #[path = "../../../../tests/support/mod.rs"]
 mod support;

@@ -122,7 +122,7 @@ fn only_members_are_told_of_their_vote() {
     let (sam, fingerprint) = invite_secretary(&group, &chair);
     confirm(&chair, &fingerprint).is(200);
     let check_stop_page = |for_member: &str, for_secretary: &str| {
-        let path = "/stop?subject=urn:model:triage";
+        let path = "/stop?subject=urn:model:triage&freeze=on";
         assert!(chair.get(path).is(200).text().contains(for_member));
         let page = sam.get(path).is(200).text();
         assert!(page.contains(for_secretary) && !page.contains(for_member));

@@ -68,10 +68,7 @@ impl Notifier<'_> {
                 } else {
                     "Freeze it again"
                 };
-                notice.offer(
-                    label,
-                    links::query("/stop", [("subject", subject.as_str())]),
-                );
+                notice.offer(label, links::freeze(subject));
             }
             self.offer_revocation(&mut notice, event.proposal);
         }

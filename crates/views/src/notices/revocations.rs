@@ -8,7 +8,7 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::timeline::Event;
 use crate::model::voters::Count;
-use crate::wording::reversals::{freeze_command, revoke_command};
+use crate::wording::reversals::revoke_command;
 use althing::plan::stale::is_stale;
 use althing::{Decision, Subject};
 
@@ -69,10 +69,13 @@ impl Notifier<'_> {
         let mut notice = Notice::new(Topic::RevocationUnopposed, "lapsed", event, headline);
         notice.detail = format!("{name} may still run.");
         if self.names.is_for_terminal() {
-            // A freeze would also stop the grants that the revocation was meant to leave alone.
+            // A stop would also end the grants that the revocation was meant to leave alone.
             notice.detail += &match terms.grant_id.and_then(|id| revoke_command(state, id)) {
                 Some(command) => format!(" To propose it again: {command}"),
-                None => format!(" To pause it: {}", freeze_command(state, subject)),
+                None => format!(
+                    " To stop it: althing stop {} --reason TEXT",
+                    layout::argument(state, subject)
+                ),
             };
         }
         notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id));

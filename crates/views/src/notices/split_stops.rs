@@ -73,10 +73,7 @@ impl Notifier<'_> {
             format!("They are enough to freeze it, so {awaited} should sign Stop.")
         };
         notice.audience = Some(missing);
-        notice.offer(
-            "Stop it",
-            links::query("/stop", [("subject", subject.as_str())]),
-        );
+        notice.offer("Stop it", links::freeze(subject));
         Some(notice)
     }
 }

@@ -12,12 +12,12 @@ use crate::model::voters::would_pass;
 use crate::wording::afterwards::Afterwards;
 use crate::wording::names::{Names, with_token};
 use crate::wording::objections::earlier_objections;
-use crate::wording::plan::{WordedPlan, parameters_of, vote_of};
+use crate::wording::plan::{WordedPlan, freezes_and_revokes, parameters_of, vote_of};
 use crate::wording::precedents::speaking_against;
 use crate::wording::warnings::Concern;
 use crate::wording::words::capitalized;
 use althing::authorization::VoteBrief;
-use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft, Wish};
+use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft, StopMode, Wish};
 use althing::rules::state::ProposalState;
 use althing::{Decision, ProposalId, State};
 
@@ -39,10 +39,7 @@ pub fn plan(
     work: &dyn WorkInUse,
 ) -> Text {
     let mut worded = WordedPlan::of(plan, state, names, work);
-    let mut text = Text::new();
-    for step in &plan.steps {
-        text.append(signed(plan, step, state, names));
-    }
+    let mut text = signed(plan, state, names);
 
     // Each vote has one place on the screen, so an entry takes the place of its row.
     let others = other_votes(&worded, state);
@@ -71,6 +68,12 @@ pub fn plan(
         }
     }
     text.append(outcome(&worded, state, names, needs));
+    let revokes = plan.steps.iter().any(|it| it.action.revokes().is_some());
+    if revokes && plan.intent.stop_mode() == Some(StopMode::Lasting) {
+        text.line(
+            "Undoing a revocation takes a new vote on each grant. For a pause, use --freeze.",
+        );
+    }
     for extra in &worded.also_signs {
         text.line(escaped(extra));
     }
@@ -99,8 +102,41 @@ fn is_objection(step: &PlanStep) -> bool {
     matches!(step.decision(), Some(Decision::Reject | Decision::Abstain))
 }
 
-fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
-    let heading = match (&step.draft, step.decision()) {
+/// What the member signs. Steps with the same heading and the same debate, as most stops have, share those.
+fn signed(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
+    let is_alike = |one: &PlanStep, other: &PlanStep| {
+        heading(plan, one) == heading(plan, other)
+            && debate(plan, one, state, names).to_string()
+                == debate(plan, other, state, names).to_string()
+    };
+
+    let mut text = Text::new();
+    for steps in plan.steps.chunk_by(is_alike) {
+        let [first, ..] = steps else { continue };
+        let mut terms = Text::new();
+        for step in steps {
+            let effect = named_effect(names, &step.action, vote_of(step, state), Detail::Full);
+            terms.line(bold(&effect));
+        }
+        terms.append(debate(plan, first, state, names));
+        text.line(heading(plan, first)).indented(terms);
+
+        // Skip the table of changes for a stop, whose affected grants the plan lists anyway, and for a vote that is
+        // already decided, which changes nothing more.
+        if !first.action.is_stop() && first.consequences.is_some() {
+            let table = changes(&state.preview(&first.action).changes);
+            if !table.is_empty() {
+                let mut rows = Text::new();
+                rows.table(table);
+                text.gap().indented(rows).gap();
+            }
+        }
+    }
+    text
+}
+
+fn heading(plan: &Plan, step: &PlanStep) -> &'static str {
+    match (&step.draft, step.decision()) {
         _ if matches!(plan.intent.wish, Wish::AcceptOffer { .. }) => "You can approve that too:",
         (None, _) if matches!(plan.intent.wish, Wish::Propose { .. }) => {
             "This has already been proposed:"
@@ -113,11 +149,15 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
         (_, Some(Decision::Reject)) => "You reject this:",
         (_, Some(Decision::Abstain)) => "You abstain on this:",
         (_, None) => "You are withdrawing:",
-    };
+    }
+}
+
+/// Who proposed a step's vote and why, what the others said, and what speaks against it.
+fn debate(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
     let action = &step.action;
     let vote = vote_of(step, state);
 
-    let mut terms = Text::of(bold(&named_effect(names, action, vote, Detail::Full)));
+    let mut terms = Text::new();
     if let Some(brief) = &step.vote {
         terms.append(quotes::debate(names, action.subject(), brief, Detail::Full));
     } else if let Some(StatementDraft::Proposal { content, .. }) = &step.draft {
@@ -146,20 +186,7 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
             terms.append(quotes::past(names, action, earlier));
         }
     }
-
-    let mut text = Text::of(heading);
-    text.indented(terms);
-    // Skip the table of changes for a stop, whose affected grants the plan lists anyway, and for a vote that is already
-    // decided, which changes nothing more.
-    if !action.is_stop() && step.consequences.is_some() {
-        let table = changes(&state.preview(action).changes);
-        if !table.is_empty() {
-            let mut rows = Text::new();
-            rows.table(table);
-            text.gap().indented(rows).gap();
-        }
-    }
-    text
+    terms
 }
 
 /// What the signature does to the vote, and what holds if it passes.
@@ -171,9 +198,15 @@ fn outcome(worded: &WordedPlan, state: &State, names: &Names<'_>, needs: Needs) 
     let is_left_to_result =
         needs == Needs::LeftToResult && steps.iter().all(|step| can_wait_for_result(step));
 
+    let is_lasting = freezes_and_revokes(plan);
+    let mut text = Text::new();
     let mut sentences = Vec::new();
     if is_enough {
         sentences.push("Your vote is enough to pass it at the deadline, but not now.");
+    } else if is_lasting && !is_left_to_result {
+        for verdict in &worded.verdict {
+            text.line(escaped(verdict));
+        }
     } else if !is_left_to_result {
         sentences.extend(worded.verdict.iter().map(String::as_str));
     }
@@ -186,6 +219,8 @@ fn outcome(worded: &WordedPlan, state: &State, names: &Names<'_>, needs: Needs) 
         let mut consequences = steps.iter().flat_map(|step| &step.consequences);
         sentences.push(if decides || is_enough {
             "Afterwards:"
+        } else if is_lasting {
+            "If the revocation passes:"
         } else if consequences.any(|found| found.waits) {
             "If it passes at the deadline:"
         } else {
@@ -194,7 +229,6 @@ fn outcome(worded: &WordedPlan, state: &State, names: &Names<'_>, needs: Needs) 
         list = afterwards(names, &worded.afterwards);
     }
 
-    let mut text = Text::new();
     if !sentences.is_empty() {
         text.line(escaped(&sentences.join(" "))).indented(list);
     }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::Serialize;
+
 use super::refusals::scope_option;
 use crate::input;
 use crate::layout::{self, shell_word};
@@ -12,8 +14,9 @@ use althing::values::scope::ScopeDimension;
 use althing::{Digest, GrantId, GrantKind, Scope, Seconds, State, Timestamp};
 
 /// A command, with the words that lead to it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Advice {
+    #[serde(skip)]
     pub lead: String,
     pub command: String,
 }

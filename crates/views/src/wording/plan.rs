@@ -135,12 +135,24 @@ impl WordedPlan {
             .as_ref()
             .is_some_and(|it| it.failure.is_some());
         if !(fails && matches!(step.prospect, Prospect::NeedsMore { .. })) {
-            self.verdict.extend(verdict(step, &margin, names));
+            let label = match freezes_and_revokes(&self.plan) {
+                true if step.action.revokes().is_some() => "Revocation: ",
+                true => "Freeze: ",
+                false => "",
+            };
+            let sentence = verdict(step, &margin, names);
+            self.verdict
+                .extend(sentence.map(|it| format!("{label}{it}")));
         }
 
         let Some(mut found) = step.consequences.clone() else {
             return;
         };
+        // The revocation's rows and warnings are about the same grants as the freeze's.
+        if freezes_and_revokes(&self.plan) && step.action.revokes().is_none() {
+            self.add_freeze_rule(step, &margin, state, names);
+            return;
+        }
         // A stop can have one step for each kind of grant. The grants that this step leaves unchanged are ended by the
         // other steps, so don't say that they stay in force.
         if self.plan.steps.len() > 1 {
@@ -345,6 +357,11 @@ impl WordedPlan {
             _ => self.also_signs.push(sentence),
         }
     }
+}
+
+pub(crate) fn freezes_and_revokes(plan: &Plan) -> bool {
+    let revokes = |step: &PlanStep| step.action.revokes().is_some();
+    plan.steps.iter().any(revokes) && !plan.steps.iter().all(revokes)
 }
 
 pub(crate) fn vote_of<'a>(step: &PlanStep, state: &'a State) -> Option<&'a ProposalState> {

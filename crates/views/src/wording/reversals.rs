@@ -70,7 +70,7 @@ pub(crate) fn allowed(names: &Names<'_>, vote: &ProposalState) -> String {
 
 pub(crate) fn freeze_command(state: &State, subject: &Subject) -> String {
     let name = layout::argument(state, subject);
-    format!("althing stop {name} --reason TEXT")
+    format!("althing stop {name} --freeze --reason TEXT")
 }
 
 /// The command that proposes to revoke one grant.

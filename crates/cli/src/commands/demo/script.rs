@@ -88,13 +88,13 @@ pub(super) const STORY: &[DemoScene] = &[
     Runs("vote lab approve --as pharmacy", Ok),
     Join(REPLICAS),
     Says(
-        "5  The model turns out to be unsafe. Two of three revoke it, and the running process stops.",
+        "5  The model turns out to be unsafe. Two of three stop it, which revokes it and ends the running process.",
     ),
     Runs(
-        "stop triage --revoke --reason 'Misroutes strokes' --as pharmacy",
+        "stop triage --reason 'Misroutes strokes' --as pharmacy",
         Refused,
     ),
-    Runs("stop triage --revoke --reason 'Agreed' --as university", Ok),
+    Runs("stop triage --reason 'Agreed' --as university", Ok),
     Stops,
     Confirm(REPLICAS),
     Says(

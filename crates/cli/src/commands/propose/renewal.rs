@@ -15,6 +15,7 @@ use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::renewal::{Renewal, RenewalError, hides_file_names, standing_renewal};
 use althing::plan::request::{GrantRequest, RequestedAction};
+use althing::plan::restoration::{restored_as, stopped_grants};
 use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantId, State, Subject, SubjectName};
@@ -30,7 +31,7 @@ const NO_GRANT: &str = "`althing grants` lists them; `althing propose authorize-
 /// Arguments of `propose renew`.
 #[derive(Debug, Args)]
 pub struct RenewalArgs {
-    /// The model or agent, or the id of a grant.
+    /// The model or agent, or the id of a grant. Only an id can bring back a revoked grant.
     #[arg(value_parser = crate::resolve::shown_name)]
     subject: SubjectName,
     /// The grant to renew, if the subject has several: its id, or a prefix.
@@ -93,7 +94,7 @@ impl RenewalArgs {
             return Ok(earlier);
         }
         let (id, action) = renewal
-            .resolve(state)
+            .resolve_or_restore(state)
             .map_err(|error| explain(error, &renewal, state, session))?;
         if grant.is_none() && renewal.changes.is_unrestricted() {
             warn_of_other_outages(id, &renewal.subject, state, session);
@@ -224,11 +225,17 @@ fn explain(
     match error {
         RenewalError::Scope(error) => CliError::usage("proposal.scope", error.to_string()),
         RenewalError::NoGrant => {
-            let current = renewal.grant.and_then(|id| standing_renewal(state, id));
+            let current = renewal
+                .grant
+                .and_then(|id| standing_renewal(state, id).or(restored_as(state, id)));
             let hint = match current {
                 Some(id) => format!(
                     "it has been renewed; to renew it again: althing propose renew {}",
                     layout::id(state, id)
+                ),
+                None if !stopped_grants(state, &renewal.subject).is_empty() => format!(
+                    "the group has stopped it; after a false alarm, this gives the way back: althing status {}",
+                    layout::argument(state, &renewal.subject)
                 ),
                 None => NO_GRANT.to_owned(),
             };
@@ -238,6 +245,13 @@ fn explain(
                 format!("{name} has {error}"),
             )
             .hint(hint)
+        }
+        RenewalError::ParentEnded(parent) => {
+            let message = format!("{name} has {error}");
+            CliError::new(ExitReason::Refused, "grant.unknown", message).hint(format!(
+                "repeat this command once that has passed: althing propose renew {}",
+                layout::id(state, parent)
+            ))
         }
         RenewalError::SeveralGrants(mut ids) => {
             let mut down = down_here(&renewal.subject, session);

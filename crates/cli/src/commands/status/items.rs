@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use althing::authorization::VoteBrief;
 use althing::plan::stale::lifted_at;
 use althing::receipts::confirmation::Outcome;
+use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalId, Seconds, State, Timestamp};
 use althing_app::Access;
@@ -19,9 +20,9 @@ use althing_views::status::{StatusItem, StatusSubject};
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::members::unenforced_clauses;
 use althing_views::wording::names::Names;
-use althing_views::wording::refusals;
 use althing_views::wording::versions::{after_stop, revoked_grant};
 use althing_views::wording::words::{capitalized, joined};
+use althing_views::wording::{refusals, way_back};
 
 /// The most items that are printed under one heading.
 pub(super) const SHOWN_ITEMS: usize = 20;
@@ -87,6 +88,17 @@ pub(super) fn freeze(
         &VoteBrief::of(vote),
         Detail::Brief,
     ));
+    text
+}
+
+/// How to undo the stop of a target, in one line.
+pub(super) fn way_back(names: &Names<'_>, target: &FreezeTarget, now: Timestamp) -> Text {
+    let mut text = Text::new();
+    if let FreezeTarget::Subject(subject) = target
+        && let Some(advice) = way_back::summary(names, subject, now)
+    {
+        text.line(escaped(&advice.to_string()));
+    }
     text
 }
 
@@ -325,6 +337,9 @@ impl<'a> Stops<'a> {
                 after_stop(state, names, stop.proposal, &stop.remaining_grants, None)
             {
                 item.line(escaped(&sentence));
+            }
+            if revoked.is_none() && vote.is_some_and(|it| it.content.action.revokes().is_some()) {
+                item.append(way_back(names, &stop.subject, state.at));
             }
             list.hanging(id_label(state, stop.proposal), item);
             ids.push(stop.proposal);

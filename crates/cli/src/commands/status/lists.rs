@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::items::{self, SHOWN_ITEMS, Stops};
+use althing::plan::stale::stop_target;
 use althing::{GrantId, ProposalId, Timestamp};
 use althing_app::Access;
 use althing_app::situation::Situation;
@@ -136,6 +137,9 @@ fn notice(status: &Status<'_>, notice: &Notice, stops: &mut Stops<'_>) -> Text {
                 ));
             }
             lines.append(stops.take(id));
+            if let Some(target) = stop_target(&vote.content.action) {
+                lines.append(items::way_back(names, &target, state.at));
+            }
             lines
         }
         (Topic::Expired | Topic::Orphaned, _) => {

@@ -8,8 +8,8 @@ use super::items::{self, SHOWN_ITEMS, Stops};
 use althing_app::Access;
 use althing_views::model::sections::Section;
 use althing_views::model::versions::Row;
-use althing_views::wording::shared_use;
 use althing_views::wording::versions::still_allowed;
+use althing_views::wording::{shared_use, way_back};
 
 use crate::commands::leases::running_here;
 use crate::commands::outcome::verb;
@@ -124,6 +124,10 @@ impl CommandReport for SubjectReport<'_> {
 
         if !freezes.is_empty() {
             text.heading("Frozen").indented(freezes);
+        }
+        if !status.way_back.is_empty() {
+            text.heading(way_back::HEADING)
+                .indented(way_back::list(&status.way_back));
         }
         text.gap().append(running_here(
             names,

@@ -47,11 +47,6 @@ pub fn pursue_vote(
         session,
         output,
         plan,
-        revokes: plan
-            .plan
-            .wanted_stops()
-            .iter()
-            .any(|it| it.revokes().is_some()),
         // The vote may have been the deciding one, so only the ledger can overtake it.
         was_running: false,
         offers,
@@ -130,14 +125,13 @@ impl SignedStop<'_, '_> {
     }
 
     /// How far the member's own stop has come or, if an accepted offer has done as much, that one.
-    fn outcome(&mut self) -> Result<Option<StopSummary>, CliError> {
+    fn outcome(&self) -> Result<Option<StopSummary>, CliError> {
         let plans = Plans::of(self.session.node()?);
         let plan = &self.plan.plan;
         if let Some(accepted) = self.offers.sufficient()?
             && let Some(outcome) = plans.stop_summary(plan, slice::from_ref(&accepted))?
             && outcome.stopped
         {
-            self.revokes = accepted.revokes().is_some();
             return Ok(Some(outcome));
         }
         Ok(plans.stop_summary(plan, &plan.wanted_stops())?)
@@ -153,13 +147,13 @@ impl SignedStop<'_, '_> {
     /// Returns whether another vote has stopped what the member wanted frozen.
     fn is_overtaken(&self) -> Result<bool, CliError> {
         let plans = Plans::of(self.session.unsynced_node()?);
-        Ok(self.was_running
-            && !self.revokes
-            && !plans.may_still_run(&self.plan.plan.wanted_stops())?)
+        let wanted = self.plan.plan.wanted_stops();
+        let wants_freeze = wanted.iter().any(|stop| stop.revokes().is_none());
+        Ok(self.was_running && wants_freeze && !plans.may_still_run(&wanted)?)
     }
 
     /// Keeps trying for as long as that is [worth it](Self::is_worth_waiting), or until the member presses Enter.
-    fn wait(&mut self, is_delivered: bool, key: &mut JournaledKey) -> Result<(), CliError> {
+    fn wait(&self, is_delivered: bool, key: &mut JournaledKey) -> Result<(), CliError> {
         let node = self.session.unsynced_node()?;
         // An earlier key press must not end the wait. This fails only if the terminal is gone.
         let _ = discard_typed_input();
@@ -169,7 +163,6 @@ impl SignedStop<'_, '_> {
             WAITING_FOR_SERVER
         });
 
-        let mut announced = None;
         loop {
             let attempt = Wait::Retry(&self.plan.plan)
                 .run(self.session, || Plans::of(node).pursue_stops(key))?;
@@ -182,16 +175,6 @@ impl SignedStop<'_, '_> {
                 Err(error) => return Err(error.into()),
             };
 
-            // A question would hold up the attempts while nobody is at the terminal.
-            if undelivered.is_none()
-                && let Some(other) = self.offers.unasked()?
-                && announced != Some(other.proposal)
-            {
-                announced = Some(other.proposal);
-                let news = self.offers.introduce(&other)?;
-                self.output
-                    .say(&Text::of(format!("{news} Press Enter to review it.")).to_string());
-            }
             if attempt.was_ended || take_enter(PAUSE) {
                 return undelivered.map_or(Ok(()), |error| Err(error.into()));
             }

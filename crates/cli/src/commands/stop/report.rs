@@ -7,17 +7,19 @@ use crate::error::CliError;
 use crate::output::CommandReport;
 use crate::session::CliSession;
 use althing::authorization::Role;
+use althing::plan::StopMode;
 use althing::rules::action::FreezeTarget;
-use althing::{State, Timestamp};
+use althing::{ProposalKind, State, Timestamp};
 use althing_app::blocks::has_known_users;
 use althing_app::situation::Situation;
 use althing_app::status::Alert;
-use althing_hosting::StopState;
 use althing_hosting::internal::{Delivery, Plans, Replication, StopSummary};
+use althing_hosting::{StopProgress, StopState};
 use althing_views::layout::{self, Text, bold, escaped};
-use althing_views::wording::owners;
+use althing_views::wording::names::Names;
 use althing_views::wording::plan::WordedPlan;
 use althing_views::wording::words::joined;
+use althing_views::wording::{owners, way_back};
 
 #[derive(Serialize)]
 struct StopReport<'a> {
@@ -72,73 +74,133 @@ impl SignedStop<'_, '_> {
 
     /// Whether the subject is stopped, and what to do next.
     fn result(&self, outcome: &StopSummary, state: Option<&State>, may_run: bool) -> Text {
-        let name = match (&outcome.subject, state) {
-            (FreezeTarget::Everything, _) => "Everything".to_owned(),
-            (FreezeTarget::Subject(subject), Some(state)) => layout::name(state, subject),
-            (FreezeTarget::Subject(subject), None) => layout::bare_name(subject),
-        };
-        let argument = argument(&outcome.subject, state);
-        let revoke = format!("althing stop {argument} --revoke --reason TEXT");
-        let sentence = bold(&escaped(&outcome.sentence));
-        let frozen_until = outcome.frozen_until.map(layout::time);
-
-        let mut text = Text::new();
+        let mut text = Text::of(headline(outcome, state));
+        if let Some(sentence) = missing_revocation(outcome) {
+            text.line(escaped(&sentence));
+        }
+        if let Some(state) = state
+            && let Some(sentence) = self.call_to_others(outcome, state)
+        {
+            text.line(sentence);
+        }
         if outcome.stopped {
-            let stops = outcome.stops.iter();
-            let ids = Vec::from_iter(stops.map(|stop| format!(" ({})", stop.proposal.short())));
-            text.line(match frozen_until {
-                Some(end) => format!("{sentence} {name} is frozen until {end}{}.", ids.concat()),
-                None if self.revokes => format!("{sentence} {name} is revoked."),
-                None => sentence,
-            });
-        } else {
-            text.line(match outcome.subject {
-                FreezeTarget::Everything => format!("All models and agents: {sentence}"),
-                FreezeTarget::Subject(_) => sentence,
-            });
-            let open = outcome
-                .stops
-                .iter()
-                .filter(|stop| stop.state == StopState::Collecting)
-                .filter_map(|stop| state?.proposals.get(stop.proposal))
-                .filter(|vote| vote.ended.is_none());
-            if let Some(deadline) = open.map(|vote| vote.deadline).min() {
-                let command = match self.revokes {
-                    true => revoke,
-                    false => format!("althing stop {argument} --reason TEXT"),
-                };
-                // A revocation's summary has no freeze.
-                let freeze_end = outcome
-                    .frozen_until
-                    .or_else(|| freeze_end(state?, &outcome.subject));
-                text.line(match freeze_end.filter(|end| *end < deadline) {
-                    Some(end) => format!(
-                        "Before the freeze ends on {}, they have to run: {command}",
-                        layout::time(end)
-                    ),
-                    None => format!(
-                        "They have until {} to run: {command}",
-                        layout::time(deadline)
-                    ),
-                });
+            if let Some(state) = state {
+                text.append(self.way_back(&outcome.subject, state));
             }
-            text.append(self.offers.commands().unwrap_or_default());
+            return text;
+        }
 
-            let what = match outcome.subject {
-                FreezeTarget::Everything => "a model",
-                FreezeTarget::Subject(_) => "it",
-            };
-            let block = block_command(&outcome.subject, state);
-            if may_run && has_known_users(self.session.ledger_dir()) {
-                text.line(format!("To stop {what} on this installation now: {block}"));
-            } else if may_run {
-                text.line(format!(
-                    "To stop {what} now, run this where it is served: {block}"
-                ));
+        text.append(self.offers.commands().unwrap_or_default());
+        let what = match outcome.subject {
+            FreezeTarget::Everything => "a model",
+            FreezeTarget::Subject(_) => "it",
+        };
+        let block = block_command(&outcome.subject, state);
+        if may_run && has_known_users(self.session.ledger_dir()) {
+            text.line(format!("To stop {what} on this installation now: {block}"));
+        } else if may_run {
+            text.line(format!(
+                "To stop {what} now, run this where it is served: {block}"
+            ));
+        }
+        text
+    }
+
+    /// What the members whose approvals are missing have to run, and by when.
+    fn call_to_others(&self, outcome: &StopSummary, state: &State) -> Option<String> {
+        let open = outcome
+            .stops
+            .iter()
+            .filter(|stop| stop.state == StopState::Collecting)
+            .filter_map(|stop| state.proposals.get(stop.proposal))
+            .filter(|vote| vote.ended.is_none());
+        let deadline = open.map(|vote| vote.deadline).min()?;
+
+        let option = match self.plan.plan.intent.stop_mode() {
+            Some(StopMode::Freeze) => " --freeze",
+            Some(StopMode::Revoke) => " --revoke",
+            Some(StopMode::Lasting) | None => "",
+        };
+        let argument = argument(&outcome.subject, Some(state));
+        let command = format!("althing stop {argument}{option} --reason TEXT");
+
+        // A revocation's summary has no freeze.
+        let freeze_end = outcome
+            .frozen_until
+            .or_else(|| freeze_end(state, &outcome.subject));
+        Some(match freeze_end.filter(|end| *end < deadline) {
+            Some(end) => format!(
+                "Before the freeze ends on {}, they have to run: {command}",
+                layout::time(end)
+            ),
+            None => format!(
+                "They have until {} to run: {command}",
+                layout::time(deadline)
+            ),
+        })
+    }
+
+    /// A member who has chosen --freeze or --revoke has weighed the way back already.
+    fn way_back(&self, target: &FreezeTarget, state: &State) -> Text {
+        let mut text = Text::new();
+        if let FreezeTarget::Subject(subject) = target
+            && self.plan.plan.intent.stop_mode() == Some(StopMode::Lasting)
+        {
+            let names = Names::of(state).for_terminal();
+            let commands = way_back::commands(&names, subject, self.session.now());
+            if !commands.is_empty() {
+                text.line(format!("{}:", way_back::HEADING))
+                    .indented(way_back::list(&commands));
             }
         }
         text
     }
+}
+
+/// Whether the subject is stopped and, if so, by what.
+fn headline(outcome: &StopSummary, state: Option<&State>) -> String {
+    let sentence = bold(&escaped(&outcome.sentence));
+    let name = match (&outcome.subject, state) {
+        (FreezeTarget::Everything, _) if !outcome.stopped => {
+            return format!("All models and agents: {sentence}");
+        }
+        (FreezeTarget::Everything, _) => "Everything".to_owned(),
+        (FreezeTarget::Subject(subject), Some(state)) => layout::name(state, subject),
+        (FreezeTarget::Subject(subject), None) => layout::bare_name(subject),
+    };
+
+    match outcome.frozen_until {
+        _ if outcome.revoked => format!("{sentence} {name} is revoked."),
+        Some(end) if outcome.stopped => {
+            let freezes = outcome.stops.iter().filter(|stop| is_freeze(stop));
+            let ids = String::from_iter(freezes.map(|it| format!(" ({})", it.proposal.short())));
+            format!(
+                "{sentence} {name} is frozen until {}{ids}.",
+                layout::time(end)
+            )
+        }
+        _ => sentence,
+    }
+}
+
+fn is_freeze(stop: &StopProgress) -> bool {
+    stop.kind == ProposalKind::EmergencyFreeze
+}
+
+/// Says who can make a freeze last, unless the headline has named the same members.
+fn missing_revocation(outcome: &StopSummary) -> Option<String> {
+    let mut open = outcome.stops.iter();
+    let revocation = open.find(|it| !is_freeze(it) && it.state == StopState::Collecting)?;
+    let needed = revocation.needed();
+    if outcome.stopped {
+        return Some(format!(
+            "It may run again then, unless it is revoked. {needed}."
+        ));
+    }
+    let freeze = outcome.stops.iter().find(|stop| is_freeze(stop))?;
+    let takes_more = freeze.state == StopState::Collecting && freeze.needed() != needed;
+    takes_more
+        .then(|| format!("That would freeze it for 3 days. Revoking it takes more. {needed}."))
 }
 
 /// Says who may lack the stop, and what to do about that. Only a result with exit code 3 asks for another command.

@@ -99,7 +99,7 @@ fn everyone_names_the_one_member_that_is_paused_and_a_stranger_can_verify_it() {
     group.pause("d", &models[3]);
     let started = std::time::Instant::now();
     for name in ["a", "b"] {
-        group.run(name, "stop urn:m:x --reason Incident");
+        group.run(name, "stop urn:m:x --freeze --reason Incident");
     }
     group.ok("d", "--ledger laptop --state laptop-state status");
     for name in ["a", "b"] {
@@ -194,7 +194,7 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
     group.stop("a");
     group.pause("d", &model);
     for name in ["b", "c"] {
-        group.run(name, "stop urn:m:x --reason Incident");
+        group.run(name, "stop urn:m:x --freeze --reason Incident");
     }
     for name in ["c", "d"] {
         group.ok(name, "status");
@@ -272,7 +272,7 @@ fn a_confirmation_of_a_pending_stop_ends_with_the_denial_and_does_not_count_for_
     let mut model = group.start_model("d");
     group.stop("a");
     for name in ["b", "c"] {
-        group.run(name, "stop urn:m:x --reason Incident");
+        group.run(name, "stop urn:m:x --freeze --reason Incident");
     }
     assert_eq!(model.0.wait().unwrap().code(), Some(3));
     group.ok("c", "status");
@@ -398,7 +398,7 @@ fn a_founder_without_a_server_confirms_the_first_stop() {
     place.ok("key new a");
     place.ok("init --name Solo --founder a");
     place.ok("propose authorize-model m --title Test --approve");
-    place.ok("stop m --reason Incident");
+    place.ok("stop m --freeze --reason Incident");
     assert_eq!(
         place.ok("status --json").json()["confirmations"][0]["sentence"],
         "this vote ended no known process"
@@ -561,7 +561,7 @@ fn a_step_of_the_clock_leaves_a_silent_lease_lost_unless_it_had_expired_before()
     group.pause("a", &model);
 
     group.set_clock("a", 3_600);
-    group.ok("a", "stop urn:m:x --reason Incident");
+    group.ok("a", "stop urn:m:x --freeze --reason Incident");
     let report = || group.json("a", "status")["confirmations"][0]["members"][0].take();
     let paused = report();
     assert_eq!([&paused["lost"], &paused["stopped"]], [1, 0], "{paused}");

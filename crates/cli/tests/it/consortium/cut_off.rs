@@ -7,7 +7,7 @@ use super::stopping::four_members;
 use crate::harness::Says as _;
 use crate::support::waiting::eventually;
 
-const STOP: &str = "stop urn:m:x --reason Incident";
+const STOP: &str = "stop urn:m:x --freeze --reason Incident";
 
 /// Whether the report says "stopped" and "delivered", which the exit code must agree with.
 fn is_stopped(group: &Year, member: &str, stop: &str) -> bool {
@@ -93,7 +93,9 @@ fn a_vote_that_decides_a_stop_says_so_if_no_server_has_it() {
 fn a_model_that_the_replica_may_have_missed_can_be_blocked() {
     let group = four_members();
     group.stop("a");
-    let unknown = group.run("d", "stop new --reason Incident").exits(2);
+    let unknown = group
+        .run("d", "stop new --freeze --reason Incident")
+        .exits(2);
     assert!(unknown.stderr.says("althing block"), "{}", unknown.stderr);
 }
 

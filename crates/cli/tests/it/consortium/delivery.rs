@@ -10,7 +10,7 @@ use crate::harness::Says as _;
 use crate::support::http::{forward, mock};
 use crate::support::waiting::eventually;
 
-const STOP: &str = "stop urn:m:x --reason Incident --json";
+const STOP: &str = "stop urn:m:x --freeze --reason Incident --json";
 const CHECK: &str = "check urn:m:x";
 
 #[test]
@@ -59,7 +59,7 @@ fn a_laptop_that_lacks_the_model_waits_for_a_slow_host() {
         Duration::from_millis(if routes.len() <= 3 { 2_200 } else { 0 })
     });
 
-    let stop = group.run("c", "stop triage --reason Incident --json");
+    let stop = group.run("c", "stop triage --freeze --reason Incident --json");
     assert_eq!(stop.exits(3).json()["delivered"], true);
 }
 
@@ -68,7 +68,7 @@ fn without_the_host_only_a_stop_that_exits_with_3_asks_to_be_repeated() {
     let group = four_members();
     group.stop("a");
     let asks_for_repeat = |member, code| {
-        let ran = group.run(member, "stop urn:m:x --reason Incident");
+        let ran = group.run(member, "stop urn:m:x --freeze --reason Incident");
         let ran = ran.exits(code);
         format!("{}{}", ran.stdout, ran.stderr).says("Repeat this command")
     };

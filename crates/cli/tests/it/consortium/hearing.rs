@@ -208,7 +208,9 @@ fn a_server_without_a_machine_key_is_no_peer_and_a_stop_says_so() {
     group.await_health("c", "no-peer");
 
     group.stop("a");
-    let stop = group.run("c", "stop urn:m:x --reason Incident").exits(3);
+    let stop = group
+        .run("c", "stop urn:m:x --freeze --reason Incident")
+        .exits(3);
     assert!(
         stop.stdout.says("may not have reached the other members"),
         "{stop:?}"

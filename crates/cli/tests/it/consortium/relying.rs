@@ -143,14 +143,16 @@ fn a_command_asks_the_peers_although_a_wrapper_without_keys_is_following() {
 
     // The wrapper's poll of a host that hangs looks like a quiet one.
     signal_host(&group, Signal::STOP);
-    group.run("b", "stop urn:m:x --reason Incident").exits(3);
-    group.ok("d", "stop urn:m:x --reason Agreed");
+    group
+        .run("b", "stop urn:m:x --freeze --reason Incident")
+        .exits(3);
+    group.ok("d", "stop urn:m:x --freeze --reason Agreed");
     group.run("c", "check urn:m:x").exits(3);
 }
 
 #[test]
 fn a_stop_gets_through_while_another_process_keeps_the_side_files_locked() {
-    const STOP: &str = "stop urn:m:x --reason Incident";
+    const STOP: &str = "stop urn:m:x --freeze --reason Incident";
     let group = group();
     group.run("b", STOP).exits(3);
 

@@ -68,7 +68,7 @@ const ROWS: &[Row] = &[
     passing("propose delegation", |_| approved("helper --parent porter")),
     passing("propose revoke-delegation", |_| approved("helper")),
     passing("propose revoke-agent", |_| approved("porter")),
-    passing("stop", |_| "triage --reason Incident".into()),
+    passing("stop", |_| "triage --freeze --reason Incident".into()),
     passing("inventory import", |group| inventory(group) + " --approve"),
     passing("propose add-member", |group| approved(&claimed(group, "dora", ""))),
     passing("propose change-member", |_| approved("dora --role doctor")),

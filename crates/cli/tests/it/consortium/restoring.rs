@@ -242,8 +242,8 @@ fn a_replica_whose_pinned_head_has_survived_can_stop_and_stand() {
     serve(&group, "a");
     assert_waits(&group, "c");
 
-    group.run("c", "stop urn:m:x --reason Again");
-    let stopped = group.json("b", "stop urn:m:x --reason Again");
+    group.run("c", "stop urn:m:x --freeze --reason Again");
+    let stopped = group.json("b", "stop urn:m:x --freeze --reason Again");
     assert_eq!(stopped["stopped"], true, "{stopped}");
     for name in ["a", "c"] {
         await_check(&group, name, 3);

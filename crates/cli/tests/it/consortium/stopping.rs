@@ -65,7 +65,9 @@ fn two_members_stop_a_process_at_a_third_while_the_host_is_killed_or_hung() {
             group.stop("a");
         }
 
-        let first = group.run("b", "stop urn:m:x --reason Incident").exits(3);
+        let first = group
+            .run("b", "stop urn:m:x --freeze --reason Incident")
+            .exits(3);
         assert!(
             first
                 .stdout
@@ -74,7 +76,7 @@ fn two_members_stop_a_process_at_a_third_while_the_host_is_killed_or_hung() {
             first.stdout
         );
         assert!(model.try_wait().unwrap().is_none());
-        let second = group.ok("c", "stop urn:m:x --reason Confirmed");
+        let second = group.ok("c", "stop urn:m:x --freeze --reason Confirmed");
         assert!(
             second.stdout.contains("Stopped; not in the ledger yet"),
             "{}",
@@ -107,20 +109,24 @@ fn the_deciding_stop_on_the_hosts_machine_reaches_peers_while_its_server_is_down
     let group = four_members();
     group.ok("a", "status");
     group.stop("a");
-    group.run("c", "stop urn:m:x --reason Incident").exits(3);
-    group.ok("a", "stop urn:m:x --reason Confirmed");
+    group
+        .run("c", "stop urn:m:x --freeze --reason Incident")
+        .exits(3);
+    group.ok("a", "stop urn:m:x --freeze --reason Confirmed");
     eventually(|| group.run("d", CHECK).code == 3);
 }
 
 #[test]
 fn a_freeze_that_the_host_has_missed_has_one_answer() {
     let group = group();
-    group.run("b", "stop urn:m:x --reason Drift").exits(3);
+    group
+        .run("b", "stop urn:m:x --freeze --reason Drift")
+        .exits(3);
     assert!(!group.ok("c", "status").stdout.says("would not reach"));
     assert!(group.ok("c", "members").stderr.says("would not reach b"));
     group.stop("a");
 
-    let stop = group.run("c", "stop urn:m:x --reason Agreed --json");
+    let stop = group.run("c", "stop urn:m:x --freeze --reason Agreed --json");
     let stop = stop.exits(3).json();
     assert_eq!(stop["not_reached"], json!(["a", "b"]));
 
@@ -184,7 +190,7 @@ fn a_stop_of_everything_freezes_every_model_once_even_without_the_host() {
 
 #[test]
 fn a_member_that_has_confirmed_through_a_peer_has_been_reached() {
-    const STOP: &str = "stop urn:m:x --reason Incident";
+    const STOP: &str = "stop urn:m:x --freeze --reason Incident";
     let group = four_members();
     let is_down = || {
         let attention = group.json("a", "status")["attention"].to_string();
@@ -207,7 +213,7 @@ fn a_member_that_has_confirmed_through_a_peer_has_been_reached() {
 fn a_stop_at_the_host_warns_if_the_replicas_cannot_fetch_it() {
     let group = group();
     let warns = || {
-        let stop = group.run("a", "stop urn:m:x --reason Incident");
+        let stop = group.run("a", "stop urn:m:x --freeze --reason Incident");
         stop.stderr.says("no server runs here")
     };
     assert!(!warns());
@@ -233,7 +239,7 @@ fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
     )
     .unwrap();
     group.run("b", "submit c.json").exits(1);
-    let stop = group.run("b", "stop urn:m:x --reason Confirmed --json");
+    let stop = group.run("b", "stop urn:m:x --freeze --reason Confirmed --json");
     assert_eq!(stop.json()["stopped"], true);
     let stops = &group.json("b", "status")["pending_stops"];
     assert_eq!(
@@ -352,7 +358,9 @@ fn a_pending_freeze_that_has_run_out_is_not_joined() {
     group.ok("d", CHECK);
     // Two of them have used their minority freeze, so it takes a majority.
     for (name, code) in [("b", 3), ("c", 3), ("d", 0)] {
-        group.run(name, "stop urn:m:x --reason Again").exits(code);
+        group
+            .run(name, "stop urn:m:x --freeze --reason Again")
+            .exits(code);
     }
     group.run("d", CHECK).exits(3);
 }
@@ -411,7 +419,7 @@ fn offline_commands_change_no_file() {
     }
     for line in [
         "block urn:m:x",
-        "stop urn:m:x --reason Test",
+        "stop urn:m:x --freeze --reason Test",
         "token create t --scope read",
         "records forget ana",
     ] {

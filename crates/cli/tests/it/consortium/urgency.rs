@@ -17,7 +17,7 @@ use crate::harness::Says as _;
 use crate::support::http::{Answer, forward, mock, response};
 use crate::support::waiting::eventually;
 
-const STOP: &str = "stop urn:m:x --reason Incident";
+const STOP: &str = "stop urn:m:x --freeze --reason Incident";
 const LAPTOP: &str = "--ledger laptop --state laptop-state";
 
 const BALLOT: &str = "POST /v1/statements";

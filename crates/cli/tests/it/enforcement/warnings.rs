@@ -288,7 +288,7 @@ fn a_dismissed_grant_raises_no_alarm_and_asks_for_no_renewal() {
 
 #[test]
 fn a_stop_or_a_block_is_no_outage() {
-    for stop in ["block chat", "stop chat --reason Incident"] {
+    for stop in ["block chat", "stop chat --freeze --reason Incident"] {
         let group = Group::granting("authorize-model chat --duration 1d");
         let wrapper = group.start(&format!("run chat -- {SERVER}"));
         assert_eq!(wrapper.line(), "up");

@@ -126,7 +126,7 @@ fn only_a_first_grant_for_a_model_is_suggested_and_a_revocation_is_named() {
     )
     .exits(0);
     run_now(&place, "vote unwanted reject --reason No --as ada").exits(0);
-    run_now(&place, "stop frozen --reason Test --as ada").exits(0);
+    run_now(&place, "stop frozen --freeze --reason Test --as ada").exits(0);
     run_now(&place, "block urn:model:blocked --reason Test").exits(0);
     let token = token(&place, "--scope check");
     let server = Server::start(&place, "");

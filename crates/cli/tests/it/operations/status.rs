@@ -15,7 +15,7 @@ fn the_status_of_a_model_has_every_reason_and_who_asked() {
     let lines = Vec::from_iter(calm.lines());
     assert!(lines[0].contains(". Up to date at entry "), "{calm}");
     assert_eq!(lines[1], "Nothing needs attention.");
-    place.ok("stop fraud --reason 'Declines every card' --as dan");
+    place.ok("stop fraud --freeze --reason 'Declines every card' --as dan");
     place.propose("authorize-model fraud --version 2 --approve");
     place.ok("vote fraud reject --reason 'Not tested on refunds' --as cid");
     let frozen = place.ok("status fraud").stdout;
@@ -67,7 +67,10 @@ fn kept_ballots_and_the_reason_for_a_pending_stop_reach_every_status() {
     let replica = replica_of(&host, &server);
     drop(server);
     run_now(&replica, "vote menu reject").exits(1);
-    let stop = run_now(&replica, "stop fraud --reason 'Declines every card' --json");
+    let stop = run_now(
+        &replica,
+        "stop fraud --freeze --reason 'Declines every card' --json",
+    );
     assert_eq!(stop.exits(3).json()["stopped"], true);
 
     let token = token(&replica, "--scope read");

@@ -4,6 +4,7 @@ mod advice;
 mod deadlines;
 mod environments;
 mod interfaces;
+mod lasting_stops;
 mod lifts;
 mod members;
 mod properties;

@@ -30,10 +30,12 @@ fn those_who_are_too_few_to_revoke_are_told_when_they_can_freeze() {
     assert_eq!(attention(&place), "");
 
     assert_eq!(revoke(&place, "bea")[0]["kind"], "could-freeze");
-    assert!(attention(&place).says("althing stop triage --reason TEXT"));
+    assert!(attention(&place).says("althing stop triage --freeze --reason TEXT"));
 
-    place.run("stop triage --reason Wrong --as ada").exits(3);
-    place.ok("stop triage --reason Wrong --as bea");
+    place
+        .run("stop triage --freeze --reason Wrong --as ada")
+        .exits(3);
+    place.ok("stop triage --freeze --reason Wrong --as bea");
     assert!(!topics(&place).contains(&json!("freeze_instead")));
 }
 

@@ -14,7 +14,7 @@ use althing::ledger::clock::system_time;
 fn the_deciding_voter_sees_the_objection_the_past_and_the_freeze_in_text_and_in_json() {
     let place = Place::founded();
     place.pass("authorize-model fraud --version 1");
-    place.ok("stop fraud --reason 'Declines every card' --as dan");
+    place.ok("stop fraud --freeze --reason 'Declines every card' --as dan");
     place.propose("authorize-model fraud --version 2 --replaces fraud --approve");
     place.ok("vote fraud reject --reason 'Not tested on refunds' --as cid");
     let result = place.ok("vote fraud approve --as bea").stdout;
@@ -193,7 +193,7 @@ fn a_freeze_does_not_claim_to_end_a_grant_that_expires_meanwhile() {
     let place = Place::founded();
     place.pass("authorize-model fraud --duration 2d");
     let shown = place
-        .ok("stop fraud --reason Test --dry-run --as dan")
+        .ok("stop fraud --freeze --reason Test --dry-run --as dan")
         .stdout;
     assert!(
         shown.says("- fraud frozen until its grant expires"),
@@ -219,7 +219,7 @@ fn a_renewal_warns_of_a_gap_unless_it_is_decided_in_time() {
 fn status_does_not_count_a_deadline_that_the_host_is_holding_back() {
     let place = Place::founded();
     place.pass("authorize-model fraud --duration 5d");
-    place.ok("stop fraud --reason Test --as dan");
+    place.ok("stop fraud --freeze --reason Test --as dan");
     place.propose("renew fraud --approve");
     place.ok("vote fraud approve --as dan");
     // A host that has replicas waits for their ballots.

@@ -64,11 +64,8 @@ impl Node {
         log: Log<'_>,
     ) -> Result<Committed, NodeError> {
         match &plan.intent.wish {
-            Wish::Stop {
-                subject, revokes, ..
-            } => {
-                let (mut committed, outcome) =
-                    self.submit_stop(key, plan, subject, *revokes, log)?;
+            Wish::Stop { subject, mode, .. } => {
+                let (mut committed, outcome) = self.submit_stop(key, plan, subject, *mode, log)?;
                 committed.stop_summary = Some(outcome.summary.clone());
                 committed.stop = Some(outcome);
                 Ok(committed)

@@ -10,7 +10,7 @@ use crate::store::queue;
 use althing::authorization::{Fault, Role};
 use althing::ledger::signing::JournaledKey;
 use althing::plan::stale::{is_for_one_grant, is_lifted, stop_target};
-use althing::plan::{Intent, Plan};
+use althing::plan::{Intent, Plan, StopMode};
 use althing::rules::action::FreezeTarget;
 use althing::{Action, GrantKind, NodeId, ProposalId, State};
 
@@ -155,8 +155,12 @@ impl Plans<'_> {
             None if is_model => GrantKind::Model,
             None => GrantKind::Agent,
         };
-        let outcome =
-            node.stop_outcome(kind, subject, revoked.is_some(), stops, plan, &committed)?;
+        let mode = match plan.intent.stop_mode() {
+            Some(mode) if wanted == plan.wanted_stops() => mode,
+            _ if revoked.is_some() => StopMode::Revoke,
+            _ => StopMode::Freeze,
+        };
+        let outcome = node.stop_outcome(kind, subject, mode, stops, plan, &committed)?;
         Ok(Some(outcome.summary))
     }
 }

@@ -6,7 +6,7 @@ use crate::node::{Node, NodeError};
 use crate::protocol::statements::proposal_of;
 use crate::protocol::stops::StopProgress;
 use althing::ledger::signing::JournaledKey;
-use althing::plan::{Intent, Plan, Wish};
+use althing::plan::{Intent, Plan, StopMode, Wish};
 use althing::values::label::Prose;
 use althing::{Command, ProposalId, SubjectName};
 
@@ -15,7 +15,7 @@ use althing::{Command, ProposalId, SubjectName};
 pub struct StopRequest {
     subject: SubjectName,
     reason: Prose,
-    revokes: bool,
+    mode: StopMode,
 }
 
 impl StopRequest {
@@ -25,7 +25,7 @@ impl StopRequest {
         Self {
             subject,
             reason,
-            revokes: false,
+            mode: StopMode::Freeze,
         }
     }
 
@@ -35,7 +35,7 @@ impl StopRequest {
         Self {
             subject,
             reason,
-            revokes: true,
+            mode: StopMode::Revoke,
         }
     }
 }
@@ -45,12 +45,12 @@ impl From<StopRequest> for Intent {
         let StopRequest {
             subject,
             reason,
-            revokes,
+            mode,
         } = request;
         Wish::Stop {
             subject,
             reason,
-            revokes,
+            mode,
         }
         .into()
     }
@@ -76,9 +76,7 @@ impl Node {
     ) -> Result<StopOutcome, NodeError> {
         let plan = self.prepare_for(key, &request.clone().into())?;
         let (_, outcome) =
-            self.submit_stop(key, &plan, &request.subject, request.revokes, &mut |_| {
-                Ok(())
-            })?;
+            self.submit_stop(key, &plan, &request.subject, request.mode, &mut |_| Ok(()))?;
         Ok(outcome)
     }
 
@@ -87,7 +85,7 @@ impl Node {
         key: &mut JournaledKey,
         plan: &Plan,
         name: &SubjectName,
-        revokes: bool,
+        mode: StopMode,
         log: Log<'_>,
     ) -> Result<(Committed, StopOutcome), NodeError> {
         let (kind, subject) = name.resolve(&self.latest_view()?.state)?;
@@ -98,7 +96,7 @@ impl Node {
             .iter()
             .filter_map(|hash| self.stop_progress(hash))
             .collect();
-        let outcome = self.stop_outcome(kind, subject, revokes, stops, plan, &committed)?;
+        let outcome = self.stop_outcome(kind, subject, mode, stops, plan, &committed)?;
         Ok((committed, outcome))
     }
 

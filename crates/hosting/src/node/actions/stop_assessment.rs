@@ -8,17 +8,21 @@ use crate::node::{Node, NodeError, Replication};
 use crate::protocol::delivery::{Delivery, Selection};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{Authorizer, NextChange, Standing};
-use althing::plan::Plan;
+use althing::plan::{Plan, StopMode};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
-use althing::{Action, GrantKind, Seconds, Subject, Timestamp};
+use althing::{Action, GrantKind, ProposalKind, Seconds, Subject, Timestamp};
 
 /// How a stop of any kind stands on this installation.
 struct LocalState<'a> {
     target: FreezeTarget,
     is_denied: bool,
+    revokes: bool,
     headline: Headline<'a>,
+    /// The votes that the denial rests on, or would.
     stops: &'a [StopProgress],
+    /// The revocations that would make a freeze last.
+    unfinished: &'a [StopProgress],
     frozen_until: Option<Timestamp>,
     returns: Option<NextChange>,
     warnings: Vec<Warning<'a>>,
@@ -37,7 +41,34 @@ struct Assessment<'a> {
     stops: Vec<StopProgress>,
 }
 
-impl Assessment<'_> {
+impl<'a> Assessment<'a> {
+    /// Assesses the subject's revocation or its freeze. `approved` may have the member's votes on both.
+    fn new(
+        authorizer: &'a Authorizer,
+        kind: GrantKind,
+        subject: &'a Subject,
+        revokes: bool,
+        approved: &[StopProgress],
+    ) -> Self {
+        let state = &authorizer.view().state;
+        let left = stops_to_sign(kind, subject, revokes, state, authorizer.now());
+        let mut stops = approved.to_vec();
+        stops.retain(|stop| (stop.kind != ProposalKind::EmergencyFreeze) == revokes);
+        stops.retain(|stop| {
+            stop.state == StopState::Recorded
+                || left.iter().any(|action| action.kind() == stop.kind)
+        });
+        Self {
+            authorizer,
+            kind,
+            subject,
+            revokes,
+            standing: authorizer.live_standing(kind, subject),
+            left,
+            stops,
+        }
+    }
+
     fn is_stopped(&self) -> bool {
         let is_complete = |action: &Action| {
             let mut own = self.stops.iter().filter(|stop| stop.kind == action.kind());
@@ -91,7 +122,7 @@ impl Assessment<'_> {
         self.standing.next_change.filter(|change| change.allows)
     }
 
-    fn warnings(&self) -> Vec<Warning<'_>> {
+    fn warnings(&self, mode: StopMode) -> Vec<Warning<'_>> {
         let mut warnings = Vec::new();
         if let Some(change) = self.returns() {
             warnings.push(Warning::Returns(self.subject, change));
@@ -99,7 +130,7 @@ impl Assessment<'_> {
 
         let mut freezes = self.standing.freezes.iter();
         let has_own_freeze = freezes.any(|freeze| freeze.target != FreezeTarget::Everything);
-        if !self.revokes && self.left.is_empty() && !has_own_freeze {
+        if mode == StopMode::Freeze && self.left.is_empty() && !has_own_freeze {
             warnings.push(Warning::FrozenWithEverything(self.subject));
         }
         warnings
@@ -112,7 +143,7 @@ impl Node {
         &self,
         kind: GrantKind,
         subject: Subject,
-        revokes: bool,
+        mode: StopMode,
         mut stops: Vec<StopProgress>,
         plan: &Plan,
         committed: &Committed,
@@ -120,7 +151,7 @@ impl Node {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
         let now = authorizer.now();
-        let left = stops_to_sign(kind, &subject, revokes, &authorizer.view().state, now);
+        let mode = mode.for_subject(&authorizer.view().state, &subject);
 
         for stop in &mut stops {
             if stop.state == StopState::Collecting
@@ -129,32 +160,33 @@ impl Node {
                 *stop = twin.clone();
             }
         }
-        stops.retain(|stop| {
-            stop.state == StopState::Recorded
-                || left.iter().any(|action| action.kind() == stop.kind)
-        });
 
-        let assessment = Assessment {
-            authorizer: &authorizer,
-            kind,
-            subject: &subject,
-            revokes,
-            standing: authorizer.live_standing(kind, &subject),
-            left,
-            stops,
-        };
+        let assess = |revokes| Assessment::new(&authorizer, kind, &subject, revokes, &stops);
+        let mut assessment = assess(mode != StopMode::Freeze);
+        let mut unfinished = Vec::new();
+        if mode == StopMode::Lasting && !assessment.is_stopped() {
+            // Until the revocation is complete, the freeze decides whether the subject is stopped.
+            let freeze = assess(false);
+            if freeze.is_stopped() || !freeze.stops.is_empty() {
+                unfinished = assessment.stops;
+                assessment = freeze;
+            }
+        }
+
         let local = LocalState {
             target: FreezeTarget::Subject(subject.clone()),
             is_denied: assessment.is_stopped(),
+            revokes: assessment.revokes,
             headline: assessment.headline(),
             stops: &assessment.stops,
-            frozen_until: if revokes {
+            unfinished: &unfinished,
+            frozen_until: if assessment.revokes {
                 None
             } else {
                 frozen_until(&assessment.standing)
             },
             returns: assessment.returns(),
-            warnings: assessment.warnings(),
+            warnings: assessment.warnings(mode),
         };
         let summary = self.summarize(local, plan, committed, &report, &authorizer)?;
         Ok(StopOutcome { subject, summary })
@@ -192,8 +224,10 @@ impl Node {
         let local = LocalState {
             target: FreezeTarget::Everything,
             is_denied: is_recorded || is_complete,
+            revokes: false,
             headline,
             stops: stop.as_slice(),
+            unfinished: &[],
             frozen_until: recorded_until.max(pending_until),
             returns: None,
             warnings: Vec::new(),
@@ -210,7 +244,8 @@ impl Node {
         report: &NodeReport,
         authorizer: &Authorizer,
     ) -> Result<StopSummary, NodeError> {
-        let votes = Vec::from_iter(local.stops.iter().map(|stop| stop.proposal));
+        let stops = [local.stops, local.unfinished].concat();
+        let votes = Vec::from_iter(stops.iter().map(|stop| stop.proposal));
         let selection = if local.is_denied {
             Selection::Votes(&votes)
         } else {
@@ -245,14 +280,16 @@ impl Node {
         }
         warnings.extend(local.warnings);
 
+        let stopped = local.is_denied && (!is_unknown || may_be_stranded);
         Ok(StopSummary {
-            stopped: local.is_denied && (!is_unknown || may_be_stranded),
+            stopped,
+            revoked: stopped && local.revokes,
             delivered: delivery != Delivery::Stranded,
             delivery,
             awaits_ledger,
             sentence: headline.to_string(),
             frozen_until: local.frozen_until,
-            stops: local.stops.to_vec(),
+            stops,
             returns: local.returns,
             also_signed: committed.also_signed.clone(),
             other_stops: committed.other_stops.clone(),

@@ -26,6 +26,8 @@ pub struct StopOutcome {
 pub struct StopSummary {
     pub subject: FreezeTarget,
     pub stopped: bool,
+    /// True if it is stopped by a revocation, which does not lapse.
+    pub revoked: bool,
     pub delivered: bool,
     #[serde(skip)]
     pub delivery: Delivery,

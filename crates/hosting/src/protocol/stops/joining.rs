@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 
 use crate::protocol::statements::open_stops;
 use althing::plan::check_approval;
-use althing::plan::stale::{grants_since, has_grant_since, is_dated_ahead, is_stale};
+use althing::plan::stale::{
+    AFTER_RELEASE, grants_since, has_grant_since, is_dated_ahead, is_stale,
+};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::{
@@ -179,6 +181,13 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
         twin.status == ProposalStatus::Passed || state.is_decided_early(twin)
     };
     if twins.iter().any(has_passed) {
+        return false;
+    }
+
+    let starts_anew = |twin: &&ProposalState| {
+        twin.content.parameters.contains_key(AFTER_RELEASE) && state.has_approved(twin, member)
+    };
+    if twins.iter().any(starts_anew) && has_grant_since(vote, state) {
         return false;
     }
 

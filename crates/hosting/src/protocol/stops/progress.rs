@@ -247,12 +247,15 @@ pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Optio
 impl StopProgress {
     fn command(&self) -> &'static str {
         match self.kind {
-            ProposalKind::EmergencyFreeze => "althing stop",
+            ProposalKind::EmergencyFreeze => "althing stop --freeze",
             _ => "althing stop --revoke",
         }
     }
 
-    pub(crate) fn needed(&self) -> String {
+    /// Says whose approvals it lacks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needed(&self) -> String {
         let joint = if self.awaited.len() == self.approvals_needed {
             "and"
         } else {

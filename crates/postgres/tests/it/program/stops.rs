@@ -443,7 +443,7 @@ fn in_an_outage_a_stop_names_who_keeps_running_and_its_advice_works() {
 #[test]
 #[ignore = "needs ALTHING_PROGRAM"]
 fn in_an_outage_a_freeze_that_has_been_lifted_since_is_no_success() {
-    const FREEZE: &str = "stop triage --reason Drill";
+    const FREEZE: &str = "stop triage --freeze --reason Drill";
     let cluster = server::start();
     let ada = solo(&cluster, "");
     let laptop = Machine::on_database(&cluster).with_keys_of(&ada);

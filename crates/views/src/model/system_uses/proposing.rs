@@ -10,6 +10,7 @@ use althing::authorization::Standings;
 use althing::guards::{UseKey, gives_way, same_again, vote_on_same_use};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::renewal::ends_at;
+use althing::plan::restoration::stopped_grants;
 use althing::rules::action::RevocationTerms;
 use althing::{Action, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp};
 
@@ -181,6 +182,11 @@ impl UseIndex<'_> {
                 && !approvals.iter().any(|new| self.has_followed(*new, *old))
         });
         if replaces_one || (knows_the_use && (approvals.is_empty() || renews_expired)) {
+            return Ok(());
+        }
+        // After a false alarm, a use's versions are restored one by one.
+        let stopped = stopped_grants(self.state, &terms.subject);
+        if knows_the_use && stopped.iter().any(|id| terms.replaces.contains(id)) {
             return Ok(());
         }
 

@@ -38,7 +38,8 @@
     return decision ? [{ vote: { proposal, decision, rationale, to_owner: isForOwner } }] : [];
   });
 
-  const frozenSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
+  const stoppedSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
+  const isFreezeOnly = Boolean(form.querySelector("[data-freeze-only]"));
   const withdrawn = form.querySelector("[data-withdraw]")?.getAttribute("data-withdraw");
 
   /**
@@ -57,7 +58,7 @@
   const plansOfForm = async (member) => {
     const fields = new FormData(form);
     const rationale = String(fields.get("rationale") ?? "");
-    if (frozenSubject) return plansFor(member, [{ freeze: { subject: frozenSubject, rationale } }]);
+    if (stoppedSubject) return plansFor(member, [{ stop: { subject: stoppedSubject, is_freeze_only: isFreezeOnly, rationale } }]);
     if (withdrawn) return plansFor(member, [{ withdraw: { proposal: withdrawn } }]);
     if (!proposals.length) return plansFor(member, chosenBallots());
 
@@ -120,9 +121,9 @@
   async function signExtras(key, plans) {
     const sentences = [];
     try {
-      // A colleague may have proposed the same freeze in the same moment.
-      const current = frozenSubject ? await plansFor(members[key.fingerprint], ["identical_stops"]) : plans;
-      for (const plan of current) {
+      // A colleague may have proposed the same stop in the same moment.
+      const twins = stoppedSubject ? await plansFor(members[key.fingerprint], ["identical_stops"]) : [];
+      for (const plan of [...twins, ...plans]) {
         await submit(await signAll(key, plan.extras ?? []));
         sentences.push(...plan.also_signs ?? []);
       }
@@ -162,6 +163,8 @@
     const what = { vote_cast: "your vote.", proposal_created: "your proposal.", proposal_withdrawn: "your withdrawal." }[String(operation)] ?? "what you signed.";
     const text = operation ? what : "what you signed was there already.";
     sessionStorage.setItem("recorded", [ids.length > 1 ? `your signature on ${ids.length} proposals.` : text, ...extras].join(" "));
+    // Only the Stop page shows both a freeze and its revocation.
+    if (stoppedSubject && ids.length > 1) return location.reload();
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
   }
 
@@ -189,8 +192,8 @@
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
-      if (!source && !frozenSubject && !withdrawn && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
-      // Neither the block nor the freeze waits for the other, or fails with it.
+      if (!source && !stoppedSubject && !withdrawn && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
+      // Neither the block nor the stop waits for the other, or fails with it.
       const blocking = block && blockHere(block).catch((error) => {
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
       });
@@ -219,7 +222,7 @@
         await blocking;
         // What an earlier attempt has left for the host goes first, because a new ballot may be on that proposal.
         const answers = await loggedIn(() => submit([...plans.flatMap((plan) => plan.kept ?? []), ...bodies]));
-        if (!answers.length && !frozenSubject) {
+        if (!answers.length && !stoppedSubject) {
           // The ledger had it all, so answer as the server does to statements that it has already.
           answers.push({ recorded: [], proposals: plans.flatMap((plan) => plan.proposals ?? []).map((id) => ({ proposal_id: id })) });
         }

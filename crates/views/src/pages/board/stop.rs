@@ -3,8 +3,10 @@
 use maud::{Markup, html};
 
 use crate::SettledState;
+use crate::forms::ProposalForm;
 use crate::model::inventory::System;
 use crate::model::standing::KINDS;
+use crate::model::way_back::{NextStep, WayBack};
 use crate::pages::card::Card;
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, links, parts};
@@ -13,11 +15,13 @@ use crate::wording::names::Names;
 use crate::wording::offers;
 use crate::wording::progress;
 use crate::wording::warnings;
+use crate::wording::way_back::HEADING;
 use crate::wording::words;
 use althing::ProposalId;
 use althing::authorization::Block;
+use althing::plan::renewal::longest_parent;
 use althing::rules::state::ProposalState;
-use althing::{Action, State, Subject};
+use althing::{Action, Grant, GrantId, State, Subject};
 
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;
@@ -92,12 +96,17 @@ pub fn open_freeze(
     }
 }
 
+/// A freeze or revocation that the reader would approve.
+pub struct StopVote {
+    pub action: Action,
+    /// The card of the open vote; `None` if the reader would propose it.
+    pub card: Option<Card>,
+}
+
 pub struct StopForm<'a> {
     pub subject: &'a Subject,
-    pub action: &'a Action,
-    /// The open freeze that the reader would approve.
-    pub open: Option<&'a ProposalState>,
-    pub card: Option<Card>,
+    pub is_freeze_only: bool,
+    pub votes: Vec<StopVote>,
     pub is_blocked: bool,
     /// What the reader's signature would do.
     pub plan: Markup,
@@ -108,49 +117,87 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
     let StopForm {
         plan,
         subject,
-        action,
-        open,
-        card,
+        is_freeze_only,
+        votes,
         is_blocked,
         signing,
     } = form;
+    if votes.is_empty() {
+        return html! {
+            p.notice { "It is revoked already. " a href=(link("/authorizations", subject)) { "Go to its page" } }
+        };
+    }
+
     let can_block = signing.block.is_some();
+    let is_open = votes.iter().any(|vote| vote.card.is_some());
+    let revokes = votes.iter().any(|vote| vote.action.revokes().is_some());
+    let path = match is_freeze_only {
+        true => links::freeze(subject),
+        false => link("/stop", subject),
+    };
+    let freezes = state.grants.freezes(state.at);
+    let own = freezes.filter(|(target, _)| target.covers(subject));
+    let frozen_until = own.map(|(_, freeze)| freeze.until).max();
 
     let fields = html! {
-        div data-stop=(subject) {
+        div data-stop=(subject) data-freeze-only[*is_freeze_only] {
             label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };
 
     html! {
         div.card.slim.stopping {
-            @match card {
-                Some(card) => { h3.label { "Already proposed" } (card.to_sign()) },
-                None => p.lead { strong { (escaped(&words::drafted(state, names, action, &serde_json::Map::new()))) } },
+            @for vote in votes {
+                @match &vote.card {
+                    Some(card) => { h3.label { "Already proposed" } (card.to_sign()) },
+                    None => {
+                        @if revokes { h3.label { @if vote.action.revokes().is_some() { "With more than half of the votes" } @else { "With more than a third of the votes" } } }
+                        p.lead { strong { (escaped(&words::drafted(state, names, &vote.action, &serde_json::Map::new()))) } }
+                    },
+                }
             }
-            @if state.grants.is_frozen(subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
+            @if let Some(end) = frozen_until {
+                p.notice {
+                    "It is frozen until " (words::moment(end)) ". "
+                    @if revokes { "It may run again then, unless it is revoked." } @else { "Another freeze would only extend that." }
+                }
+            }
             @if *is_blocked { (block_notice()) }
             @if KINDS.iter().any(|kind| names.uses(*kind, subject).are_several()) {
-                p.notice.open { "A freeze can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
+                p.notice.open { "This can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
             } @else if KINDS.iter().any(|kind| names.versions(&state.standings(), *kind, subject, state.at).are_several()) {
                 p.notice.open {
-                    "A freeze stops every version. To end only one, "
+                    "This stops every version. To end only one, "
                     a href=(link("/authorizations", subject)) { "propose to revoke that version" } "."
                 }
             }
 
             p {
                 @if signing.is_for_secretary() {
-                    "Call the members" @if open.is_some() { " who have not voted" } ", and ask them to choose Stop next to this system."
+                    "Call the members" @if is_open { " who have not voted" } ", and ask them to choose Stop next to this system."
                 } @else {
-                    @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
+                    @if revokes {
+                        "You vote to stop it. If more than half do so within a day, it is revoked, and stays stopped until the group approves it again."
+                    } @else if is_open {
+                        "You approve the freeze that is already proposed."
+                    } @else {
+                        "You propose this freeze and approve it."
+                    }
                     @if can_block { " Because you operate this server, it is also blocked here at once." }
+                }
+            }
+            @if revokes && !signing.is_for_secretary() {
+                p {
+                    "Undoing a revocation takes a new vote on each approval. For a drill or a pause, "
+                    a #freeze-only href=(links::freeze(subject)) { "only freeze it for 3 days" } "."
                 }
             }
 
             (plan)
-            @if let Some(rule) = warnings::freeze_rule(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
-            (signing.form(&link("/stop", subject), &fields, "stop it"))
+            @for vote in votes {
+                @if let Some(rule) = warnings::freeze_rule(state, names, &vote.action, state.at) { p.notice.open { (escaped(&rule)) } }
+            }
+            (signing.form(&path, &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", subject)) {
                     label.field { "Or give a reason for a block (optional)" input name="reason" maxlength="1000"; }
@@ -158,6 +205,39 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
                 }
             }
         }
+    }
+}
+
+/// The approvals that a stop has ended, each with a link to the vote or the form that brings it back.
+pub(super) fn way_back(state: &SettledState<'_>, names: &Names<'_>, subject: &Subject) -> Markup {
+    let way = WayBack::of(state, subject, state.at);
+    if way.grants.is_empty() {
+        return Markup::default();
+    }
+
+    let rows = html! {
+        @for stopped in way.grants.iter().take(CHOICES) {
+            @if let Some(grant) = state.grants.get(stopped.id) {
+                p {
+                    (escaped(&names.label(&grant.terms).after(&names.grant(stopped.id)))) ": "
+                    @match stopped.step {
+                        NextStep::Propose => a data-restore href=(restoring_form(state, stopped.id, grant).link()) { "Propose to restore it" },
+                        NextStep::ProposeLater => "first restore the approval that it comes from.",
+                        NextStep::Vote(vote) => a href=(LinkStyle::Paths.proposal(vote)) { "Go to the vote" },
+                    }
+                }
+            }
+        }
+    };
+    parts::folded(HEADING, &rows)
+}
+
+fn restoring_form(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> ProposalForm {
+    let form = ProposalForm::renewal(state, id, grant);
+    let parent = grant.parent;
+    match parent.and_then(|old| longest_parent(state, old, &grant.terms.scope, state.at)) {
+        Some(parent) => form.and("parent", parent),
+        None => form,
     }
 }
 

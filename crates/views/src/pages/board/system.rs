@@ -208,6 +208,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
                 }
                 @for sentence in endings::other_switch_offs(names, &switch_offs, page.unenforced) { p.soft { (escaped(&sentence)) } }
                 div.cards.folded {
+                    @if !page.is_bystander() { (stop::way_back(state, names, page.subject)) }
                     @if page.has_versions() { (parts::folded(heading, &story.history(&figure))) }
                     (page.local.machines)
                     (system_answer::folded(state, names, page))
