@@ -57,6 +57,7 @@ LAYOUTS = {
     "cluster": Layout(tuple(_main(member, "node", True) for member in "abcd"), (_main("c", "node", True),)),
     "shared-store": Layout(tuple(_main(member, "database", False) for member in "abc"), (_DATABASE_C,)),
     "alone": Layout((_SERVERLESS_HOST,), (_SERVERLESS_HOST,)),
+    "four-servers": Layout((_HOST, _B, _C, _main("d", "replica", True)), (_C,)),
     "one-host": Layout((_HOST, _SERVERLESS_B, _SERVERLESS_C), (_HOST,)),
     "one-peer": Layout((_HOST, _B, _SERVERLESS_C), (_HOST, _B)),
 }

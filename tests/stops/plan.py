@@ -24,7 +24,14 @@ FILLS = ("fill-disk", "fill-disk-with-records")
 
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python", "embedded"]
 Wording = Literal[
-    "freeze", "revoke", "freeze-everything", "freeze-for-a-day", "revoke-the-grant", "approve-the-leftover", "vote"
+    "stop",
+    "freeze",
+    "revoke",
+    "freeze-everything",
+    "freeze-for-a-day",
+    "revoke-the-grant",
+    "approve-the-leftover",
+    "vote",
 ]
 Route = Literal["stop", "vote", "propose", "submit", "node-vote", "see-through"]
 """What signs the deciding ballot: one of four commands, `Node::vote`, or the Rust guide's `see_through`."""
@@ -106,6 +113,8 @@ class Plan:
     route: Route = "stop"
     has_other_version: bool = False
     """Whether only one grant is revoked, and the bystander is another version of the subject."""
+    is_plain: bool = False
+    """Whether a majority signs, each with `althing stop` and no option."""
 
     def embeds(self, machine: str) -> bool:
         return Entrance("embedded", machine) in self.entrances
@@ -169,7 +178,7 @@ class Plan:
 
     def __str__(self) -> str:
         laptops = [f"{machine.member} has a laptop" for machine in self.machines if machine.name == "laptop"]
-        stop = ", ".join(self.words) or ("revoke" if self.revokes else "freeze")
+        stop = ", ".join(self.words) or ("stop" if self.is_plain else "revoke" if self.revokes else "freeze")
         details = [
             self.deployment,
             *laptops,

@@ -305,6 +305,16 @@ _DELIVERIES: list[tuple[str, Theme]] = [
     ("one-peer", _after_the_record),
 ]
 
+def _plain_stop(random: Random, plan: Plan) -> Plan:
+    """A bare majority gives no option, in scripts or in terminals, and perhaps without the host."""
+    members = plan.members[1:] + plan.members[:1]
+    signers = tuple(plan.voter(member) for member in members[: len(members) // 2 + 1])
+    faults = random.choice([(), (Fault("kill-server", HOST),), (Fault("kill-server", HOST, "midway"),)])
+    wording: Wording = "stop"
+    words = (wording,) * len(signers) if random.random() < 0.5 else ()
+    return replace(plan, signers=signers, faults=faults, words=words, revokes=True, is_plain=True, limit=None)
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
@@ -350,6 +360,7 @@ SERIES: list[list[tuple[str, Theme]]] = [
         for deployment in ("one-peer", "one-host")
         for theme in (_behind_a_balancer, _in_terminals(_behind_a_balancer), _voted_in_a_terminal(_behind_a_balancer))
     ],
+    [(deployment, _plain_stop) for deployment in ("four-servers", "servers", "one-host", "host-database")],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
 

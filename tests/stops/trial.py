@@ -7,6 +7,7 @@ from functools import partial
 from itertools import chain, repeat
 from pathlib import Path
 
+import lasting
 import oracle
 from deployment import SUBJECT, Deployment
 from entrances import Probe, Workload
@@ -106,6 +107,7 @@ class Trial:
         if oracle.acknowledgement(self._history):
             self._wait_after_last_command()
             self._settle()
+            lasting.look_ahead(self._deployment, self._reach.host)
         self._history += self._workload.lives()
 
     def _key(self, signer: str) -> str:
@@ -139,8 +141,8 @@ class Trial:
         return True
 
     def _run_stop(self, signer: str) -> Result:
-        revoke = ["--revoke"] if self._plan.revokes else []
-        return self._deployment[signer].run("stop", SUBJECT, *revoke, "--reason", "Unsafe", "--as", self._key(signer))
+        option = [] if self._plan.is_plain else ["--revoke" if self._plan.revokes else "--freeze"]
+        return self._deployment[signer].run("stop", SUBJECT, *option, "--reason", "Unsafe", "--as", self._key(signer))
 
     def _sign_last(self, signer: str) -> None:
         strike = partial(self._nemesis.strike, "signing")

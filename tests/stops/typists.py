@@ -23,7 +23,8 @@ class Typists:
         approval = ["--title", "Unsafe", "--approve"]
         revoke = f"revoke-{self._deployment.plan.subject_kind}"
         return {
-            "freeze": ["stop", SUBJECT, *reason],
+            "stop": ["stop", SUBJECT, *reason],
+            "freeze": ["stop", SUBJECT, "--freeze", *reason],
             "revoke": ["stop", SUBJECT, "--revoke", *reason],
             "freeze-everything": ["stop", "*", *reason],
             "freeze-for-a-day": ["propose", "emergency-freeze", SUBJECT, "--duration", "1d", *approval],

@@ -419,7 +419,9 @@ fn a_name_is_accepted_as_tables_show_it() {
     assert!(place.ok("grants").stdout.contains("(görüntü)"));
     place.ok("check görüntü");
     for member in ["ada", "bea"] {
-        place.run(&format!("stop görüntü --freeze --reason Faulty --as {member}"));
+        place.run(&format!(
+            "stop görüntü --freeze --reason Faulty --as {member}"
+        ));
     }
     assert_eq!(place.run("check görüntü --json").json()["reason"], "frozen");
 }

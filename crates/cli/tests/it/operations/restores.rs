@@ -185,7 +185,11 @@ fn a_restored_replica_allows_and_signs_nothing_until_it_has_heard_from_the_host(
         assert_eq!(error_code(&restored, line), "restore.waiting");
     }
     // An emergency does not wait.
-    let stop = run_now(&restored, "stop urn:model:other --freeze --reason Test --json").json();
+    let stop = run_now(
+        &restored,
+        "stop urn:model:other --freeze --reason Test --json",
+    )
+    .json();
     assert_eq!(stop["stopped"], true, "{stop}");
 
     let _server = Server::start_at(&host, &address, "");
