@@ -68,6 +68,11 @@ class Machine:
     def _runner(self):
         return Runner(self.program, self._environment(), self.home)
 
+    def freezing(self, subject):
+        """The command that only freezes a subject. Up to 0.1.11, that is a plain `stop`."""
+        option = " --freeze" if "--freeze" in self._runner().output("stop", "--help") else ""
+        return f"stop {subject}{option} --reason Incident"
+
     def attempt(self, line, stdin=""):
         return self._runner().attempt("--json", *shlex.split(line), stdin=stdin)
 

@@ -19,7 +19,7 @@ from support.ports import free_port
 from support.program import ALTHING as CURRENT
 from support.program import ROOT
 from support.waiting import TIMEOUT_SECONDS, wait_until
-from test_stop_files import STOP, found_four
+from test_stop_files import found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
 OLD = RELEASED / "althing"
@@ -102,9 +102,9 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
                 wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
             wait_until(lambda: cid.run("leases")["leases"], "the lease")
 
-        cid.run(STOP, 3)
+        cid.run(cid.freezing(tour.MODEL), 3)
         wait_until(lambda: dan.run("status")["pending_stops"], "cid's proposal")
-        assert dan.run(STOP)["stopped"]
+        assert dan.run(dan.freezing(tour.MODEL))["stopped"]
         assert run.wait(TIMEOUT_SECONDS) == 3
         wait_until(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop at bea")
 
@@ -131,13 +131,13 @@ def test_a_poll_carries_a_stop_between_the_versions(programs: tuple[Path, Path],
         with host.serve(port=host_port):
             for machine in (cid, dan):
                 wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
-        dan.run(STOP, 3)
+        dan.run(dan.freezing(tour.MODEL), 3)
         wait_until(lambda: cid.run("--offline status")["pending_stops"], "dan's proposal")
         cid_id = next(node["id"] for node in cid.run("--offline members")["nodes"] if node["name"] == "cid")
         wait_until(lambda: proxy.is_polled_by(cid_id), "cid's poll")
 
         proxy.refuses_exchanges = True
-        assert bea.run(STOP)["stopped"]
+        assert bea.run(bea.freezing(tour.MODEL))["stopped"]
         wait_until(lambda: local.attempt(f"/v1/check?{tour.QUERY}")[1].get("reason") == "frozen", "the stop at cid")
         assert cid.run(f"--offline {tour.CHECK}", 3)["reason"] == "frozen"
 
@@ -370,7 +370,7 @@ def test_a_revocation_by_a_member_of_the_release_is_offered(group):
     with host.serve("--access tokens") as server:
         replica.run(f"join {server.url}")
         host.run(f"propose revoke-model {tour.MODEL} --title Unsafe --approve --as ada")
-        with replica.typed(f"stop {tour.MODEL} --reason Unsafe") as terminal:
+        with replica.typed(replica.freezing(tour.MODEL)) as terminal:
             terminal.answer("Sign this?", "y")
             terminal.answer("[y/N]", "y")
             assert terminal.exit_code() == 0

@@ -22,7 +22,6 @@ AGENT = "did:example:agent"
 LOST = "did:example:lost"
 OMITTED = "did:example:omitted"
 SPOOLED = "did:example:spooled"
-STOP = f"stop {tour.MODEL} --reason Incident"
 # With this term, the lease of a dead wrapper has not yet expired when the fixtures are read.
 UNEXPIRED = "--tolerance 86400"
 
@@ -61,10 +60,10 @@ def pending(program: Path, work: Path, saved: Path) -> None:
         with host.serve(port=host_port):
             for machine in (cid, dan):
                 wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
-        bea.run(STOP, 3)
-        assert cid.run(STOP)["stopped"]
+        bea.run(bea.freezing(tour.MODEL), 3)
+        assert cid.run(cid.freezing(tour.MODEL))["stopped"]
         wait_until(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop")
-        bea.run(f"stop {AGENT} --reason Incident", 3)
+        bea.run(bea.freezing(AGENT), 3)
     (bea.home / "port").write_text(str(port))
     save(saved, host=host, bea=bea, cid=cid, dan=dan)
 
@@ -186,7 +185,7 @@ def test_a_peer_is_asked_at_its_stored_address_and_its_incomplete_stop_is_joined
     dan.run(f"{tour.CHECK} --offline")
     with bea.serve(port=(bea.home / "port").read_text()):
         wait_until(lambda: dan.attempt(tour.CHECK).returncode == 3, "the stop from the peer")
-        (stop,) = dan.run(f"stop {AGENT} --reason Incident", 3)["stops"]
+        (stop,) = dan.run(dan.freezing(AGENT), 3)["stops"]
     assert stop["awaited"] == ["ada", "cid"]
 
 
@@ -220,7 +219,7 @@ def test_a_receipt_for_a_stop_verifies(restored):
 def test_a_lost_lease_counts_as_running_until_it_is_cleared(restored):
     host = restored("enforcer")
     assert open_leases(host)[LOST]["lost"]
-    host.run(f"stop {LOST} --reason Incident")
+    host.run(host.freezing(LOST))
 
     def outcome():
         (stop,) = (stop for stop in host.run("status")["confirmations"] if stop["subject"] == LOST)

@@ -264,7 +264,7 @@ def stop_a_command(host: Machine, model: str, signers: list[str]) -> str:
         wait_until(lambda: host.run("leases")["leases"], "the lease")
         host.run("status --as ada")
         for signer in signers:
-            host.run(f"stop {model} --reason Incident --as {signer}", 0 if signer == signers[-1] else 3)
+            host.run(f"{host.freezing(model)} --as {signer}", 0 if signer == signers[-1] else 3)
         assert process.wait() == 3
 
     def confirmed() -> list[dict]:
@@ -313,7 +313,7 @@ def plans(host: Machine) -> None:
     narrower = f"{propose} --scope environment=test --dry-run"
     for line in (f"{propose} --dry-run", propose, narrower, f"{vote} --dry-run", vote, propose, f"status {model}"):
         host.run(line)
-    host.run(f"stop {model} --reason Incident --as ada --dry-run")
+    host.run(f"{host.freezing(model)} --as ada --dry-run")
 
 
 def approve_folder(host: Machine) -> None:
@@ -390,7 +390,7 @@ def other_stops(host: Machine, server: Server) -> None:
     for model in models:
         decide(host, f"authorize-model {model}")
         host.run(f"propose revoke-model {model} --title Unsafe --approve --as bea")
-    assert host.run(f"stop {by_command} --reason Incident --as ada", 3)["other_stops"]
+    assert host.run(f"{host.freezing(by_command)} --as ada", 3)["other_stops"]
 
     freeze = host.run(f"propose emergency-freeze {by_server} --duration 2d --title Incident --as ada")["proposal_id"]
     signer = Server(server.url, host.transcript)
