@@ -336,7 +336,11 @@ fn record_deadlines(place: &Place, now: althing::Timestamp) {
         ..Default::default()
     };
     let builder = althing_hosting::Node::builder(place.path("althing-ledger"));
-    let node = builder.ledger_options(options).open().unwrap();
+    let node = builder
+        .pinned_heads(None)
+        .ledger_options(options)
+        .open()
+        .unwrap();
     node.ledger().trust_clock();
     node.record_deadlines().unwrap();
 }
