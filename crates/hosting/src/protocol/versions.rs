@@ -33,7 +33,7 @@ mod tests {
             ("0.1.10", true),
             ("unknown", true),
             (OLDEST_PEER, false),
-            (crate::peers::VERSION, false),
+            (env!("CARGO_PKG_VERSION"), false),
             ("1.0.0-rc1", false),
         ] {
             assert_eq!(needs_upgrade(version), expected, "{version}");
