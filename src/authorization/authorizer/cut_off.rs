@@ -14,6 +14,11 @@ use crate::values::time::{Seconds, Timestamp};
 
 const LIMIT: Seconds = Seconds::days(7);
 
+/// A replica that reaches nobody can't win a failover, which the usual hint suggests.
+const REPLICA_HINT: &str = "restore the connection to the host or to the other members' servers; if the group has \
+                            elected another host, run `althing join` with its address. In an emergency, `althing \
+                            override --for 4h --reason TEXT` allows what was last approved";
+
 impl Authorizer {
     /// When this installation last would have heard of a revocation. `None` if it can't have missed one, or if the count
     /// has yet to begin.
@@ -83,7 +88,10 @@ impl Authorizer {
             to_the_minute(since),
             duration(LIMIT)
         );
-        let mut hint = self.staleness_hint();
+        let mut hint = match self.local.role {
+            Role::Replica => REPLICA_HINT,
+            _ => self.staleness_hint(),
+        };
         if self.local.role == Role::Host && self.informed_at().is_some_and(|it| it <= since) {
             message = format!("{message}; {}", self.isolation(since, at));
             hint = ISOLATION_HINT;

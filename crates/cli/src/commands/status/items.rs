@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::VoteBrief;
+use althing::plan::restoration::{revoking_vote, stopped_grants};
 use althing::plan::stale::lifted_at;
 use althing::receipts::confirmation::Outcome;
 use althing::rules::action::FreezeTarget;
@@ -89,6 +90,15 @@ pub(super) fn freeze(
         Detail::Brief,
     ));
     text
+}
+
+/// Returns whether a revocation has yet to be undone. Otherwise the way back is that of a later stop.
+fn still_stops_a_grant(state: &State, revocation: ProposalId, target: &FreezeTarget) -> bool {
+    let FreezeTarget::Subject(subject) = target else {
+        return false;
+    };
+    let mut grants = stopped_grants(state, subject).into_iter();
+    grants.any(|id| revoking_vote(state, id).is_some_and(|vote| vote.id == revocation))
 }
 
 /// How to undo the stop of a target, in one line.
@@ -338,7 +348,7 @@ impl<'a> Stops<'a> {
             {
                 item.line(escaped(&sentence));
             }
-            if revoked.is_none() && vote.is_some_and(|it| it.content.action.revokes().is_some()) {
+            if revoked.is_none() && still_stops_a_grant(state, stop.proposal, &stop.subject) {
                 item.append(way_back(names, &stop.subject, state.at));
             }
             list.hanging(id_label(state, stop.proposal), item);

@@ -171,7 +171,12 @@ impl SubjectReport<'_> {
                 format!("{name} may not {verb}: the group has never approved it.")
             }
             Permission::Denied => format!("{name} may not {verb}."),
-            _ => format!("This installation can't tell whether {name} may {verb}, so checks fail."),
+            // The ledger's next change says nothing about when checks work again.
+            _ => {
+                return format!(
+                    "This installation can't tell whether {name} may {verb}, so checks fail."
+                );
+            }
         };
         match standing.next_change {
             Some(change) => format!("{present} {}", next_change(self.state, change)),

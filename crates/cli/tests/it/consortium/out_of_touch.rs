@@ -28,6 +28,17 @@ fn a_replica_that_reaches_nobody_names_the_date_and_then_allows_nothing() {
     group.wait_days(7);
     let refused = group.run("c", "check urn:m:x --json").exits(1).json();
     assert_eq!(refused["error"]["code"], "host.silent");
+    assert!(
+        refused["error"]["hint"]
+            .as_str()
+            .unwrap()
+            .contains("althing override")
+    );
+    let status = group.run("c", "status urn:m:x").stdout;
+    assert!(
+        status.says("checks fail") && !status.says("it stops on"),
+        "{status}"
+    );
     group.ok("c", "check urn:m:x --max-staleness 60d");
 
     group.serve("a");

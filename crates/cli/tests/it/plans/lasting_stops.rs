@@ -172,6 +172,26 @@ fn a_false_alarm_is_undone_with_the_commands_that_the_status_gives() {
 }
 
 #[test]
+fn a_revocation_that_was_undone_does_not_offer_the_way_back_from_a_later_freeze() {
+    let place = five_members();
+    pass(&place, "authorize-model triage");
+    place.ok("status --as ada");
+    stop_by_majority(&place, "triage");
+    let hints = || {
+        place
+            .ok("status --as ada")
+            .stdout
+            .matches("After a false alarm")
+            .count()
+    };
+    assert_eq!(hints(), 1);
+
+    pass(&place, "authorize-model triage --duration 30d");
+    pass(&place, "emergency-freeze triage --duration 2d");
+    assert_eq!(hints(), 1);
+}
+
+#[test]
 fn the_stop_of_a_delegate_is_not_its_parents_to_undo() {
     let place = five_members();
     let parent = pass(&place, "authorize-agent planner");
