@@ -4,6 +4,7 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 use std::{env, fs};
 
@@ -244,10 +245,25 @@ fn serve_in_this_process() {
     if let Some(machine) = &config.machine {
         node = node.keys(machine.key_store().clone());
     }
+    // A server records the deadlines as it opens, so its clock is held before those of the last hour until then.
+    let is_held = Arc::new(AtomicBool::new(is_read_only));
+    if is_read_only {
+        let is_held = Arc::clone(&is_held);
+        let clock = move || match is_held.load(SeqCst) {
+            true => althing::Timestamp::from_micros(system_time().as_micros() - 90 * 60_000_000)
+                .unwrap(),
+            false => system_time(),
+        };
+        node = node.ledger_options(LedgerOptions {
+            clock: Arc::new(clock),
+            ..LedgerOptions::default()
+        });
+    }
     let open = |serving| {
         let node = node.serve(serving).unwrap();
         if is_read_only {
             althing::storage::forbid_writes(&dir.join("ledger"));
+            is_held.store(false, SeqCst);
         }
         Ok::<_, althing_server::ServeError>(node)
     };
