@@ -226,7 +226,7 @@ impl Importer {
             .map_err(|error| error.in_file(path))
     }
 
-    /// As [`check`](Self::check), and totals the [verdicts](LogReport::verdicts) of all the file's
+    /// As [`check`](Self::check), and fills the [totals](LogReport::totals) with all the file's
     /// calls, including any that are already recorded.
     ///
     /// # Errors
