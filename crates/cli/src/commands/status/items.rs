@@ -101,17 +101,6 @@ fn still_stops_a_grant(state: &State, revocation: ProposalId, target: &FreezeTar
     grants.any(|id| revoking_vote(state, id).is_some_and(|vote| vote.id == revocation))
 }
 
-/// How to undo the stop of a target, in one line.
-pub(super) fn way_back(names: &Names<'_>, target: &FreezeTarget, now: Timestamp) -> Text {
-    let mut text = Text::new();
-    if let FreezeTarget::Subject(subject) = target
-        && let Some(advice) = way_back::summary(names, subject, now)
-    {
-        text.line(escaped(&advice.to_string()));
-    }
-    text
-}
-
 /// Formats an alert as a warning, with its reasons and advice below it.
 pub(super) fn alert(
     alert: Alert<'_>,
@@ -207,6 +196,8 @@ pub(super) struct Stops<'a> {
     status: &'a Status<'a>,
     unshown: Vec<&'a ConfirmedStop>,
     unenforced: &'a BTreeSet<ProposalId>,
+    /// The targets whose way back has been shown.
+    advised: Vec<FreezeTarget>,
 }
 
 impl<'a> Stops<'a> {
@@ -229,7 +220,21 @@ impl<'a> Stops<'a> {
             status,
             unshown: stops.iter().filter(matters).collect(),
             unenforced,
+            advised: Vec::new(),
         }
+    }
+
+    /// Says how to undo the stop of a target, in one line. A freeze and a revocation share it, so it is said once.
+    pub(super) fn way_back(&mut self, target: &FreezeTarget) -> Text {
+        let mut text = Text::new();
+        if let FreezeTarget::Subject(subject) = target
+            && !self.advised.contains(target)
+            && let Some(advice) = way_back::summary(self.names, subject, self.state.at)
+        {
+            text.line(escaped(&advice.to_string()));
+            self.advised.push(target.clone());
+        }
+        text
     }
 
     /// Formats the confirmations of one stop, and marks the stop as shown.
@@ -349,7 +354,7 @@ impl<'a> Stops<'a> {
                 item.line(escaped(&sentence));
             }
             if revoked.is_none() && still_stops_a_grant(state, stop.proposal, &stop.subject) {
-                item.append(way_back(names, &stop.subject, state.at));
+                item.append(self.way_back(&stop.subject));
             }
             list.hanging(id_label(state, stop.proposal), item);
             ids.push(stop.proposal);

@@ -138,7 +138,7 @@ fn notice(status: &Status<'_>, notice: &Notice, stops: &mut Stops<'_>) -> Text {
             }
             lines.append(stops.take(id));
             if let Some(target) = stop_target(&vote.content.action) {
-                lines.append(items::way_back(names, &target, state.at));
+                lines.append(stops.way_back(&target));
             }
             lines
         }
