@@ -586,9 +586,12 @@ fn the_host_dies(year: &Year) {
         .exits(1)
         .json();
     assert_eq!(kept["error"]["code"], "host.kept");
-    year.wait_days(9);
-    year.run("fjord", "check did:example:a4 --kind agent")
-        .exits(0);
+    let check = "check did:example:a4 --kind agent --json";
+    year.wait_days(6);
+    year.ok("fjord", check);
+    year.wait_days(3);
+    let cut_off = year.run("fjord", check).exits(1).json();
+    assert_eq!(cut_off["error"]["code"], "host.silent");
 
     year.ok(
         "borealis",
@@ -604,6 +607,7 @@ fn the_host_dies(year: &Year) {
     }
     // The vote that ended meanwhile is open again, and what Fjord signed was kept.
     year.ok("fjord", &format!("join {}", year.url("borealis")));
+    year.ok("fjord", check);
     let shown = year.json("delta", &format!("proposal show {open}"));
     assert_eq!(
         (&shown["status"], &shown["approve_weight"]),
