@@ -135,7 +135,7 @@ def annual_review(site, people):
     says(ben, "Früherkennung Sepsis (Kinder)")
     ben.goto(site.url + "/")
     check("due for review" not in ben.inner_text("main"), "the review is done")
-    return after["subject"]
+    return after["terms"]["subject"]
 
 
 def stop_together(site, people, subject):
