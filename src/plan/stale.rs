@@ -19,7 +19,7 @@ use crate::values::time::{Seconds, Timestamp};
 /// How far ahead of this clock a vote may be dated and still be joined. The host records nothing before its date.
 const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;
 
-/// The parameter of a revocation that starts the count anew after a release. Approving it does not extend to the
+/// The parameter of a revocation that restarts the count after a release. Approving it does not extend to the
 /// identical revocations [from before that release](has_grant_since), because a freeze stops the subject meanwhile.
 pub const AFTER_RELEASE: &str = "after_release";
 
