@@ -35,7 +35,7 @@ pub struct Input<'a> {
     pub arguments: Option<&'a RawValue>,
     /// `None` if the server has not listed the tool.
     pub declared: Option<Declared>,
-    /// The limits that match no argument of the tools that they cover.
+    /// The limits for which any number in this call could be the amount.
     pub unmatched: BTreeSet<String>,
 }
 
@@ -258,21 +258,21 @@ impl Mappings {
         has_fields_beside(arguments, &paths)
     }
 
-    /// Returns whether a tool declares an argument that a limit applies to, by its `--map` or by its name.
-    pub fn reaches(&self, tool: &Declared, limit: &str) -> bool {
+    /// Returns whether a tool declares an argument that a limit's `--map` leads to.
+    pub fn maps_into(&self, tool: &Declared, limit: &str) -> bool {
         let mapped = self.places(Some(tool), |key| is_for(limit, key));
-        mapped.iter().any(|place| is_reached(tool, place)) || named(tool, limit).next().is_some()
+        mapped.iter().any(|place| is_reached(tool, place))
     }
 
-    /// As [`reaches`](Self::reaches), for the tool of a call. Any `--map` counts if the tool's whole input is free-form
-    /// or unknown.
+    /// Returns whether the tool of a call has an argument that a limit applies to, by its `--map` or by its name. Any
+    /// `--map` counts if the tool's whole input is free-form or unknown.
     pub fn reaches_call(&self, input: &Input<'_>, limit: &str) -> bool {
         let is_wanted = |key: &str| is_for(limit, key);
         let Ok(Some(tool)) = input.plausible_listing() else {
             return self.keys().into_iter().any(is_wanted);
         };
         let mapped = self.places(Some(tool), is_wanted);
-        self.reaches(tool, limit) || mapped.iter().any(|place| tool.may_default(place))
+        named(tool, limit).next().is_some() || mapped.iter().any(|place| tool.may_default(place))
     }
 
     /// The declared arguments that have a key's name, but that no `--map` leads to.

@@ -10,7 +10,8 @@ use crate::error::CliError;
 use althing_hosting::internal::Lease;
 
 impl Guard {
-    /// Returns whether a limit of the grant that allows a tool call applies to no argument of that grant's tools.
+    /// Returns whether a limit matches no argument of the called tool, and the operator has not said where the amounts
+    /// are. Another tool's `amount` says nothing: `pay(total)` beside `refund(amount)` looks just like `search(page)`.
     pub fn is_unmatched(
         &self,
         limit: &str,
@@ -25,14 +26,14 @@ impl Guard {
             return Ok(false);
         }
 
-        let mut reached_tools = Vec::new();
+        let mut mapped_tools = Vec::new();
         for (tool, declared) in lock(&self.tools).iter() {
-            if self.mappings.reaches(declared, limit) {
-                reached_tools.push(tool.clone());
+            if self.mappings.maps_into(declared, limit) {
+                mapped_tools.push(tool.clone());
             }
         }
-        // The `amount` of a tool that this grant does not cover can't be what its limit was meant for.
-        for tool in reached_tools {
+        // A `--map` for a tool that this grant does not cover can't be what its limit was meant for.
+        for tool in mapped_tools {
             let mut pairs = Lease::pairs(&allowed.context);
             pairs.insert("tool".to_owned(), tool);
             let decision = self.decide(&Lease::context_from(&pairs))?;
@@ -58,7 +59,7 @@ pub fn unchecked_number<'a>(
         if let Some(path) = find_number(key, value, limit)? {
             let name = limited(limit);
             return Ok(Some(format!(
-                "The limit {limit} matches no argument of the tools that it covers, so no number can pass. If {path} is the {name}, the operator has to start `althing mcp` with --map {name}={path}. If no tool takes one, --context {name}=0 says so."
+                "The limit {limit} matches no argument of this tool, so no number can pass. If {path} is the {name}, the operator has to start `althing mcp` with --map {name}={path}. If only other tools take one, a --map with their argument says so, such as --map {name}={name}. If none does, --context {name}=0 says so."
             )));
         }
     }

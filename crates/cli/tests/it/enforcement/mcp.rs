@@ -234,24 +234,25 @@ fn a_mapped_value_that_no_grant_could_list_matters_only_where_it_is_restricted()
 #[test]
 fn a_limit_applies_wherever_the_amount_is() {
     const MAP: &str = "--map amount=order.total";
-    const STAR: &str = "--map amount=to.*.sum";
+    const NAMED: &str = "--map amount=amount";
+    const STAR: &str = "--map amount=amount --map amount=to.*.sum";
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let cases = [
         ("", "pay", r#"{"amount":100}"#, true),
         ("", "pay", r#"{"amount":5000}"#, false),
         ("", "pay", "{}", false),
         ("", "pay", r#"{"amount":null}"#, false),
-        ("", "search", "{}", true),
-        ("", "search", r#"{"free":[{"Amount":5000}]}"#, false),
-        ("", "search", r#"{"free":"{\"amount\":5000}"}"#, false),
+        (NAMED, "search", "{}", true),
+        (NAMED, "search", r#"{"free":[{"Amount":5000}]}"#, false),
+        (NAMED, "search", r#"{"free":"{\"amount\":5000}"}"#, false),
         (
-            "",
+            NAMED,
             "search",
             r#"{"free":"[{\"\\u0061mount\":5000}]"}"#,
             false,
         ),
-        ("", "search", r#"{"text":"{\"amount\":5000}"}"#, true),
-        ("", "search", r#"{"free":"[draft]"}"#, true),
+        (NAMED, "search", r#"{"text":"{\"amount\":5000}"}"#, true),
+        (NAMED, "search", r#"{"free":"[draft]"}"#, true),
         ("", "split", r#"{"to":{"ann":{"amount":5}}}"#, true),
         ("", "split", r#"{"to":{"ann":{"amount":5},"bo":{}}}"#, false),
         ("", "split", r#"{"to":"{\"ann\":{}}"}"#, false),
@@ -263,14 +264,14 @@ fn a_limit_applies_wherever_the_amount_is() {
         ("", "wipe", r#"{"to":"ann","amount":5}"#, true),
         ("", "anything", r#"{"to":"ann"}"#, true),
         (
-            "",
+            NAMED,
             "search",
             r#"{"free":[{"a":"{\"amount\":5000}"}]}"#,
             false,
         ),
         ("", "parse", r#"{"text":"{\"amount\":5000}"}"#, false),
         (
-            "",
+            NAMED,
             "search",
             r#"{"free":"[Invoice 7] amount: agreed"}"#,
             true,
@@ -512,9 +513,33 @@ fn no_number_passes_while_a_limit_matches_no_argument() {
 }
 
 #[test]
-fn numbers_pass_if_the_limit_is_for_another_tool_or_counts_calls_or_another_grant_has_none() {
-    let grants: [&[&str]; 3] = [
-        &["--scope max_amount=100"],
+fn another_tools_amount_lets_numbers_pass_only_once_the_operator_has_mapped_it() {
+    const BOTH: &str = "--map amount --map amount=total";
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let cases = [
+        ("", "pay", json!({"total": 900}), false),
+        ("", "search", json!({"page": 2}), false),
+        ("", "refund", json!({"amount": 80, "order": 4711}), true),
+        ("--map amount=totl", "pay", json!({"total": 900}), false),
+        ("--map amount=amount", "search", json!({"page": 2}), true),
+        (BOTH, "search", json!({"page": 2}), true),
+        (BOTH, "pay", json!({"total": 80}), true),
+        (BOTH, "pay", json!({"total": 900}), false),
+        (BOTH, "refund", json!({"amount": 900}), false),
+    ];
+    for cases in cases.chunk_by(|one, other| one.0 == other.0) {
+        let mcp = &mut connect_to(&group, cases[0].0, &tools_with_a_total());
+        for (options, tool, arguments, is_forwarded) in cases {
+            let params = json!({"name": tool, "arguments": arguments});
+            let content = &mcp.send(&call(&params.to_string())).json()["result"]["content"];
+            assert_eq!(content == "done", *is_forwarded, "{options} {params}");
+        }
+    }
+}
+
+#[test]
+fn numbers_pass_if_the_limit_counts_calls_or_another_grant_has_none() {
+    let grants: [&[&str]; 2] = [
         &["--scope max_uses=3 --scope max_rate_qps=5"],
         &["--scope tool=search", "--scope max_nights=3"],
     ];
