@@ -236,7 +236,7 @@ fn a_subject_s_row_has_the_facts_of_a_live_use() {
         "{table}"
     );
     let page = chair.get(&format!("/proposals/{decision}")).text();
-    assert!(!page.contains("It is allowed now"), "{page}");
+    assert!(!page.contains("The group now allows it"), "{page}");
 }
 
 #[test]

@@ -68,7 +68,7 @@ pub fn after_stop(
         None => leaves_only_other_uses(state, names, stop, allowed),
     };
     if are_other_uses {
-        return Some("Another use of it is allowed now.".to_owned());
+        return Some("The group now allows another use of it.".to_owned());
     }
 
     let action = state.proposals.get(stop).map(|vote| &vote.content.action);
@@ -81,5 +81,5 @@ pub fn after_stop(
     let extents = allowed
         .iter()
         .filter_map(|id| Some(names.extent(*id, &state.grants.get(*id)?.terms.scope)));
-    Some(format!("It is allowed now {}.", listed(extents)?))
+    Some(format!("The group now allows it {}.", listed(extents)?))
 }
