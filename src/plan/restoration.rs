@@ -77,6 +77,16 @@ pub fn stopped_grants(state: &State, subject: &Subject) -> Vec<GrantId> {
     ids
 }
 
+/// Returns whether a vote has revoked a whole subject, and some of its [grants](stopped_grants) are not back yet.
+#[must_use]
+pub fn is_yet_to_undo(state: &State, revocation: &ProposalState) -> bool {
+    let Some((_, terms)) = revocation.content.action.revokes() else {
+        return false;
+    };
+    let mut grants = stopped_grants(state, &terms.subject).into_iter();
+    grants.any(|id| revoking_vote(state, id).is_some_and(|vote| vote.id == revocation.id))
+}
+
 /// Returns whether the revocation of a whole subject ended a grant early, and the group has neither restored that grant
 /// nor moved on to a new one.
 fn is_still_stopped(state: &State, id: GrantId) -> bool {

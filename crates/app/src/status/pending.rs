@@ -7,6 +7,7 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::{Command, ProposalKind, Subject};
 use althing_hosting::{Node, NodeReport, StopProgress, StopState};
+use althing_views::model::plain_stop;
 use althing_views::wording::names::Names;
 use althing_views::wording::reasons;
 
@@ -16,6 +17,9 @@ pub struct PendingStop {
     pub progress: StopProgress,
     /// Who asked for it and why, unless its statements could not be stored here.
     pub vote: Option<VoteBrief>,
+    /// True for each of the two open votes of a plain stop.
+    #[serde(skip)]
+    pub is_plain_stop: bool,
 }
 
 impl PendingStop {
@@ -26,15 +30,25 @@ impl PendingStop {
 
         // Unlike the ledger's state, the signing state includes the stops that peers proposed while the host was down.
         // If the ledger can't be read, the stops are still listed, but without their votes.
-        let state = node.signing_state(node.ledger().now()).ok();
-        let stops = report.pending_stops.iter().map(|progress| Self {
-            progress: progress.clone(),
-            vote: state
-                .as_ref()
-                .and_then(|state| state.proposals.get(progress.proposal))
-                .map(VoteBrief::of),
-        });
-        stops.collect()
+        let now = node.ledger().now();
+        let state = node.signing_state(now).ok();
+
+        let mut stops = Vec::new();
+        for progress in &report.pending_stops {
+            let mut stop = Self {
+                progress: progress.clone(),
+                vote: None,
+                is_plain_stop: false,
+            };
+            if let Some(state) = &state
+                && let Some(vote) = state.proposals.get(progress.proposal)
+            {
+                stop.vote = Some(VoteBrief::of(vote));
+                stop.is_plain_stop = plain_stop::subject_of(state, vote, now).is_some();
+            }
+            stops.push(stop);
+        }
+        stops
     }
 
     pub fn covers(&self, subject: &Subject) -> bool {

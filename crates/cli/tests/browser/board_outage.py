@@ -75,7 +75,7 @@ def stop_without_the_host(site):
     coast.click(".row:has(.pending) a")
     says(coast, "birch approves: Wrong dosages.", ".case")
     site.inspect(coast, "pending-stop")
-    coast.click("#freeze-only")
+    check(coast.locator("[data-freeze-only]").count() == 1, "joining a freeze does not also revoke")
     coast.set_input_files("#signing-key", key)
     sign(coast)
     says(coast, "Stopped; not in the ledger yet.")

@@ -59,6 +59,7 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
             .filter(|_| stop.progress.subject != "*"),
         is_freeze: stop.progress.kind == ProposalKind::EmergencyFreeze,
         is_collecting: stop.progress.state == StopState::Collecting,
+        is_plain_stop: stop.is_plain_stop,
         progress: stop.sentence(&source.names),
     });
     markup::pending_notices(&source.names, &Vec::from_iter(stops))

@@ -4,6 +4,7 @@ use super::{Detail, named_effect_of, quotes};
 use crate::SettledState;
 use crate::layout::{self, Text, escaped};
 use crate::model::facts::member_name;
+use crate::model::plain_stop;
 use crate::model::register::changed_facts;
 use crate::model::stopped_work::WorkInUse;
 use crate::model::timeline::system_of;
@@ -108,6 +109,9 @@ fn next_step(
     let is_freeze = vote.content.action.kind() == ProposalKind::EmergencyFreeze;
     if is_doubtful {
         format!("{needs} Before you vote: althing proposal show {id}")
+    } else if let Some(subject) = plain_stop::subject_of(state, vote, state.at) {
+        let name = layout::argument(state, &subject);
+        format!("{needs} To join the stop: althing stop {name} --reason TEXT")
     } else if !decides {
         format!("{needs} To vote: {command}")
     } else if is_freeze || would_pass(state, vote) {

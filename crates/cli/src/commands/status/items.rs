@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::VoteBrief;
-use althing::plan::restoration::{revoking_vote, stopped_grants};
+use althing::plan::restoration::is_yet_to_undo;
 use althing::plan::stale::lifted_at;
 use althing::receipts::confirmation::Outcome;
 use althing::rules::action::FreezeTarget;
@@ -92,15 +92,6 @@ pub(super) fn freeze(
     text
 }
 
-/// Returns whether a revocation has yet to be undone. Otherwise the way back is that of a later stop.
-fn still_stops_a_grant(state: &State, revocation: ProposalId, target: &FreezeTarget) -> bool {
-    let FreezeTarget::Subject(subject) = target else {
-        return false;
-    };
-    let mut grants = stopped_grants(state, subject).into_iter();
-    grants.any(|id| revoking_vote(state, id).is_some_and(|vote| vote.id == revocation))
-}
-
 /// Formats an alert as a warning, with its reasons and advice below it.
 pub(super) fn alert(
     alert: Alert<'_>,
@@ -119,6 +110,7 @@ pub(super) fn alert(
         Alert::PendingStop(PendingStop {
             progress,
             vote: Some(vote),
+            ..
         }) => {
             reasons = quotes::debate(names, Some(progress.subject.clone()), vote, Detail::Brief);
         }
@@ -257,7 +249,7 @@ impl<'a> Stops<'a> {
         not_reached: &BTreeMap<ProposalId, Vec<String>>,
     ) -> Text {
         let mut text = Text::new();
-        for PendingStop { progress, vote } in stops {
+        for PendingStop { progress, vote, .. } in stops {
             let name = self.names.identifier(&progress.subject);
             let what = match progress.denies_until {
                 Some(until) => format!("{name}, until {}", layout::time(until)),
@@ -353,7 +345,8 @@ impl<'a> Stops<'a> {
             {
                 item.line(escaped(&sentence));
             }
-            if revoked.is_none() && still_stops_a_grant(state, stop.proposal, &stop.subject) {
+            // Once a revocation is undone, the way back is that of a later stop.
+            if vote.is_some_and(|vote| is_yet_to_undo(state, vote)) {
                 item.append(self.way_back(&stop.subject));
             }
             list.hanging(id_label(state, stop.proposal), item);

@@ -103,6 +103,39 @@ fn a_plain_stop_counts_for_those_who_only_freeze_and_those_who_only_revoke() {
     assert_eq!(stop(&place, "triage", "dan", 0)["revoked"], true);
 }
 
+/// The commands that the plain status gives a member for the open votes.
+fn advice(place: &Place, member: &str) -> Vec<String> {
+    let status = place.ok(&format!("status --as {member}")).stdout;
+    let words = Vec::from_iter(status.split_whitespace()).join(" ");
+    let commands = words.split("althing ").skip(1);
+    Vec::from_iter(commands.map(|rest| Vec::from_iter(rest.split(' ').take(4)).join(" ")))
+}
+
+#[test]
+fn members_who_follow_the_status_join_both_halves_of_a_plain_stop() {
+    let place = five_members();
+    pass(&place, "authorize-model triage");
+    stop(&place, "triage", "ada", 3);
+
+    let commands = advice(&place, "bea");
+    assert_eq!(commands, ["stop triage --reason TEXT"; 2]);
+    place.ok(&format!("{} --as bea", commands[0]));
+    assert_eq!(reason(&place, "triage"), "frozen");
+    assert_eq!(stop(&place, "triage", "cid", 0)["revoked"], true);
+}
+
+#[test]
+fn the_status_does_not_turn_a_freeze_into_a_plain_stop() {
+    let place = five_members();
+    pass(&place, "authorize-model triage");
+    stop(&place, "triage --freeze", "ada", 3);
+    assert!(advice(&place, "cid")[0].starts_with("vote "));
+
+    stop(&place, "triage --revoke", "bea", 3);
+    let commands = advice(&place, "cid");
+    assert!(!commands.contains(&"stop triage --reason TEXT".to_owned()));
+}
+
 #[test]
 fn the_stop_of_everything_or_of_a_model_without_a_grant_is_only_a_freeze() {
     let place = five_members();

@@ -37,6 +37,8 @@ pub struct PendingStop {
     pub subject: Option<Subject>,
     pub is_freeze: bool,
     pub is_collecting: bool,
+    /// True if its signers also vote to revoke, or to freeze, the subject.
+    pub is_plain_stop: bool,
     pub progress: String,
 }
 
@@ -53,9 +55,10 @@ pub fn pending_notices(names: &Names<'_>, stops: &[PendingStop]) -> Markup {
             }
         };
         let button = match &stop.subject {
-            Some(subject) if stop.is_freeze && stop.is_collecting => html! { a.button href=(link("/stop", subject)) { "Open" } },
-            _ if stop.is_collecting => html! { a.button href=(LinkStyle::Paths.proposal(stop.vote)) { "Go to the vote" } },
-            _ => html! {},
+            _ if !stop.is_collecting => html! {},
+            Some(subject) if stop.is_plain_stop => html! { a.button href=(link("/stop", subject)) { "Open" } },
+            Some(subject) if stop.is_freeze => html! { a.button href=(links::freeze(subject)) { "Open" } },
+            _ => html! { a.button href=(LinkStyle::Paths.proposal(stop.vote)) { "Go to the vote" } },
         };
         parts::alert(&text, &button)
     });
