@@ -12,7 +12,7 @@ use super::message::{Object, folded, items, scalar};
 use super::places::Place;
 use super::questions::Answers;
 use super::reading::{Reading, has_fields_beside, is_json, read};
-use super::unmatched::unchecked_number;
+use super::unmatched::{UncheckedNumber, unchecked_number};
 use crate::error::CliError;
 use althing::{Context, Scope};
 use althing_hosting::internal::Lease;
@@ -44,6 +44,7 @@ pub struct Input<'a> {
 pub struct Advice {
     pub keys: BTreeMap<String, String>,
     pub limit: Option<String>,
+    pub unchecked: Option<UncheckedNumber>,
 }
 
 impl Advice {
@@ -153,17 +154,18 @@ impl Mappings {
                 ..
             } = self.read_limited(input, limit)?;
             let is_stated = !values.is_empty() || states(base, limit);
-            let mut omission = omission(input, limit, omitted, is_stated)?;
-            if omission.is_none()
-                && input.unmatched.contains(limit)
-                && let Some(arguments) = input.arguments
-            {
-                omission = unchecked_number(Object::parse(arguments.get())?.fields(), limit)?;
-            }
+            let omission = omission(input, limit, omitted, is_stated)?;
             // The fixed context may have a value under this key too.
             values.extend(Lease::pairs(base).remove(key));
             let value = if omission.is_some() {
                 advice.limit = omission;
+                Some(OMITTED.to_owned())
+            } else if input.unmatched.contains(limit)
+                && let Some(arguments) = input.arguments
+                && let Some(number) =
+                    unchecked_number(Object::parse(arguments.get())?.fields(), limit)?
+            {
+                advice.unchecked = Some(number);
                 Some(OMITTED.to_owned())
             } else {
                 largest(values)
@@ -264,15 +266,20 @@ impl Mappings {
         mapped.iter().any(|place| is_reached(tool, place))
     }
 
-    /// Returns whether the tool of a call has an argument that a limit applies to, by its `--map` or by its name. Any
-    /// `--map` counts if the tool's whole input is free-form or unknown.
+    /// Returns whether a tool declares an argument that a limit applies to, by its `--map` or by its name.
+    pub fn reaches(&self, tool: &Declared, limit: &str) -> bool {
+        self.maps_into(tool, limit) || named(tool, limit).next().is_some()
+    }
+
+    /// As [`reaches`](Self::reaches), for the tool of a call. Any `--map` counts if the tool's whole input is free-form
+    /// or unknown.
     pub fn reaches_call(&self, input: &Input<'_>, limit: &str) -> bool {
         let is_wanted = |key: &str| is_for(limit, key);
         let Ok(Some(tool)) = input.plausible_listing() else {
             return self.keys().into_iter().any(is_wanted);
         };
         let mapped = self.places(Some(tool), is_wanted);
-        named(tool, limit).next().is_some() || mapped.iter().any(|place| tool.may_default(place))
+        self.reaches(tool, limit) || mapped.iter().any(|place| tool.may_default(place))
     }
 
     /// The declared arguments that have a key's name, but that no `--map` leads to.

@@ -33,6 +33,8 @@ pub struct Declared {
     /// The arguments that can be a free-form object, which a string or a list of numbers can't.
     pub open: BTreeSet<ArgumentPath>,
     pub arrays: BTreeSet<ArgumentPath>,
+    /// The arguments whose type is a number, or a list of numbers.
+    pub numbers: BTreeSet<ArgumentPath>,
     pub unions: BTreeMap<ArgumentPath, Vec<Union>>,
 }
 
@@ -80,6 +82,9 @@ impl<'a> Walk<'a> {
         self.visit_fields(schema, path, depth)?;
         if schema.get("items").is_some() {
             self.declared.arrays.insert(path.to_vec());
+        }
+        if is_number_type(&schema["type"]) {
+            self.declared.numbers.insert(path.to_vec());
         }
 
         for keyword in [
@@ -218,6 +223,13 @@ impl<'a> Walk<'a> {
         let declared_by = self.declared.paths.entry(path.clone()).or_default();
         declared_by.push(self.nodes);
         path
+    }
+}
+
+fn is_number_type(name: &Value) -> bool {
+    match name {
+        Value::Array(names) => names.iter().any(is_number_type),
+        _ => name == "number" || name == "integer",
     }
 }
 

@@ -167,11 +167,15 @@ impl Guard {
     }
 
     /// Counts a denial, and returns its text.
-    pub fn deny(&self, denied: Checked, advice: Advice) -> String {
+    pub fn deny(&self, denied: Checked, mut advice: Advice) -> String {
         let Checked { context, decision } = denied;
         self.authority.count_denial(&decision, &context);
+        let unchecked = advice.unchecked.take();
         let mut sentences = advice.sentences(&decision.outside);
         sentences.insert(0, decision.sentence);
+        if let Some(number) = unchecked {
+            sentences.push(self.advise_maps(&number));
+        }
         sentences.join(" ")
     }
 

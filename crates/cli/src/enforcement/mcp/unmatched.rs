@@ -9,6 +9,15 @@ use super::reading::is_json;
 use crate::error::CliError;
 use althing_hosting::internal::Lease;
 
+/// The most arguments that a denial lists.
+const MAX_CANDIDATES: usize = 30;
+
+/// A number that could be the amount of a limit.
+pub struct UncheckedNumber {
+    limit: String,
+    path: String,
+}
+
 impl Guard {
     /// Returns whether a limit matches no argument of the called tool, and the operator has not said where the amounts
     /// are. Another tool's `amount` says nothing: `pay(total)` beside `refund(amount)` looks just like `search(page)`.
@@ -43,6 +52,34 @@ impl Guard {
         }
         Ok(true)
     }
+
+    /// Lists the numbers of all tools, not just the denied one, because the first `--map` lets the others pass.
+    pub fn advise_maps(&self, number: &UncheckedNumber) -> String {
+        let UncheckedNumber { limit, path } = number;
+        let name = limited(limit);
+
+        let mut candidates = vec![format!("--map {name}={path} (this call)")];
+        for (tool, declared) in lock(&self.tools).iter() {
+            if self.mappings.reaches(declared, limit) {
+                continue;
+            }
+            for other in &declared.numbers {
+                let other = other.join(".");
+                if other != *path {
+                    candidates.push(format!("--map {name}={other} ({tool})"));
+                }
+            }
+        }
+        if candidates.len() > MAX_CANDIDATES {
+            let more = candidates.split_off(MAX_CANDIDATES).len();
+            candidates.push(format!("and {more} more"));
+        }
+
+        format!(
+            "The limit {limit} matches no argument of this tool, so no number can pass. The operator has to start `althing mcp` with a --map for every argument that is the {name}, and the others then pass unchecked. The candidates are: {}. If none of them is the {name}, --map {name}={name} says so, or --context {name}=0 if no tool takes one.",
+            candidates.join(", ")
+        )
+    }
 }
 
 /// These limits are on the number of calls, which no argument states.
@@ -50,17 +87,15 @@ fn counts_calls(limit: &str) -> bool {
     matches!(limit, "max_uses" | "max_rate") || limit.starts_with("max_rate_")
 }
 
-/// Returns the text of a denial if a field holds a number, at any depth, that is not checked under the limit's own name.
+/// Finds a number in the fields, at any depth, that is not checked under the limit's own name.
 pub fn unchecked_number<'a>(
     fields: impl Iterator<Item = (&'a str, &'a RawValue)>,
     limit: &str,
-) -> Result<Option<String>, String> {
+) -> Result<Option<UncheckedNumber>, String> {
     for (key, value) in fields {
         if let Some(path) = find_number(key, value, limit)? {
-            let name = limited(limit);
-            return Ok(Some(format!(
-                "The limit {limit} matches no argument of this tool, so no number can pass. If {path} is the {name}, the operator has to start `althing mcp` with --map {name}={path}. If only other tools take one, a --map with their argument says so, such as --map {name}={name}. If none does, --context {name}=0 says so."
-            )));
+            let limit = limit.to_owned();
+            return Ok(Some(UncheckedNumber { limit, path }));
         }
     }
     Ok(None)

@@ -83,8 +83,8 @@ impl<'a> Values<'a> {
         let is_mapped = |field: &str| self.mappings.is_form_field(field, |key| is_for(limit, key));
         let fields = answers.forms.iter().flat_map(Object::fields);
         let unmapped = fields.filter(|(field, _)| !is_mapped(field));
-        if let Some(sentence) = unchecked_number(unmapped, limit)? {
-            self.advice.limit = Some(sentence);
+        if let Some(number) = unchecked_number(unmapped, limit)? {
+            self.advice.unchecked = Some(number);
             let key = self.mappings.key_for(limit);
             self.amounts.insert(key.to_owned(), OMITTED.to_owned());
         }

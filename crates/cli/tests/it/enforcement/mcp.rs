@@ -462,9 +462,9 @@ fn a_map_that_no_tool_declares_gets_a_warning() {
 /// Only `refund` has an argument named `amount`.
 fn tools_with_a_total() -> Value {
     json!([
-        {"name": "pay", "inputSchema": {"properties": {"total": {}, "to": {}}}},
-        {"name": "refund", "inputSchema": {"properties": {"amount": {}}}},
-        {"name": "search", "inputSchema": {"properties": {"page": {}}}},
+        {"name": "pay", "inputSchema": {"properties": {"total": {"type": ["number", "null"]}, "to": {}}}},
+        {"name": "refund", "inputSchema": {"properties": {"amount": {"type": "number"}}}},
+        {"name": "search", "inputSchema": {"properties": {"page": {"type": "integer"}}}},
         {"name": "anything", "inputSchema": {"type": "object"}},
     ])
 }
@@ -502,7 +502,7 @@ fn no_number_passes_while_a_limit_matches_no_argument() {
             let is_expected = match unmapped {
                 Some(path) => content
                     .to_string()
-                    .contains(&format!("--map amount={path}.")),
+                    .contains(&format!("--map amount={path} (this call)")),
                 None => content == "done",
             };
             assert!(is_expected, "{options} {params}: {content}");
@@ -535,6 +535,16 @@ fn another_tools_amount_lets_numbers_pass_only_once_the_operator_has_mapped_it()
             assert_eq!(content == "done", *is_forwarded, "{options} {params}");
         }
     }
+}
+
+#[test]
+fn the_denial_of_a_page_number_also_names_the_total_that_its_map_would_let_pass() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect_to(&group, "", &tools_with_a_total());
+    let search = call(r#"{"name":"search","arguments":{"page":2}}"#);
+    let denial = mcp.send(&search).json()["result"]["content"].to_string();
+    let candidates = ": --map amount=page (this call), --map amount=total (pay).";
+    assert!(denial.contains(candidates), "{denial}");
 }
 
 #[test]
