@@ -127,6 +127,33 @@ pub fn lifted_at(state: &State, freeze: &ProposalState) -> Option<Timestamp> {
         .filter(|at| *at < start.saturating_add(*duration_seconds))
 }
 
+/// The subject's own freeze that was in force when a revocation passed.
+#[must_use]
+pub fn freeze_during<'a>(
+    state: &'a State,
+    revocation: &ProposalState,
+) -> Option<&'a ProposalState> {
+    let (_, terms) = revocation.content.action.revokes()?;
+    let revoked = revocation.ended.as_ref()?;
+    let target = FreezeTarget::Subject(terms.subject.clone());
+
+    for vote in state.proposals.about_target(&target) {
+        if let Action::EmergencyFreeze {
+            duration_seconds, ..
+        } = vote.content.action
+            && vote.status == ProposalStatus::Passed
+            && let Some(frozen) = &vote.ended
+            && frozen.entry < revoked.entry
+        {
+            let end = lifted_at(state, vote).unwrap_or(frozen.at.saturating_add(duration_seconds));
+            if revoked.at < end {
+                return Some(vote);
+            }
+        }
+    }
+    None
+}
+
 /// The lifts that have passed since `at`, each with its target.
 fn lifts_since(
     state: &State,

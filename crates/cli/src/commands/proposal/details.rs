@@ -9,6 +9,7 @@ use althing_views::SettledState;
 use althing_views::layout::{self, Text, bold, escaped, fields};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::stopped_work::{LedgerOnly, WorkInUse};
+use althing_views::model::vote_state::VoteState;
 use althing_views::proposals::ProposalView;
 use althing_views::terminal::{self, Detail, ballots, quotes, requirements};
 use althing_views::wording::afterwards::Afterwards;
@@ -65,6 +66,11 @@ pub(super) fn text(
     }
     text.gap().append(terminal::all_files(action, &files.files));
     text.gap().append(warnings(state, names, vote, found, work));
+    if VoteState::of(state, vote).is_waiting() {
+        let id = layout::id(state, vote.id);
+        text.gap()
+            .line(format!("To approve it: althing vote {id} approve"));
+    }
 
     let mut record = vec![
         ("proposal", vote.id.to_string()),

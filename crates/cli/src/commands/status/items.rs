@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::VoteBrief;
 use althing::plan::restoration::is_yet_to_undo;
-use althing::plan::stale::lifted_at;
+use althing::plan::stale::{freeze_during, lifted_at};
 use althing::receipts::confirmation::Outcome;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -363,7 +363,16 @@ impl<'a> Stops<'a> {
         if clauses.is_empty() {
             return Text::new();
         }
-        let sentences = clauses.iter().map(|clause| capitalized(clause) + ".");
-        Text::of(escaped(&Vec::from_iter(sentences).join(" ")))
+
+        let mut sentences = Vec::new();
+        // Otherwise a revocation that has ended no process reads as if nothing had been stopped.
+        if let Some(vote) = self.state.proposals.get(stop.proposal)
+            && let Some(freeze) = freeze_during(self.state, vote)
+        {
+            let id = layout::id(self.state, freeze.id);
+            sentences.push(format!("It was frozen already, by {id}."));
+        }
+        sentences.extend(clauses.iter().map(|clause| capitalized(clause) + "."));
+        Text::of(escaped(&sentences.join(" ")))
     }
 }

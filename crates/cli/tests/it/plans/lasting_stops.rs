@@ -137,6 +137,34 @@ fn the_status_does_not_turn_a_freeze_into_a_plain_stop() {
 }
 
 #[test]
+fn a_revocation_names_the_freeze_that_had_left_it_nothing_to_end() {
+    for (days_since_the_freeze, is_named) in [(0, true), (4, false)] {
+        let place = five_members();
+        pass(&place, "authorize-model triage");
+        place.ok("status --as ada");
+        let freeze = pass(&place, "emergency-freeze triage --duration 3d");
+        place.wait_days(days_since_the_freeze);
+        pass(&place, "revoke-model triage");
+
+        let status = place.ok("status triage --as ada").stdout;
+        let sentence = format!("It was frozen already, by {freeze:.8}.");
+        assert_eq!(status.contains(&sentence), is_named, "{status}");
+    }
+}
+
+#[test]
+fn an_open_votes_details_end_with_the_command_that_approves_it() {
+    let place = five_members();
+    let id = place.propose("authorize-model triage");
+    let command = format!("althing vote {id:.8} approve");
+    let details = || place.ok(&format!("proposal show {id}")).stdout;
+    assert!(details().contains(&command));
+
+    history::approve(&place, &id, &MEMBERS[..4]);
+    assert!(!details().contains(&command));
+}
+
+#[test]
 fn the_stop_of_everything_or_of_a_model_without_a_grant_is_only_a_freeze() {
     let place = five_members();
     for target in ["urn:model:unknown", "'*'"] {
