@@ -8,12 +8,13 @@ import os
 from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlencode
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 from mcp.server import MCPServer
 from mcp.server.mcpserver.exceptions import ToolError
 
 ALTHING = os.environ.get("ALTHING_URL", "http://127.0.0.1:8460")
+TOKEN = os.environ.get("ALTHING_TOKEN", "")
 # Over stdio a server has one client, which is known at start-up. Over HTTP, take it from the client's token.
 AGENT = "did:example:pharmacist"
 
@@ -21,8 +22,9 @@ AGENT = "did:example:pharmacist"
 def check(tool: str) -> None:
     """Raises an error that the agent can read, unless the group allows the tool."""
     question = urlencode({"kind": "agent", "subject": AGENT, "context": f"tool={tool}"})
+    check_request = Request(f"{ALTHING}/v1/check?{question}", headers={"Authorization": f"Bearer {TOKEN}"})
     try:
-        with urlopen(f"{ALTHING}/v1/check?{question}", timeout=5) as response:
+        with urlopen(check_request, timeout=5) as response:
             answer = json.load(response)
     except OSError as error:
         raise ToolError(f"Nothing was done, because Althing could not be asked: {error}") from error

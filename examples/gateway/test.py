@@ -41,10 +41,11 @@ class Gateways(unittest.IsolatedAsyncioTestCase):
         self.server = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE))
         self.addCleanup(self.server.kill)
         toolkit.ALTHING = json.loads(self.server.stdout.readline())["url"]
+        toolkit.TOKEN = althing("token", "create", "gateway", "--scope", "check")["secret"]
 
     async def test_they_act_while_the_group_allows_it(self) -> None:
         program = str(Path(__file__).with_name("mcp_tool.py"))
-        environment = {"ALTHING_URL": toolkit.ALTHING}
+        environment = {"ALTHING_URL": toolkit.ALTHING, "ALTHING_TOKEN": toolkit.TOKEN}
         async with Client(StdioServerParameters(command=sys.executable, args=[program], env=environment)) as client:
             await self.refilling_answers("the group never allowed it", client)
             decide("authorize-agent", AGENT, "--scope", "tool=refill", "--scope", "tool=refill_by_mail")

@@ -4,11 +4,12 @@ import json
 import os
 import sys
 from urllib.parse import urlencode
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 from agentmesh.governance import ApprovalDecision, ApprovalRequest, CallbackApproval, GovernanceDenied, govern
 
 ALTHING = os.environ.get("ALTHING_URL", "http://127.0.0.1:8460")
+TOKEN = os.environ.get("ALTHING_TOKEN", "")
 
 POLICY = """
 name: pharmacy
@@ -22,7 +23,8 @@ rules:
 def ask_althing(request: ApprovalRequest) -> ApprovalDecision:
     """The group's answer. An exception is a no: CallbackApproval sees to that."""
     question = urlencode({"kind": "agent", "subject": request.agent_id, "context": f"tool={request.action}"})
-    with urlopen(f"{ALTHING}/v1/check?{question}", timeout=5) as response:
+    check_request = Request(f"{ALTHING}/v1/check?{question}", headers={"Authorization": f"Bearer {TOKEN}"})
+    with urlopen(check_request, timeout=5) as response:
         answer = json.load(response)
     return ApprovalDecision(approved=answer["allowed"] is True, approver="althing", reason=answer["sentence"])
 

@@ -103,7 +103,9 @@ class Machine:
 
     @contextmanager
     def serve(self, options="", port=0):
-        with self.background(f"serve --listen 127.0.0.1:{port} --log error {options}") as process:
+        """Access is open unless the options say otherwise, because most tests send no token."""
+        access = "" if "--access" in options else "--access open"
+        with self.background(f"serve --listen 127.0.0.1:{port} --log error {access} {options}") as process:
             started = json.loads(process.stdout.readline())
             assert "url" in started, started
             self.transcript.append(("serve", started))

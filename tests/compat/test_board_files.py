@@ -115,7 +115,7 @@ def serve_founders(host: Machine) -> Iterator[Server]:
     """Serves a group that may not exist yet, at the address that it was given."""
     port = json.loads((host.home / "board.json").read_text())["port"]
     server = Server(f"http://127.0.0.1:{port}", [])
-    with host.background(f"serve --listen 127.0.0.1:{port} --url http://localhost:{port} --log error"):
+    with host.background(f"serve --listen 127.0.0.1:{port} --url http://localhost:{port} --access open --log error"):
         wait_until(server.is_listening, "the server")
         yield server
 

@@ -375,3 +375,23 @@ def test_a_revocation_by_a_member_of_the_release_is_offered(group):
             terminal.answer("[y/N]", "y")
             assert terminal.exit_code() == 0
         assert host.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+def test_a_python_client_of_the_release_is_told_how_to_get_a_token(tmp_path):
+    host = Machine(CURRENT, tmp_path / "host")
+    tour.found(host, Machine(CURRENT, tmp_path / "replica"))
+    tour.decide(host, f"authorize-model {tour.MODEL}")
+    call = f'althing.audited("{tour.MODEL}")(lambda: True)()'
+    refused = f"""
+try:
+    {call}
+    exit("it ran without a token")
+except althing.NotAllowed as error:
+    assert "althing token create NAME --scope record" in str(error) and "ALTHING_TOKEN" in str(error), error
+"""
+    with host.background("serve --listen 127.0.0.1:0 --log error") as server:
+        host.env["ALTHING_URL"] = json.loads(server.stdout.readline())["url"]
+        host.python(RELEASED / "source", refused)
+        host.python(ROOT, call)
+        host.python(RELEASED / "source", call, ALTHING_TOKEN=host.run("token create old --scope record")["secret"])
+    assert [record["kind"] for record in host.lines("records find")] == ["prediction"] * 2

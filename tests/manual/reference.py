@@ -164,7 +164,7 @@ def served(*paths):
         althing("demo", "--keep", directory)
         port = free_port()
         options = [f"--{name}={directory}/{name}" for name in ("ledger", "keys", "state")]
-        command = [program(), "serve", "--listen", f"127.0.0.1:{port}", *options]
+        command = [program(), "serve", "--listen", f"127.0.0.1:{port}", "--access", "open", *options]
         with subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
             try:
                 wait_for_port(port)

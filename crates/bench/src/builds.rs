@@ -20,7 +20,7 @@ pub fn measure() -> Outcome {
 
 fn checks(build: &Path) -> Outcome {
     let (their_dir, our_dir) = (with_grant()?, with_grant()?);
-    let serve_theirs = command(their_dir.path(), "serve --log error")?;
+    let serve_theirs = command(their_dir.path(), "serve --access open --log error")?;
     let theirs = listening(with_build(build, &serve_theirs).arg("--listen"))?;
     let ours = serve(our_dir.path())?;
     let request = |_| {

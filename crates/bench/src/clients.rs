@@ -18,7 +18,10 @@ const REQUESTS: usize = 500;
 /// Times many clients that record predictions, compared with a loop that only makes the same disk writes.
 pub fn record() -> Outcome {
     let dir = with_grant()?;
-    let mut serve = command(dir.path(), "serve --listen 127.0.0.1:0 --json")?;
+    let mut serve = command(
+        dir.path(),
+        "serve --listen 127.0.0.1:0 --access open --json",
+    )?;
     serve.stderr(File::create(dir.path().join("server.log"))?);
     let mut server = serve.stdout(Stdio::piped()).spawn()?;
     let measured = measure(&mut server, &dir.path().join("records"));

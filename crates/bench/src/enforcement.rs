@@ -115,7 +115,7 @@ pub fn listening(command: &mut Command) -> Outcome<(Running, SocketAddr)> {
 }
 
 pub fn serve(dir: &Path) -> Outcome<(Running, SocketAddr)> {
-    listening(command(dir, "serve --log error")?.arg("--listen"))
+    listening(command(dir, "serve --access open --log error")?.arg("--listen"))
 }
 
 /// Measures the time from starting the command that casts the deciding vote until processes on a replica get SIGTERM.

@@ -50,7 +50,7 @@ use althing::ledger::{LedgerOptions, WriteTime};
 use althing::storage::LedgerFiles;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Command, Decision, KeyAlgorithm, Ledger, Policy};
-use althing_server::{ServerConfig, serve_node};
+use althing_server::{AccessMode, ServerConfig, serve_node};
 use tempfile::TempDir;
 
 const USAGE: &str = "\
@@ -195,6 +195,8 @@ fn filled(entries: usize) -> Outcome<TempDir> {
 fn served(dir: &Path) -> Outcome<SocketAddr> {
     let config = ServerConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
+        access: AccessMode::Open,
+        state_directory: None,
         ..ServerConfig::new(dir.to_owned())
     };
     let (told, address) = channel();

@@ -4,8 +4,14 @@ use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
+use althing_hosting::internal::NO_PASSWORD;
+
 /// Parses a URL whose scheme may be missing: `localhost:8460` means HTTP, and any other host HTTPS.
 pub fn url<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
+    // Addresses are stored, shown and passed on to other members.
+    if text.contains('@') {
+        return Err(NO_PASSWORD.to_owned());
+    }
     let text = text.trim();
     let authority = text.split('/').next().unwrap_or_default();
     let host = match authority.strip_prefix('[') {

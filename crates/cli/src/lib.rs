@@ -40,6 +40,7 @@ use std::process::ExitCode;
 use clap::CommandFactory as _;
 use clap::error::{ContextValue, ErrorKind};
 
+use althing_hosting::internal::{NO_PASSWORD, without_password};
 use althing_views::layout::{self, Text};
 use args::{CliArgs, CliCommand};
 use command_line::CommandLine;
@@ -92,10 +93,22 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
     exit.into()
 }
 
+/// `text` without the password of any address that the usage error quotes.
+fn hide_passwords(usage: &clap::Error, mut text: String) -> String {
+    for (_, value) in usage.context() {
+        if let ContextValue::String(typed) = value
+            && (typed.contains("://") || text.contains(NO_PASSWORD))
+        {
+            text = text.replace(typed, &without_password(typed));
+        }
+    }
+    text
+}
+
 /// The first paragraph of a usage error, on one line.
 fn problem_of(usage: &clap::Error) -> String {
     let one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
-    let mut text = usage.to_string();
+    let mut text = hide_passwords(usage, usage.to_string());
     // A blank line in what the user typed must not end the paragraph.
     for (_, value) in usage.context() {
         if let ContextValue::String(typed) = value
@@ -127,7 +140,7 @@ fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
     }
 
     let failure = CliError::usage("usage", problem_of(usage));
-    let hint = guesses::hint(line, usage);
+    let hint = guesses::hint(line, usage).map(|hint| hide_passwords(usage, hint));
 
     // The arguments did not parse, but a program that passed `--json` still expects JSON.
     if line.words.iter().any(|word| word == "--json") {
@@ -138,7 +151,7 @@ fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
         return CliOutput::default().failure(&failure.hint(hint)).into();
     }
     // The exit code reports the mistake even if standard error is closed.
-    let text = usage.render().ansi().to_string();
+    let text = hide_passwords(usage, usage.render().ansi().to_string());
     let _ = write!(anstream::stderr(), "{}", Text::of(text.trim_end()));
     ExitReason::Usage.into()
 }

@@ -26,6 +26,7 @@ mod local_error;
 mod login;
 mod machine_key;
 mod node;
+mod owner_token;
 mod peers;
 mod protocol;
 mod published;
@@ -82,6 +83,7 @@ pub mod internal {
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::node::{Original, OtherMachine, note_move_to_database, set_original};
+    pub use crate::owner_token::{OwnerTokenFiles, local_addresses, owner_token};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;
     pub use crate::protocol::delivery::Delivery;
@@ -103,6 +105,7 @@ pub mod internal {
     pub use crate::store::place::{check_room, is_node_running, link_node_keys};
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};
+    pub use crate::transport::connection::{NO_PASSWORD, without_password};
     pub use crate::transport::http::{ISOLATION_HEADER, OUT_OF_TOUCH_HEADER, http_date};
     pub use crate::transport::liveness::WRITER_BUSY_HEADER;
     pub use crate::transport::roots::trusted_authorities;

@@ -20,3 +20,13 @@ def lock_file(file: IO[str] | int, mode: int, seconds: float = math.inf) -> None
             if time.monotonic() >= deadline:
                 raise
         time.sleep(0.01)
+
+
+def is_locked(file: IO[str] | IO[bytes]) -> bool:
+    """Whether a server holds the file's lock."""
+    try:
+        fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    fcntl.flock(file, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
+    return False

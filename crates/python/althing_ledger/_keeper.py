@@ -13,33 +13,23 @@ from threading import Thread
 
 
 def main(program: str, ledger: str, directory: Path, options: list[str]) -> None:
-    def command(*arguments: str) -> list[str]:
-        return [program, *arguments, "--ledger", ledger, "--no-input", "--json"]
-
-    created = subprocess.run(command("token", "create", "python-private", "--scope", "record"), capture_output=True)
-    if created.returncode != 0:
-        sys.exit(error_message(created.stdout + created.stderr))
-    token = json.loads(created.stdout)
-    try:
-        serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", *options)
-        serve += ["--log", "warn", "--log-format", "json"]
-        # The server inherits the lock, so the address is valid exactly as long as the lock is held.
-        with open(directory / "address", "w") as address, open(directory / "log", "wb") as log:
-            fcntl.flock(address, fcntl.LOCK_EX)
-            server = subprocess.Popen(serve, stdout=subprocess.PIPE, stderr=log, pass_fds=[address.fileno()])
-            report = server.stdout.readline() if server.stdout else b""
-            if b'"url"' not in report:
-                server.wait()
-                sys.exit(error_message(report + (directory / "log").read_bytes()))
-            address.write(f"{json.loads(report)['url']} {token['secret']}\n")
-        print("ready", flush=True)
-        with open(os.devnull, "w") as nowhere:
-            os.dup2(nowhere.fileno(), sys.stdout.fileno())
-            os.dup2(nowhere.fileno(), sys.stderr.fileno())
-        Thread(target=_stop_when_unused, args=(server, directory), daemon=True).start()
-        server.wait()
-    finally:
-        subprocess.run(command("token", "revoke", token["id"]), capture_output=True)
+    serve = [program, "serve", "--ledger", ledger, "--listen", "127.0.0.1:0", *options]
+    serve += ["--no-input", "--json", "--log", "warn", "--log-format", "json"]
+    # The server inherits the lock, so the address is valid exactly as long as the lock is held.
+    with open(directory / "address", "w") as address, open(directory / "log", "wb") as log:
+        fcntl.flock(address, fcntl.LOCK_EX)
+        server = subprocess.Popen(serve, stdout=subprocess.PIPE, stderr=log, pass_fds=[address.fileno()])
+        report = server.stdout.readline() if server.stdout else b""
+        if b'"url"' not in report:
+            server.wait()
+            sys.exit(error_message(report + (directory / "log").read_bytes()))
+        address.write(f"{json.loads(report)['url']}\n")
+    print("ready", flush=True)
+    with open(os.devnull, "w") as nowhere:
+        os.dup2(nowhere.fileno(), sys.stdout.fileno())
+        os.dup2(nowhere.fileno(), sys.stderr.fileno())
+    Thread(target=_stop_when_unused, args=(server, directory), daemon=True).start()
+    server.wait()
 
 
 def _stop_when_unused(server: "subprocess.Popen[bytes]", directory: Path) -> None:

@@ -4,7 +4,7 @@ Locks in the state directory coordinate them, so a crash leaves nothing stale:
 
     users    shared by every process that uses the server; it stops when the last one ends
     start    held while one process starts it, or waits for it to stop
-    address  locked by the server, and holds its URL and token
+    address  locked by the server, and holds its URL
 """
 
 import fcntl
@@ -21,7 +21,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from ._anchors import warn_if_unanchored
-from ._file_locks import lock_file
+from ._file_locks import is_locked, lock_file
 
 SHUTDOWN_TIMEOUT = 15.0
 """The most seconds that the last process waits for the server to stop."""
@@ -40,14 +40,15 @@ class NotStarted(Exception):
 class PrivateServer:
     """The server for one ledger directory."""
 
-    def __init__(self, ledger: Path, directory: Path, options: list[str]) -> None:
+    def __init__(self, ledger: Path, state: str, directory: Path, options: list[str]) -> None:
         self.ledger, self._directory = ledger, directory
-        self._options = options
+        self.state = state  # The server leaves its token there.
+        self._options = ["--state", state, *options]
         self._users: list[int] = []  # Several threads may join at once.
-        self._reached: tuple[str, str] | None = None
+        self._reached: str | None = None
 
-    def endpoint(self) -> tuple[str, str]:
-        """Returns the URL and the token, and starts the server if it does not run."""
+    def endpoint(self) -> str:
+        """Returns the URL, and starts the server if it does not run."""
         if not self._users:
             self.join()
 
@@ -59,12 +60,12 @@ class PrivateServer:
                     running = self._running() or self._start()
             # The lock shows that a server runs, but not on whose loopback. Another container's would look like an
             # outage that never ends.
-            if running == self._reached or _is_listening(running[0]):
+            if running == self._reached or _is_listening(running):
                 self._reached = running
                 return running
             if time.monotonic() >= deadline:
                 raise NotStarted(
-                    f"its server runs, but {running[0]} can't be reached from here, so it is probably in another "
+                    f"its server runs, but {running} can't be reached from here, so it is probably in another "
                     "container. To share a ledger between containers, run `althing serve` and set ALTHING_URL"
                 )
             time.sleep(0.1)  # A server that is ending closes its port before it releases the lock.
@@ -118,17 +119,12 @@ class PrivateServer:
             fcntl.flock(users, fcntl.LOCK_UN)
             return True
 
-    def _running(self) -> tuple[str, str] | None:
+    def _running(self) -> str | None:
         with open(os.open(self._directory / "address", os.O_RDONLY | os.O_CREAT, 0o600)) as address:
-            try:
-                fcntl.flock(address, fcntl.LOCK_SH | fcntl.LOCK_NB)
-            except BlockingIOError:
-                url, _, token = address.read().partition(" ")
-                return (url, token.strip()) if token.endswith("\n") else None
-            fcntl.flock(address, fcntl.LOCK_UN)
-            return None
+            line = address.read() if is_locked(address) else ""
+        return line.strip() if line.endswith("\n") else None
 
-    def _start(self) -> tuple[str, str]:
+    def _start(self) -> str:
         keeper = Path(__file__).with_name("_keeper.py")
         command = [sys.executable, "-I", str(keeper), find_program(), str(self.ledger), str(self._directory)]
         command += self._options

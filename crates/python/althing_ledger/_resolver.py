@@ -76,7 +76,7 @@ def _refresh(name: Name) -> None:
     try:
         _look_up(name)
     except OSError as error:
-        # The name was deleted. Its address may be given to another service, which must not get a token over plain HTTP.
+        # The name was deleted, and its address may be given to another service.
         if error.errno == socket.EAI_NONAME:
             _last_good.pop(name, None)
 

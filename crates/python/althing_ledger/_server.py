@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
-from . import _inheritance
+from . import _inheritance, _owner
 from ._interruptions import reraise_if_callers
 from ._private import NotStarted, PrivateServer
 from ._tls import tls_context
@@ -51,6 +51,10 @@ class Spooled(Unreachable):
     """The server did not take a record, which now waits on disk."""
 
 
+def _private_server(ledger: Path, options: list[str]) -> PrivateServer:
+    return PrivateServer(ledger, state_root(), ledger_state("private-v2", ledger), options)
+
+
 def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
     """Switches to a private server on the directory, or with `None` to `ALTHING_URL`. Later children do the same."""
     global _private
@@ -58,7 +62,7 @@ def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
     if ledger is None:
         _private = None
     else:
-        chosen = PrivateServer(ledger, ledger_state("private", ledger), server_options)
+        chosen = _private_server(ledger, server_options)
         try:
             chosen.join()
         except OSError as error:
@@ -67,7 +71,7 @@ def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
     _inheritance.pass_on(ledger, server_options)
     if previous:
         previous.leave()
-    _endpoint()
+    _location()
 
 
 def inherit_ledger() -> None:
@@ -75,7 +79,7 @@ def inherit_ledger() -> None:
     global _private
     if inherited := _inheritance.inherited():
         ledger, server_options = inherited
-        _private = PrivateServer(ledger, ledger_state("private", ledger), server_options)
+        _private = _private_server(ledger, server_options)
 
 
 def leave_private_server() -> None:
@@ -110,14 +114,18 @@ def state_directory(purpose: str) -> Path:
 
 
 def address() -> str:
-    """Names the server. A private one goes by its ledger, because its port changes."""
-    return str(_private.ledger) if _private else os.environ.get("ALTHING_URL", "http://127.0.0.1:8460").rstrip("/")
+    """Names the server, without any password. A private one goes by its ledger, because its port changes."""
+    if _private:
+        return str(_private.ledger)
+    url = os.environ.get("ALTHING_URL", "http://127.0.0.1:8460").rstrip("/")
+    # A password in a malformed URL can hold any character.
+    return f"***@{url.rpartition('@')[2]}" if "@" in url else url
 
 
-def _endpoint() -> tuple[str, str]:
-    """Returns the server's URL and the token for it."""
+def _location() -> str:
+    """Returns the server's URL, and starts a private server that does not run."""
     if not _private:
-        return address(), os.environ.get("ALTHING_TOKEN", "").strip()
+        return address()
     try:
         return _private.endpoint()
     except (NotStarted, OSError) as error:
@@ -201,16 +209,40 @@ def _authorities() -> ssl.SSLContext:
         raise Rejected(f"ALTHING_CA_FILE: expected PEM certificates in {ca_file}: {error}") from error
 
 
-def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
-    location, token = _endpoint()
+def _url() -> SplitResult:
+    location = _location()
+    if "@" in location:
+        raise Rejected(f"ALTHING_URL: expected a URL without a user or password, found {location}")
     url = urlsplit(location)
     if not _is_valid(url):
-        raise InvalidURL(f"found {address()!r}")
+        raise InvalidURL(f"found {location!r}")
+    if url.scheme == "http" and not _owner.is_loopback(url.hostname or ""):
+        raise Rejected(f"ALTHING_URL: expected https://, found {location}; plain http:// is allowed only on loopback")
+    return url
+
+
+def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
+    if not _private and (token := os.environ.get("ALTHING_TOKEN", "").strip()):
+        if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
+            raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
+        return _send(_url(), token, method, target, line)
+
+    status, answer = _send_as_owner(method, target, line)
+    # The server may have restarted with a new token. It has done nothing, so a repeat is safe.
+    if status == 401:
+        return _send_as_owner(method, target, line)
+    return status, answer
+
+
+def _send_as_owner(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
+    url, token = _owner.find(_private.state if _private else state_root(), _url())
+    return _send(url, token, method, target, line)
+
+
+def _send(url: SplitResult, token: str, method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     # The point tells the server that a lease may follow its yes only after a moment.
     headers = {"Content-Type": "application/json", "X-Althing-Point": "python"}
     if token:
-        if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
-            raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     context = _authorities() if url.scheme == "https" else None
     response = exchange(url.netloc, context, Request(method, url.path + target, line, headers))

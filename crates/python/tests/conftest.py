@@ -62,9 +62,12 @@ class Ledger:
     def leases(self, model: str) -> list[dict]:
         return [lease for lease in self.cli.run("leases")["leases"] if model in lease["subject"]]
 
-    def start(self, *options: str) -> None:
+    def start(self, *options: str, is_open: bool = True) -> None:
+        """Access is open by default, because tests change the state directory and put proxies in between."""
         directories = [f"--{name}={self.directory / name}" for name in ("ledger", "keys")]
         command = [ALTHING, "serve", *directories, *options]
+        if is_open:
+            command += "--access", "open"
         self.server = subprocess.Popen(
             [*command, "--listen", self.address, "--log", "error"], stdout=subprocess.DEVNULL
         )

@@ -99,7 +99,7 @@ def test_a_killed_server_is_replaced_and_strangers_are_refused(own):
     segmenter()(TILE)
     assert len(chain(own)) == 1
     with pytest.raises(HTTPError, match="401"):
-        urlopen(f"{_server._endpoint()[0]}/v1/status")
+        urlopen(f"{_server._location()}/v1/status")
 
 
 def test_nothing_runs_without_a_ledger_or_a_grant(own, tmp_path):
@@ -151,14 +151,14 @@ def test_a_mask_is_part_of_an_array():
 def test_a_server_that_dies_during_a_check_is_asked_again(own, monkeypatch):
     segmenter()(TILE)
     own.grant("revoke-model", "forest")
-    endpoint = _server._endpoint
+    endpoint = _server._location
 
     def die_once():
-        monkeypatch.setattr(_server, "_endpoint", endpoint)
+        monkeypatch.setattr(_server, "_location", endpoint)
         found = endpoint()
         os.kill(processes(own, " serve ")[0], signal.SIGKILL)
         return found
 
-    monkeypatch.setattr(_server, "_endpoint", die_once)
+    monkeypatch.setattr(_server, "_location", die_once)
     with pytest.raises(althing.NotAllowed, match="ended its grant"):
         althing.audited("forest")(pytest.fail)()

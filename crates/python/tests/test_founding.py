@@ -66,7 +66,7 @@ def test_workers_that_start_at_once_approve_once_also_after_one_was_killed(machi
 def test_the_records_are_anchored_when_the_last_process_has_ended(machine):
     for runs in (1, 2):
         run_workers(1)
-        [users] = machine.ledger.parent.glob(".local/state/althing/private/*/users")
+        [users] = machine.ledger.parent.glob(".local/state/althing/private-v2/*/users")
         with open(users) as lock:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)  # Raises while the server is still stopping.
         report = machine.run("records", "verify")

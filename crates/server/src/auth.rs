@@ -5,6 +5,7 @@
 
 pub(crate) mod access;
 pub(crate) mod expiring;
+pub(crate) mod owner;
 pub(crate) mod passkeys;
 pub(crate) mod signing_log;
 pub mod tokens;

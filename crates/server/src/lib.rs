@@ -38,8 +38,7 @@ use std::time::Duration;
 use althing::LedgerError;
 use althing::ledger::signing::JournaledKey;
 use althing::values::time::Seconds;
-use althing_hosting::internal::BackgroundReplay;
-use althing_hosting::internal::Serving;
+use althing_hosting::internal::{BackgroundReplay, Serving, state_directory};
 use althing_hosting::{HostError, MachineKey, Node};
 use http::listen::Listener;
 use tokio::runtime::Runtime;
@@ -96,12 +95,13 @@ pub struct ServerConfig {
     pub shares_use: bool,
     /// How often new records are anchored.
     pub anchor_interval: Seconds,
-    /// The user's state directory, so that the status counts what the Python package has spooled there.
+    /// The user's state directory. The server leaves a token there for that user's programs, and its status counts what
+    /// the Python package has spooled there.
     pub state_directory: Option<PathBuf>,
 }
 
 impl ServerConfig {
-    /// Default settings for serving the ledger in a directory on loopback.
+    /// Default settings for serving the ledger in a directory on loopback, to clients with a token.
     #[must_use]
     pub fn new(ledger: PathBuf) -> Self {
         Self {
@@ -109,7 +109,7 @@ impl ServerConfig {
             listen: SocketAddr::from(([127, 0, 0, 1], 8460)),
             tls: None,
             insecure: false,
-            access: AccessMode::Open,
+            access: AccessMode::Tokens,
             machine: None,
             signer: None,
             connections: 2_048,
@@ -124,8 +124,16 @@ impl ServerConfig {
             proxy_login: None,
             shares_use: false,
             anchor_interval: Seconds::DAY,
-            state_directory: None,
+            state_directory: state_directory(None).ok(),
         }
+    }
+
+    /// A login proxy makes every client look local, so it overrides open access.
+    const fn effective_access(&self) -> AccessMode {
+        if self.proxy_login.is_some() {
+            return AccessMode::Tokens;
+        }
+        self.access
     }
 }
 

@@ -71,6 +71,8 @@ pub(crate) struct Service {
     pub(crate) smtp_relay: Option<SmtpRelay>,
     pub(crate) outbox: Outbox,
     pub(crate) tokens: TokenFile,
+    /// `None` if access is open, or the token could not be left in a state directory.
+    pub(crate) owner_token: Option<ApiToken>,
     pub(crate) token_uses: TokenUses,
     pub(crate) cookies: LoginCookies,
     pub(crate) patience: Duration,
@@ -161,6 +163,7 @@ impl Service {
 
         Ok(Self {
             node,
+            access: config.effective_access(),
             machine: config.machine,
             record_cache: RecordCache::default(),
             denials: althing::DenialLog::start(records.clone()).map_err(io::Error::other)?,
@@ -168,12 +171,6 @@ impl Service {
             ledger,
             files,
             news,
-            // Behind a proxy, every client appears to be local, so tokens are required.
-            access: if config.proxy_login.is_some() {
-                AccessMode::Tokens
-            } else {
-                config.access
-            },
             proxy_login: config.proxy_login,
             anchor_interval: config.anchor_interval,
             shares_use: config.shares_use,
@@ -183,6 +180,7 @@ impl Service {
             smtp_relay: config.smtp_relay,
             outbox: Outbox::open(&config.ledger, config.mail.is_some()),
             tokens: TokenFile::of_ledger(&config.ledger),
+            owner_token: None,
             token_uses: TokenUses::default(),
             dir: config.ledger,
             cookies: LoginCookies::new(

@@ -56,7 +56,6 @@ spec:
             - --listen=[::]:8460
             - --tls-cert=/etc/althing/tls/tls.crt
             - --tls-key=/etc/althing/tls/tls.key
-            - --access=tokens
             - --log-format=json
             # Models stop after 30 s without a server, so a restart can't wait long for open requests.
             - --grace=5

@@ -52,10 +52,8 @@ impl CommandReport for FounderLinks {
         text.gap().line(
             "Start the server now, and leave it running. The group exists when all have signed:",
         );
-        text.gap().verbatim(format!(
-            "  althing serve --url {} --access tokens",
-            self.url
-        ));
+        text.gap()
+            .verbatim(format!("  althing serve --url {}", self.url));
         text.to_string()
     }
 }

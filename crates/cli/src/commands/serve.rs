@@ -1,5 +1,6 @@
 //! `althing serve`: serve the HTTP API and the web pages.
 
+use std::io::{self, IsTerminal as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -18,7 +19,7 @@ use crate::session::CliSession;
 use althing::ledger::signing::JournaledKey;
 use althing::log_writer;
 use althing::values::time::Seconds;
-use althing_hosting::internal::codes;
+use althing_hosting::internal::{codes, local_addresses, owner_token};
 use althing_server::tokens::TokenFile;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
@@ -33,9 +34,9 @@ use althing_views::layout::{Text, bold, escaped};
   althing serve --sign-as clinic
   althing serve --listen 0.0.0.0:8443 --tls-cert server.pem --tls-key server.key
 
-Open the address in a browser. The API is described at /openapi.json. By default, only this
-machine can connect. Remote access needs a token (see `althing token`) and TLS, or --insecure
-behind a proxy that terminates TLS. Other commands keep working while the server runs.
+Open the link in a browser. The API is described at /openapi.json. Your own commands and Python
+programs find the server's token; other clients need one from `althing token`. Other machines
+need TLS, or --insecure behind a proxy that terminates TLS. Other commands keep working meanwhile.
 In a cluster node's directory, this also runs the node."
 ))]
 pub struct ServeArgs {
@@ -51,9 +52,9 @@ pub struct ServeArgs {
     /// Accept remote connections without TLS.
     #[arg(long)]
     insecure: bool,
-    /// Who may read and submit signed statements. [default: open on loopback, tokens elsewhere]
-    #[arg(long, value_name = "WHO")]
-    access: Option<Access>,
+    /// Who may read and submit signed statements.
+    #[arg(long, value_name = "WHO", default_value = "tokens")]
+    access: Access,
     /// Sign proposals, votes and withdrawals with this key or member's key, for tokens with the scope `sign`.
     #[arg(long, value_name = "KEY")]
     sign_as: Option<String>,
@@ -87,7 +88,7 @@ pub struct ServeArgs {
     /// Read the SMTP password from the first line of this file [default: ALTHING_SMTP_PASSWORD]
     #[arg(long, value_name = "FILE", requires = "smtp")]
     smtp_password_file: Option<PathBuf>,
-    /// Accept company logins from a proxy that sends the secret in this file; implies --access tokens
+    /// Accept company logins from a proxy that sends the secret in this file; overrides --access open
     #[arg(long, value_name = "FILE", requires = "proxy_allow")]
     proxy_secret_file: Option<PathBuf>,
     /// What a company user or group may do, such as group:ai-board=read,submit; can be repeated
@@ -134,7 +135,7 @@ pub struct ServeArgs {
 enum Access {
     /// Anyone who can connect.
     Open,
-    /// Only clients with a token.
+    /// Only clients with a token or a login.
     Tokens,
 }
 
@@ -152,12 +153,22 @@ enum LogFormat {
 struct ServeReport {
     url: String,
     takes_tokens: bool,
+    #[serde(skip)]
+    login_link: Option<Zeroizing<String>>,
 }
 
 impl CommandReport for ServeReport {
     const SCHEMA: &'static str = "althing.serve/1";
 
     fn text(&self) -> String {
+        if let Some(link) = &self.login_link {
+            let mut text =
+                Text::of("Open this link in a browser. It logs you in, so keep it to yourself:");
+            text.gap().verbatim(format!("  {}", bold(link)));
+            text.gap().line("Ctrl-C stops the server.");
+            return text.to_string();
+        }
+
         let url = bold(&self.url);
         let mut text = Text::of(format!("Open {url} in a browser. Ctrl-C stops the server."));
         if self.takes_tokens {
@@ -223,8 +234,11 @@ fn run_server(
     let takes_tokens = config.access == AccessMode::Tokens || serve.proxy_secret_file.is_some();
     let listening = |address: SocketAddr| {
         is_listening.store(true, SeqCst);
-        let url = format!("{scheme}://{address}");
-        output.report(&ServeReport { url, takes_tokens });
+        output.report(&ServeReport {
+            url: format!("{scheme}://{address}"),
+            takes_tokens,
+            login_link: login_link(serve, session, scheme, address),
+        });
     };
 
     let config = ServerConfig {
@@ -239,6 +253,24 @@ fn run_server(
             .map_err(|error| session.unless_gone(error.into()))
     };
     serve_node(config, open, listening)
+}
+
+/// A link with the owner's token, but only for a terminal, because other output ends up in logs. The token is in the
+/// fragment, which a browser sends to no server or proxy.
+fn login_link(
+    serve: &ServeArgs,
+    session: &CliSession,
+    scheme: &str,
+    bound: SocketAddr,
+) -> Option<Zeroizing<String>> {
+    if !io::stdout().is_terminal() {
+        return None;
+    }
+    let address = *local_addresses(bound).first()?;
+    let token = owner_token(session.memory().dir()?, address)?;
+    let public = serve.url.as_ref().and_then(|url| url.of(""));
+    let url = public.unwrap_or_else(|| format!("{scheme}://{address}"));
+    Some(Zeroizing::new([&url, "/login#token=", &token].concat()))
 }
 
 fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {
@@ -293,9 +325,8 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
     };
     let tls = serve.tls_cert.clone().zip(serve.tls_key.clone());
     let access = match serve.access {
-        Some(Access::Open) => AccessMode::Open,
-        None if serve.listen.ip().is_loopback() => AccessMode::Open,
-        Some(Access::Tokens) | None => AccessMode::Tokens,
+        Access::Open => AccessMode::Open,
+        Access::Tokens => AccessMode::Tokens,
     };
 
     Ok(ServerConfig {

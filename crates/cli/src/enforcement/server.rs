@@ -81,7 +81,7 @@ impl Server {
         let name = Digest::of(url.trim_end_matches('/').as_bytes()).to_string();
         let state = session.memory().dir();
         Ok(Self {
-            client,
+            client: client.state_directory(state.map(Path::to_owned)),
             max_staleness: session.max_staleness(),
             token_file: token_file.map(Path::to_owned),
             token: Mutex::new(token),

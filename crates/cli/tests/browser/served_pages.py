@@ -23,6 +23,8 @@ PREVIOUS = rb'("prev_hash":")[0-9a-f]{64}'
 class Server:
     def __init__(self, ledger, browser, *arguments):
         command = [ledger.program, "serve", "--listen", "127.0.0.1:0", "--json", "--log", "error", *arguments]
+        if "--access" not in arguments:
+            command += "--access", "open"
         self.process = subprocess.Popen(command, env=ledger.env, stdout=subprocess.PIPE, text=True)
         self.url, self.browser = json.loads(self.process.stdout.readline())["url"], browser
 

@@ -181,15 +181,7 @@ impl Year {
 
     fn serve_with(&self, name: &str, options: &str) {
         let one = self.one(name);
-        let access = if options.contains("--access") {
-            ""
-        } else {
-            "--access tokens"
-        };
-        let line = format!(
-            "serve --listen 127.0.0.1:{} {access} --log warn {options}",
-            one.port
-        );
+        let line = format!("serve --listen 127.0.0.1:{} --log warn {options}", one.port);
         let log = fs::File::create(one.home.join("server.log")).unwrap();
         let mut command = self.command(name, &line);
         let server = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();

@@ -30,8 +30,8 @@ fn the_examples_with_curl_do_what_they_say() {
     )
     .exits(0);
     run_now(&place, "vote other approve --as clinic --out vote.json").exits(0);
-    let secret = token(&place, "--scope sign --member ada");
-    let server = Server::start(&place, "--sign-as ada");
+    let secret = token(&place, "--scope sign --scope submit --member ada");
+    let server = Server::start(&place, "--sign-as ada --access tokens");
 
     let text = fs::read_to_string(GUIDE).unwrap();
     let blocks = text.split("```sh curl\n").skip(1);

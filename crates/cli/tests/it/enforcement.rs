@@ -1,5 +1,6 @@
 //! `althing run` and `althing mcp` around real processes, on the machine's clock.
 
+mod access;
 mod leases;
 mod mcp;
 mod model_files;
@@ -9,6 +10,7 @@ mod waiting;
 mod warnings;
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
@@ -18,6 +20,7 @@ use serde_json::{Value, json};
 
 use crate::harness::Says as _;
 use crate::harness::{Place, Ran, ran};
+use crate::support::http::Request;
 use crate::support::waiting::TIMEOUT;
 
 /// Reports SIGTERM but goes on, and has a worker that keeps standard output open.
@@ -54,9 +57,37 @@ impl Group {
     }
 
     fn serve(&self) -> (Running, String) {
-        let server = self.start("serve --listen 127.0.0.1:0 --json");
+        self.serve_with("")
+    }
+
+    fn serve_with(&self, options: &str) -> (Running, String) {
+        let server = self.start(&format!("serve --listen 127.0.0.1:0 --json {options}"));
         let url = server.json()["url"].as_str().unwrap().to_owned();
         (server, url)
+    }
+
+    fn owner_file(&self, url: &str) -> PathBuf {
+        let name = url.trim_start_matches("http://").replace(':', "-");
+        self.0
+            .path(&format!(".local/state/althing/servers/{name}.json"))
+    }
+
+    fn owner_token(&self, url: &str) -> String {
+        let content = std::fs::read(self.owner_file(url)).unwrap();
+        let content: Value = serde_json::from_slice(&content).unwrap();
+        content["token"].as_str().unwrap().to_owned()
+    }
+
+    /// The body of a successful response to the server's owner.
+    #[track_caller]
+    fn get(&self, url: &str, path: &str) -> String {
+        let token = self.owner_token(url);
+        let request = Request::new(&format!("GET {path}")).bearer(&token);
+        request
+            .header("x-althing-token", &token)
+            .send(url)
+            .is(200)
+            .text()
     }
 
     /// Starts a wrapper that has no ledger of its own.

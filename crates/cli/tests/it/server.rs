@@ -15,6 +15,14 @@ pub struct Server {
     pub address: String,
 }
 
+/// Most tests are not about access, and so send no token.
+pub fn open_unless_chosen(options: &str) -> String {
+    if options.contains("--access") {
+        return options.to_owned();
+    }
+    format!("--access open {options}")
+}
+
 impl Server {
     /// Ends it as a service manager would, and waits for that.
     pub fn shut_down(mut self) {
@@ -28,6 +36,7 @@ impl Server {
     }
 
     pub fn start_at(place: &Place, address: &str, options: &str) -> Self {
+        let options = open_unless_chosen(options);
         let mut command = place.command(&format!("serve --listen {address} --log off {options}"));
         Self::spawn(command.stderr(Stdio::inherit()))
     }

@@ -40,7 +40,8 @@ class Member(Runner):
         return process
 
     def serve(self, *options):
-        self.process = self.spawn("serve", "--listen", f"127.0.0.1:{self.port}", "--grace", "1", *options)
+        listen = "--listen", f"127.0.0.1:{self.port}", "--access", "open"
+        self.process = self.spawn("serve", *listen, "--grace", "1", *options)
         wait_until(lambda: self.get("/healthz")[0], f"{self.name}'s server", process=self.process)
 
     def stop(self):

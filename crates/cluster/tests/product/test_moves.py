@@ -280,7 +280,7 @@ class Closing(MoveTest):
     def serve_with_log(self, member):
         log = self.dir / f"{member.name}.log"
         with log.open("w") as file:
-            options = f"--listen 127.0.0.1:{member.port} --grace 1 --log warn"
+            options = f"--listen 127.0.0.1:{member.port} --access open --grace 1 --log warn"
             serve = member.background(f"serve {options}", stdout=file, stderr=file)
             member.process = self.enterContext(serve)
         wait_until(lambda: member.get("/healthz")[0], "the server", process=member.process)

@@ -172,7 +172,7 @@ fn unsupported() -> HostError {
 #[non_exhaustive]
 pub enum HostError {
     /// The host can't be reached.
-    #[error("{url} can't be reached: {problem}")]
+    #[error("{} can't be reached: {problem}", without_password(url))]
     Unreachable {
         /// The address.
         url: String,
@@ -182,7 +182,7 @@ pub enum HostError {
         cause: Option<String>,
     },
     /// The host refused the request.
-    #[error("{url} says: {detail} [{code}]")]
+    #[error("{} says: {detail} [{code}]", without_password(url))]
     Refused {
         /// The address.
         url: String,
@@ -194,7 +194,7 @@ pub enum HostError {
         hint: Option<String>,
     },
     /// The host returned an invalid response.
-    #[error("{url} returned an invalid response: {problem}")]
+    #[error("{} returned an invalid response: {problem}", without_password(url))]
     Malformed {
         /// The address.
         url: String,
@@ -202,13 +202,29 @@ pub enum HostError {
         problem: String,
     },
     /// The address can't be used.
-    #[error("{url}: {problem}")]
+    #[error("{}: {problem}", without_password(url))]
     Address {
         /// The address.
         url: String,
         /// What was expected instead.
         problem: &'static str,
     },
+}
+
+/// Why a server's address is refused if it has an `@`.
+pub const NO_PASSWORD: &str = "expected an address without a user or password";
+
+/// An address as it may be shown. It hides everything up to the last `@`, because a password in a malformed address can
+/// hold any character.
+#[must_use]
+pub fn without_password(url: &str) -> String {
+    let Some((hidden, rest)) = url.rsplit_once('@') else {
+        return url.to_owned();
+    };
+    match hidden.split_once("://") {
+        Some((scheme, _)) if !scheme.contains(':') => format!("{scheme}://***@{rest}"),
+        _ => format!("***@{rest}"),
+    }
 }
 
 impl HostError {
@@ -231,6 +247,11 @@ impl HostError {
     /// Returns whether the server answered that it was restored, and is waiting for its peers.
     pub(crate) fn is_waiting_after_restore(&self) -> bool {
         matches!(self, Self::Unreachable { cause: Some(code), .. } if code == codes::RESTORE_WAITING)
+    }
+
+    /// Returns whether the request had no token, or one that the server does not know.
+    pub(crate) fn is_token_refused(&self) -> bool {
+        self.code().starts_with(codes::ACCESS_TOKEN_PREFIX)
     }
 
     pub(crate) fn is_token_invalid(&self) -> bool {

@@ -128,7 +128,7 @@ fn name_and_port(uri: &Uri) -> Option<String> {
 }
 
 /// The host of `uri`, if it is an IP address.
-pub(super) fn literal_address(uri: &Uri) -> Option<IpAddr> {
+pub(crate) fn literal_address(uri: &Uri) -> Option<IpAddr> {
     uri.host()?.trim_matches(['[', ']']).parse().ok()
 }
 

@@ -23,7 +23,6 @@ use tower::Service as _;
 use crate::auth::tokens::{ApiToken, TokenFile};
 use crate::codes;
 use crate::error::HttpError;
-use crate::pages::LoginCookies;
 use crate::service::Service;
 use althing::ledger::clock::system_time;
 use althing::{Digest, Timestamp};
@@ -152,17 +151,23 @@ impl Client {
         let Some((id, end)) = &self.token else {
             return Ok(());
         };
-        let token = find(&service.tokens, |it| it.id == *id)?;
+        let token = find(service, |it| it.id == *id)?;
         let is_open = token.is_some() && system_time() < *end;
         is_open.then_some(()).ok_or_else(invalid)
     }
 }
 
+/// The valid token that matches: the owner's, or a stored one.
 fn find(
-    tokens: &TokenFile,
+    service: &Service,
     is_wanted: impl Fn(&ApiToken) -> bool,
 ) -> Result<Option<ApiToken>, HttpError> {
-    let found = tokens.find(is_wanted);
+    if let Some(owner) = &service.owner_token
+        && is_wanted(owner)
+    {
+        return Ok(Some(owner.clone()));
+    }
+    let found = service.tokens.find(is_wanted);
     found.map_err(|error| HttpError::internal(error.code(), error))
 }
 
@@ -188,7 +193,7 @@ fn token_of_client(service: &Service, secret: &str) -> Result<ApiToken, HttpErro
 pub(crate) fn token_of(service: &Service, secret: &str) -> Result<ApiToken, HttpError> {
     let tokens = &service.tokens;
     let hash = Digest::of(secret.trim().as_bytes());
-    find(tokens, |it| it.sha256 == hash)?.ok_or_else(|| {
+    find(service, |it| it.sha256 == hash)?.ok_or_else(|| {
         let mut error = invalid();
         if expired(tokens, secret).is_some() {
             error.detail = "the token has expired".to_owned();
@@ -204,6 +209,29 @@ fn invalid() -> HttpError {
         codes::ACCESS_TOKEN_INVALID,
         message,
     )
+}
+
+fn missing(service: &Service, scope: TokenScope) -> HttpError {
+    // The owner's token file is gone by now, and a 401 would keep its clients from waiting for the next server.
+    if *service.ending.borrow() {
+        return HttpError::busy("server.ending", "the server is shutting down");
+    }
+
+    let message = format!("expected a bearer token with the scope {scope}");
+    let hint = match scope {
+        TokenScope::Check | TokenScope::Record => {
+            "the operator can create one with `althing token create NAME --scope record`, or `--scope check` if \
+             nothing is recorded; Python and `althing` read it from ALTHING_TOKEN"
+                .to_owned()
+        }
+        _ => format!("the operator can create one with `althing token create NAME --scope {scope}`"),
+    };
+    HttpError::new(
+        StatusCode::UNAUTHORIZED,
+        codes::ACCESS_TOKEN_MISSING,
+        message,
+    )
+    .hint(hint)
 }
 
 /// Fails unless the token grants the scope.
@@ -242,7 +270,7 @@ pub(crate) fn client(
     scope: TokenScope,
     request: &Request,
 ) -> Result<Client, HttpError> {
-    let (headers, tokens) = (request.headers(), &service.tokens);
+    let headers = request.headers();
     let is_reading = [Method::GET, Method::HEAD].contains(request.method());
 
     if let Some(session) = machine_session(service, headers)
@@ -266,7 +294,7 @@ pub(crate) fn client(
         // A cookie counts for a write only if our own page sent it, which prevents cross-site request forgery. Where
         // the scope is open anyway, a login that lacks it is ignored.
         None if is_reading || is_from_own_page(headers) => {
-            let login = login(&service.cookies, tokens, headers)?;
+            let login = login(service, headers)?;
             let is_open = service.access.admits(scope, true);
             login.filter(|(token, _)| !is_open || token.opens(scope))
         }
@@ -299,10 +327,7 @@ pub(crate) fn client(
     }
 
     if !service.access.admits(scope, is_own) {
-        let message = format!("expected a bearer token with the scope {scope}");
-        let status = StatusCode::UNAUTHORIZED;
-        return Err(HttpError::new(status, codes::ACCESS_TOKEN_MISSING, message)
-            .hint("the operator can create one with `althing token create`"));
+        return Err(missing(service, scope));
     }
 
     check_host(headers, address)?;
@@ -350,14 +375,13 @@ fn secret(given: &HeaderValue, is_reading: bool) -> Result<String, HttpError> {
 }
 
 fn login(
-    cookies: &LoginCookies,
-    tokens: &TokenFile,
+    service: &Service,
     headers: &HeaderMap,
 ) -> Result<Option<(ApiToken, Timestamp)>, HttpError> {
-    let Some((id, end)) = cookies.read(headers, system_time()) else {
+    let Some((id, end)) = service.cookies.read(headers, system_time()) else {
         return Ok(None);
     };
-    let token = find(tokens, |it| it.id == id)?;
+    let token = find(service, |it| it.id == id)?;
     Ok(token.map(|token| (token, end)))
 }
 
@@ -390,7 +414,7 @@ fn check_host(headers: &HeaderMap, peer: Option<IpAddr>) -> Result<(), HttpError
     let message = "without a token, expected the host localhost or an address";
     let status = StatusCode::MISDIRECTED_REQUEST;
     Err(HttpError::new(status, "access.host", message)
-        .hint("behind a proxy, use tokens: --access tokens"))
+        .hint("behind a proxy, send a token, and leave out --access open"))
 }
 
 /// Accepts only content types that a web page can't send to another origin without a CORS preflight.

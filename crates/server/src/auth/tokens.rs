@@ -10,6 +10,7 @@
 
 mod bindings;
 
+use std::fmt::Write as _;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -18,6 +19,7 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
 
 use crate::auth::access::TokenScope;
 use crate::auth::expiring::MONTHLY;
@@ -183,8 +185,8 @@ impl TokenFile {
         expires_at: Option<Timestamp>,
         binding: TokenBinding,
     ) -> Result<NewToken, TokenError> {
-        let id = random::<4>()?;
-        let secret = format!("{PREFIX}{id}_{}", random::<32>()?);
+        let id = random::<4>()?.to_string();
+        let secret = new_secret(&id)?.to_string();
         let token = ApiToken {
             id,
             name,
@@ -317,12 +319,24 @@ fn io_error(path: &Path) -> impl FnOnce(io::Error) -> TokenError + '_ {
     }
 }
 
+/// The whole text of a new token with this id.
+pub(super) fn new_secret(id: &str) -> Result<Zeroizing<String>, TokenError> {
+    Ok(Zeroizing::new([PREFIX, id, "_", &random::<32>()?].concat()))
+}
+
 /// `N` random bytes, in hexadecimal.
-fn random<const N: usize>() -> Result<String, TokenError> {
-    let mut bytes = [0_u8; N];
-    let filled = SystemRandom::new().fill(&mut bytes);
+fn random<const N: usize>() -> Result<Zeroizing<String>, TokenError> {
+    let mut bytes = Zeroizing::new([0_u8; N]);
+    let filled = SystemRandom::new().fill(&mut *bytes);
     filled.map_err(|_| TokenError::Randomness)?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+
+    // A string that grows would leave copies behind.
+    let mut text = Zeroizing::new(String::with_capacity(2 * N));
+    for byte in bytes.iter() {
+        // Writing to a string can't fail.
+        let _ = write!(text, "{byte:02x}");
+    }
+    Ok(text)
 }
 
 #[cfg(test)]

@@ -20,7 +20,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::api::leases;
-use crate::auth::access::{PeerAddress, block};
+use crate::auth::access::{AccessMode, PeerAddress, block};
+use crate::auth::owner;
+use crate::auth::tokens::ApiToken;
 use crate::http::connections::{ConnectionSeat, Connections};
 use crate::http::routes;
 use crate::http::tls;
@@ -35,7 +37,7 @@ use crate::tasks::webhook;
 use crate::tasks::webhook::Webhook;
 use crate::{MailSettings, ServeError, ServerConfig, following};
 use althing::storage::{files, shared_volume};
-use althing_hosting::internal::Replication;
+use althing_hosting::internal::{OwnerTokenFiles, Replication};
 
 /// The size limit for a request's headers.
 const HEAD_BYTES: usize = 32 << 10;
@@ -54,6 +56,8 @@ const BACKLOG: u32 = 128;
 
 /// The socket, and everything else that can fail before the ledger is opened.
 pub(crate) struct Listener {
+    /// Comes first, so that it is dropped before the socket.
+    owner: Option<(ApiToken, OwnerTokenFiles)>,
     listener: TcpListener,
     tls: Option<watch::Receiver<ServedCertificate>>,
     terminated: Signal,
@@ -75,9 +79,11 @@ impl Listener {
         drop(signal(SignalKind::hangup())?);
         let refused = |source| ServeError::Address { address, source };
         let webhook = config.webhook.as_ref();
+        let tls = config.tls.as_ref().map(tls::watched).transpose()?;
+        let listener = bind(address).await.map_err(refused)?;
         Ok(Self {
-            tls: config.tls.as_ref().map(tls::watched).transpose()?,
-            listener: bind(address).await.map_err(refused)?,
+            owner: leave_owner_token(config, listener.local_addr()?),
+            tls,
             terminated: signal(SignalKind::terminate())?,
             interrupted: signal(SignalKind::interrupt())?,
             connections: Connections::new(allowed(config.connections)),
@@ -87,6 +93,7 @@ impl Listener {
                 .map_err(ServeError::Webhook)?,
             mail: config.mail.clone(),
             grace: config.grace,
+            listener,
         })
     }
 
@@ -95,8 +102,10 @@ impl Listener {
         mut service: Service,
         listening: impl FnOnce(SocketAddr),
     ) -> Result<(), ServeError> {
+        // Variables are dropped in the opposite order.
         let Self {
             listener,
+            owner,
             tls,
             mut terminated,
             mut interrupted,
@@ -107,6 +116,7 @@ impl Listener {
         } = self;
 
         service.certificate.clone_from(&tls);
+        service.owner_token = owner.as_ref().map(|(token, _)| token.clone());
         let service = Arc::new(service);
         shared_volume::reclaim_files_in(&files::resolve(&service.dir))?;
         let _served = Replication::of(&service.node)
@@ -163,9 +173,10 @@ impl Listener {
             _ = interrupted.recv() => {}
         }
 
+        service.ending.send_replace(true);
+        drop(owner);
         drop(listener);
         tracing::info!("shutting down: no longer accepting connections");
-        service.ending.send_replace(true);
         if timeout(grace, front.served.shutdown()).await.is_err() {
             tracing::warn!("some connections did not end in time");
         }
@@ -183,6 +194,21 @@ impl Listener {
         service.ledger.close();
         Ok(())
     }
+}
+
+/// A failure does not stop the server, because other clients have their own tokens.
+fn leave_owner_token(
+    config: &ServerConfig,
+    bound: SocketAddr,
+) -> Option<(ApiToken, OwnerTokenFiles)> {
+    if config.effective_access() == AccessMode::Open {
+        return None;
+    }
+    let created = owner::create(config.state_directory.as_deref()?, bound);
+    if let Err(error) = &created {
+        tracing::warn!(%error, "no token can be left for this user's programs, so they need ALTHING_TOKEN");
+    }
+    created.ok()
 }
 
 /// Listens on `address`. `[::]` stands for every IPv4 and IPv6 address that the machine has, so that one setting works

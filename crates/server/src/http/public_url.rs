@@ -53,7 +53,8 @@ impl PublicUrl {
     }
 
     /// The absolute URL of a path; `None` if no public address is configured.
-    pub(crate) fn of(&self, path: &str) -> Option<String> {
+    #[must_use]
+    pub fn of(&self, path: &str) -> Option<String> {
         (!self.url.is_empty()).then(|| format!("{}{path}", self.url))
     }
 

@@ -201,6 +201,8 @@ fn serve_in_this_process() {
     }
     let mut config = ServerConfig::new(ledger);
     config.listen.set_port(0);
+    config.access = AccessMode::Open;
+    config.state_directory = None;
     let mut is_read_only = false;
     let options = env::var("ALTHING_OPTIONS").unwrap_or_default();
     for option in options.split_whitespace() {

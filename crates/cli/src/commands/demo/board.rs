@@ -144,6 +144,7 @@ pub(super) fn serve(
         machine: session.machine_key()?,
         signer: Some(session.signer("visitor")?),
         shares_use: true,
+        state_directory: session.memory().dir().map(PathBuf::from),
         ..ServerConfig::new(session.dir()?.to_owned())
     };
     let open = |serving| Ok::<_, CliError>(session.builder().serve(serving)?);

@@ -186,6 +186,7 @@ impl Machine {
     }
 
     fn serve_logging_to(&self, options: &str, log: Stdio) -> Server {
+        let options = crate::server::open_unless_chosen(options);
         let mut command = self
             .0
             .command(&format!("serve --listen 127.0.0.1:0 --json {options}"));

@@ -11,15 +11,6 @@ use crate::support::waiting::eventually;
 
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
 
-/// The body of a successful response.
-#[track_caller]
-pub(super) fn get(url: &str, path: &str) -> String {
-    Request::new(&format!("GET {path}"))
-        .send(url)
-        .is(200)
-        .text()
-}
-
 impl Group {
     /// Starts another program with these further arguments, in the group's directory and environment.
     #[cfg(target_os = "linux")]
@@ -220,7 +211,7 @@ fn a_killed_wrapper_without_a_term_has_lost_contact_until_the_operator_clears_it
     assert_eq!(shown.exits(0).json()["complete"], false);
 
     let (server, url) = group.serve();
-    let metrics = get(&url, "/metrics");
+    let metrics = group.get(&url, "/metrics");
     let mut gauges = metrics.lines();
     assert!(
         gauges.any(|it| it.starts_with("althing_stop_members_declared{") && it.ends_with(" 1")),
@@ -437,7 +428,7 @@ fn no_stop_is_lost_across_an_outage_of_the_server() {
 fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
     let group = Group::granting("authorize-agent booker");
     let (_server, url) = group.serve();
-    let get = |path: &str| get(&url, path);
+    let get = |path: &str| group.get(&url, path);
     get("/v1/gate?subject=booker");
     // The server outlives the cancellation and SIGTERM, until the test lets it go.
     let server = "trap '' TERM; head -n 1; until [ -e may-exit ]; do sleep 0.1; done";
@@ -860,13 +851,13 @@ fn a_revocation_counts_only_the_lease_that_it_stops_even_if_two_ids_begin_alike(
             "started_at": now,
         });
         let request = Request::new("POST /v1/leases").json(&json!({"leases": [lease]}).to_string());
-        request.send(&url).is(200);
+        request.bearer(&group.owner_token(&url)).send(&url).is(200);
         grants.push(grant);
     }
 
     let propose = format!("propose revoke-model chat --grant {} --title T", grants[0]);
     let report = group.run(&format!("{propose} --json")).exits(0).json();
     let id = report["proposal_id"].as_str().unwrap();
-    let page = get(&url, &format!("/proposals/{id}"));
+    let page = group.get(&url, &format!("/proposals/{id}"));
     assert!(page.contains("1 process, on this server"), "{page}");
 }

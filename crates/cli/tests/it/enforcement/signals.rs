@@ -87,7 +87,7 @@ fn holding_back(url: &str, text: &'static str) -> (String, Receiver<Sender<()>>)
 #[test]
 fn sigterm_ends_the_wait_for_a_decision() {
     let group = Group::granting("authorize-model triage");
-    let (_server, url) = group.serve();
+    let (_server, url) = group.serve_with("--access open");
     let (url, held) = holding_back(&url, "/v1/check");
     let wrapper = group.start_remote(&url, "run triage -- echo ran");
     let _request = held.recv_timeout(TIMEOUT).unwrap();
@@ -99,7 +99,7 @@ fn sigterm_ends_the_wait_for_a_decision() {
 #[test]
 fn sigterm_while_the_lease_is_taken_ends_the_lease_and_starts_nothing() {
     let group = Group::granting("authorize-model triage");
-    let (_server, url) = group.serve();
+    let (_server, url) = group.serve_with("--access open");
     let (url, held) = holding_back(&url, "/v1/leases");
     let wrapper = group.start_remote(&url, "run triage -- echo ran");
     let request = held.recv_timeout(TIMEOUT).unwrap();

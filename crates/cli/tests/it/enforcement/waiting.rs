@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use super::leases::get;
 use super::*;
 use crate::support::waiting::eventually;
 
@@ -53,11 +52,11 @@ fn a_wrapper_that_waits_for_the_approved_files_needs_attention_until_it_starts()
             );
         }
         let sample = r#":ranker",cause="out-of-scope"} 1"#;
-        assert!(get(&url, "/metrics").contains(sample));
+        assert!(group.get(&url, "/metrics").contains(sample));
 
         group.0.file("weights", "two");
         assert_eq!(wrapper.line(), "up");
-        assert!(!is_shown("status") && !get(&url, "/metrics").contains(sample));
+        assert!(!is_shown("status") && !group.get(&url, "/metrics").contains(sample));
 
         // Waiting is what the group has asked for.
         group.decide("revoke-model ranker");

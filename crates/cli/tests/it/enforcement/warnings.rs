@@ -1,6 +1,5 @@
 //! Warnings that start from the work: older versions, coming ends and outages.
 
-use super::leases::get;
 use super::*;
 use crate::support::waiting::eventually;
 use althing::Seconds;
@@ -223,7 +222,7 @@ fn an_outage_lasts_until_the_work_starts_again_or_is_no_longer_wanted() {
             .exits(0);
         let outage = group.alerts("outage").remove(0);
         let sample = r#"althing_outages{subject="urn:model:chat",cause="grant-replaced"} 1"#;
-        assert!(get(&url, "/metrics").contains(sample));
+        assert!(group.get(&url, "/metrics").contains(sample));
 
         match ending {
             "restart" => {
@@ -234,7 +233,7 @@ fn an_outage_lasts_until_the_work_starts_again_or_is_no_longer_wanted() {
         }
         .exits(0);
         assert_eq!(group.alerts("outage"), [""; 0], "{ending}");
-        assert!(!get(&url, "/metrics").contains("althing_outages{"));
+        assert!(!group.get(&url, "/metrics").contains("althing_outages{"));
     }
 }
 

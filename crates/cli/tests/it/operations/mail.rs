@@ -198,7 +198,9 @@ fn propose(place: &Place, model: &str) {
 }
 
 fn serve(place: &Place, options: &str, authority: &str) -> Server {
-    let mut command = place.command(&format!("serve --listen 127.0.0.1:0 --log trace {options}"));
+    let mut command = place.command(&format!(
+        "serve --listen 127.0.0.1:0 --access open --log trace {options}"
+    ));
     command.env("ALTHING_CA_FILE", vector(authority));
     Server::spawn(command.stderr(fs::File::create(place.path("log")).unwrap()))
 }

@@ -19,7 +19,8 @@ fn vector(name: &str) -> Vec<u8> {
 fn serve_tls(place: &Place, address: &str, prefix: &str) -> Server {
     place.file("certificate", vector(&format!("{prefix}-certificate")));
     place.file("key", vector("tls-renewed-key"));
-    let line = format!("serve --listen {address} --tls-cert certificate --tls-key key");
+    let line =
+        format!("serve --listen {address} --access open --tls-cert certificate --tls-key key");
     let log = File::create(place.path("log")).unwrap();
     Server::spawn(place.command(&line).stderr(log))
 }

@@ -111,7 +111,13 @@ impl Machine {
     }
 
     fn serve(&self, port: u16, options: &str) -> Running {
-        let server = self.start(&format!("serve --listen 127.0.0.1:{port}{options}"));
+        // Most tests are not about access, and so send no token.
+        let access = if options.contains("--access") {
+            ""
+        } else {
+            " --access open"
+        };
+        let server = self.start(&format!("serve --listen 127.0.0.1:{port}{access}{options}"));
         wait_until("the server answers", || get(port, "/readyz") == Some(200));
         server
     }
@@ -565,7 +571,7 @@ fn a_replica_returns_the_entries_that_a_restored_database_has_lost() {
     assert!(refused.contains("join.database"), "{refused}");
 
     let address = url.trim_start_matches("http://");
-    let _server = ada.start(&format!("serve --listen {address}"));
+    let _server = ada.start(&format!("serve --listen {address} --access open"));
     wait_until("the database has the revocation", || fresh() == 3);
     wait_until("the host is healthy", || {
         !ada.needs_attention_for("unhealthy")
