@@ -40,6 +40,7 @@ pub enum Authority {
     Local {
         node: Arc<Node>,
         records: Records,
+        is_in_database: bool,
         /// Started by the first denial, so that an idle wrapper has no timer for it.
         denials: OnceLock<Option<DenialLog>>,
         worker: Mutex<Option<BackgroundWorker>>,
@@ -92,9 +93,21 @@ impl Authority {
         Ok(Self::Local {
             node: Arc::clone(node),
             records: Records::open(node.ledger())?,
+            is_in_database: session.upstream().is_some(),
             denials: OnceLock::new(),
             worker: Mutex::new(Some(worker)),
         })
+    }
+
+    /// Returns whether this process itself logs in to a database that holds the ledger.
+    pub const fn uses_database(&self) -> bool {
+        matches!(
+            self,
+            Self::Local {
+                is_in_database: true,
+                ..
+            }
+        )
     }
 
     /// Keeps a local replica current, if no other process does. Returns whether that is this process's job, in which

@@ -114,7 +114,9 @@ fn relay(
     let launch = Launch {
         command: &args.command,
         streams: Stdio::piped,
-        hides_token: args.token.token_file.is_some(),
+        // With the token, the server could write records about itself.
+        hides_token: true,
+        hides_database_password: authority.uses_database(),
         forbids_bytecode: false,
         limits: Some(Limits {
             silence: args.tolerance.saturating_add(TICK),

@@ -35,6 +35,8 @@ pub struct Launch<'a> {
     pub streams: fn() -> Stdio,
     /// True if the command must not see `ALTHING_TOKEN`.
     pub hides_token: bool,
+    /// True if `PGPASSWORD` is the ledger's, with which the command could write to that database.
+    pub hides_database_password: bool,
     /// True if Python must not write `__pycache__`, which would change the digest of the model's folder.
     pub forbids_bytecode: bool,
     /// The watchdog's limits. If they are set, [`Supervised::poll`] must be called regularly.
@@ -78,6 +80,9 @@ impl<'a> Supervised<'a> {
         let mut launcher = launcher(&signals.keeping_nohup(launch.command))?;
         if launch.hides_token {
             launcher.env_remove("ALTHING_TOKEN");
+        }
+        if launch.hides_database_password {
+            launcher.env_remove("PGPASSWORD");
         }
         if launch.forbids_bytecode {
             launcher.env("PYTHONDONTWRITEBYTECODE", "1");

@@ -378,6 +378,7 @@ impl Wrapper<'_> {
             command: &args.command,
             streams: Stdio::inherit,
             hides_token: args.token.token_file.is_some(),
+            hides_database_password: self.authority.uses_database(),
             forbids_bytecode: self.artifact.as_ref().is_some_and(has_python_code),
             limits: Some(Limits {
                 silence: args.tolerance.saturating_add(args.beat()),

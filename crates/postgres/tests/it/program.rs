@@ -71,6 +71,38 @@ fn released_dir(home: &Path, url: &str) -> PathBuf {
 
 #[test]
 #[ignore = "needs ALTHING_PROGRAM"]
+fn a_wrapper_hides_the_password_only_if_its_own_ledger_is_in_the_database() {
+    let cluster = server::start();
+    for (ledger, is_inherited) in [(cluster.url(), false), ("ledger".to_owned(), true)] {
+        let home = cluster.new_dir();
+        found(&home, &ledger);
+        for kind in ["model", "agent"] {
+            ok(
+                &home,
+                &ledger,
+                &format!("propose authorize-{kind} m --title T --approve"),
+            );
+        }
+
+        for wrapper in ["run", "mcp"] {
+            let file = home.join(format!("{wrapper}-environment"));
+            let mut wrapper = command(&home, &ledger, &format!("{wrapper} m"));
+            wrapper
+                .args(["--", "/bin/sh", "-c", "export -p > \"$0\""])
+                .arg(&file);
+            let output = wrapper.env("PGPASSWORD", "secret").output().unwrap();
+            let environment = fs::read_to_string(file).unwrap_or_else(|_| panic!("{output:?}"));
+            assert_eq!(
+                environment.contains("PGPASSWORD"),
+                is_inherited,
+                "{environment}"
+            );
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
 fn local_data_follows_the_ledger_not_the_url() {
     let cluster = server::start();
     let (home, url) = (cluster.new_dir(), cluster.url());
