@@ -13,6 +13,8 @@ from threading import Thread
 
 
 def main(program: str, ledger: str, directory: Path, options: list[str]) -> None:
+    # That webhook belongs to the user's own server, which may have another ledger.
+    os.environ.pop("ALTHING_WEBHOOK_URL", None)
     serve = [program, "serve", "--ledger", ledger, "--listen", "127.0.0.1:0", *options]
     serve += ["--no-input", "--json", "--log", "warn", "--log-format", "json"]
     # The server inherits the lock, so the address is valid exactly as long as the lock is held.

@@ -399,7 +399,7 @@ fn webhook_failing(webhook: &StuckWebhook) -> String {
     };
     format!(
         "Posts to the webhook have failed since {}: {}. {waiting}, and {outlook}. To post to another address, restart it with \
-         `althing serve --webhook URL`.",
+         that in ALTHING_WEBHOOK_URL or --webhook.",
         time(failure.since),
         failure.error.trim_end_matches('.')
     )

@@ -64,8 +64,14 @@ pub struct ServeArgs {
     /// Tell the other members which grants are in use or down here, so that voters see what they would stop
     #[arg(long)]
     share_use: bool,
-    /// Post every entry to this URL, signed with the secret in LEDGER/webhook-secret.
-    #[arg(long, value_name = "URL")]
+    /// Post every entry to this URL, signed with the secret in LEDGER/webhook-secret. If the URL is a secret, use the
+    /// variable, which `ps` does not show.
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "ALTHING_WEBHOOK_URL",
+        hide_env_values = true
+    )]
     webhook: Option<String>,
     /// Also post reminders, warnings and other notices to the webhook
     #[arg(long, requires = "webhook")]
@@ -340,7 +346,11 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
         patience: Duration::from_secs(serve.patience.max(1)),
         grace: Duration::from_secs(serve.grace),
         url: serve.url.clone().unwrap_or_default(),
-        webhook: serve.webhook.clone(),
+        webhook: serve
+            .webhook
+            .as_deref()
+            .and_then(first_line)
+            .map(str::to_owned),
         mail: (!serve.mail.is_empty()).then(|| MailSettings {
             to: serve.mail.clone(),
             program: serve.sendmail.clone(),
