@@ -4,6 +4,7 @@
 
 use std::fs;
 use std::io::Read as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use zeroize::Zeroizing;
@@ -45,6 +46,34 @@ pub fn write_text(path: &Path, text: &str, output: &CliOutput) -> Result<(), Cli
     fs::write(path, text).map_err(|error| CliError::file(path, &error))?;
     output.note(&format!("Wrote {}.", escaped(&path.to_string_lossy())));
     Ok(())
+}
+
+/// As [`write_text`], for text that may be about a person. Only the file's owner and its group can read it.
+pub fn write_private_text(path: &Path, text: &str, output: &CliOutput) -> Result<(), CliError> {
+    if path != Path::new("-") {
+        restrict(path).map_err(|error| CliError::file(path, &error))?;
+    }
+    write_text(path, text, output)
+}
+
+/// Creates a file that others can't read, or takes their access to an existing one away. A pipe or device is left alone.
+fn restrict(path: &Path) -> std::io::Result<()> {
+    const MODE: u32 = 0o640;
+    match fs::metadata(path) {
+        Ok(found) if found.is_file() && found.mode() & 0o777 & !MODE != 0 => {
+            fs::set_permissions(path, fs::Permissions::from_mode(found.mode() & MODE))
+        }
+        Ok(_) => Ok(()),
+        Err(_) => {
+            let mut options = fs::OpenOptions::new();
+            options
+                .append(true)
+                .create(true)
+                .mode(MODE)
+                .open(path)
+                .map(drop)
+        }
+    }
 }
 
 /// Reads a whole text file, or standard input for `-`.

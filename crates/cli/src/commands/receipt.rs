@@ -21,7 +21,7 @@ use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use crate::statement_file::write_text;
+use crate::statement_file::{write_private_text, write_text};
 use althing::Checkpoint;
 use althing::codes;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
@@ -277,7 +277,14 @@ fn create(
     }
 
     let text = disclosure::write(&receipt, &RecordLog::at(session.dir()?))?;
-    write_text(&options.out, &text, output)?;
+    if receipt
+        .grant_receipt()
+        .is_some_and(|it| it.record.is_some())
+    {
+        write_private_text(&options.out, &text, output)?;
+    } else {
+        write_text(&options.out, &text, output)?;
+    }
 
     let trust = TrustView::of(&verified);
     let mut lines = Vec::from(trust.fields());
