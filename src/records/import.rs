@@ -7,7 +7,7 @@
 //!
 //! 1. `log_line` splits it into fields, and `layout` matches them with the paths of a `mapping` or a preset.
 //! 2. `calls` finds the calls in it.
-//! 3. `row` extracts each call's time, names, person and input.
+//! 3. `row` extracts each call's time, names, person and input. Without a mapping, `hashed_text` hides its text.
 //! 4. `row_context` chooses the subject and the context to judge the call by.
 //! 5. `repeats` recognizes a call that is already recorded.
 //! 6. `log_reader`, which drives these steps, gets the verdict and drafts the record.
@@ -16,6 +16,7 @@ pub(crate) mod amounts;
 pub(crate) mod call_amounts;
 pub(crate) mod calls;
 pub(crate) mod governance_export;
+pub(crate) mod hashed_text;
 pub(crate) mod intervals;
 pub(crate) mod layout;
 pub(crate) mod log_form;

@@ -113,7 +113,8 @@ impl Prediction {
         Self { request, ..self }
     }
 
-    /// Sets the person, who is stored as a pseudonym.
+    /// Sets the person, who is stored as a pseudonym. Their key encrypts the output, the input's hash and the context
+    /// that no grant names, so that [forgetting](crate::records::RecordLog::forget) them erases these.
     #[must_use]
     #[doc(alias = "user_id")]
     pub fn with_person(self, person: Option<Label>) -> Self {

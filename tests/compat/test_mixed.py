@@ -40,6 +40,29 @@ def assert_in_step(host, replica):
     assert replica.run("replay")["state_hash"] == host.run("replay")["state_hash"]
 
 
+def test_rows_that_the_release_stored_as_text_are_not_recorded_again_and_fail_an_erasure(tmp_path):
+    old = tour.found_alone(OLD, tmp_path / "host")
+    new = Machine(CURRENT, old.home, clock_at("2025-02-01T03:00:00Z"))
+    record = f"record prediction --subject {tour.MODEL}"
+    rows = [
+        {"at": "2025-02-01T00:00:00.000001Z", "user": "ana", "prompt": "Help", "to": {"mail": "eva@example.org"}},
+        {"at": "2025-02-01T00:00:01Z", "request": "r1", "prompt": "Help"},
+    ]
+    log = "".join(json.dumps(row) + "\n" for row in rows)
+    for name in "log.jsonl", "other.jsonl":
+        (old.home / name).write_text(log)
+    assert old.run(f"{record} log.jsonl")["recorded"] == 2
+
+    for source in "log.jsonl", "other.jsonl", "-":
+        assert new.run(f"{record} {source}", stdin=log)["recorded"] == 0, source
+    (new.home / "log.jsonl").write_text(log + json.dumps({"user": "ana", "prompt": "More"}) + "\n")
+    assert new.run(f"{record} log.jsonl")["recorded"] == 1
+    report = new.run("records forget ana", 3)
+    assert (report["unlinked"], report["erased"], report["readable"]) == (2, 1, 1)
+    old.env = new.env
+    old.run("records verify")
+
+
 @both_ways
 def test_a_replica_votes_cosigns_and_enforces_a_revocation(group):
     host, replica = group

@@ -9,6 +9,7 @@ mod intervals;
 mod mapping;
 mod obeyed;
 mod predictions;
+mod privacy;
 mod reading;
 
 use std::collections::BTreeSet;
@@ -269,17 +270,17 @@ fn longest_form() -> LogForm {
 
 #[test]
 fn a_failed_submission_records_nothing_and_can_cancel_later_ones() {
-    for (closes, expected) in [(false, &["before", "after"][..]), (true, &["before"])] {
+    for (closes, expected) in [(false, &["1", "2"][..]), (true, &["1"])] {
         let machine = Machine::new();
         let (close, (told, answer)) = (machine.records.closer(), std::sync::mpsc::channel());
-        machine.records.append_then(form(), "before", drop);
+        machine.records.append_then(form(), "1", drop);
         machine
             .records
             .append_then(longest_form(), "1\n".repeat(2_000), move |result| {
                 closes.then(close);
                 told.send(result).unwrap();
             });
-        assert_eq!(machine.record("after").is_err(), closes);
+        assert_eq!(machine.record("2").is_err(), closes);
         assert_eq!(
             answer.recv().unwrap().unwrap_err().code(),
             "records.too-many"

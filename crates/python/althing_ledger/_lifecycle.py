@@ -22,7 +22,7 @@ def init_ledger(
     """Sets up a group of one that allows `model`, if the directory is new or empty. Then does what `use_ledger` does.
 
     `member` is your name in the group, and the name of your key, which is created if you have none of that name.
-    `erasable` encrypts each person's records from now on, so that `althing records forget` erases them.
+    `erasable` starts the server with `--erasable`. Calls that name a person can be erased without it.
     An existing ledger is used as it is: nothing is approved in it, so a revoked model stays revoked.
     For the same reason, a relative path sets up no ledger while `model` has another from this function.
     Any number of workers may call this at once. Raises `Unreachable` if the ledger cannot be set up or opened.

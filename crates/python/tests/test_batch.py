@@ -145,13 +145,12 @@ def test_a_child_inherits_the_directory_only_while_it_is_chosen_and_unless_it_ha
     assert len(machine.chain()) == 1
 
 
-def test_a_child_that_has_to_start_the_server_keeps_records_erasable(machine):
+def test_a_child_that_has_to_start_the_server_keeps_the_option_erasable(machine):
     set_up = SET_UP_AND_CALL.replace('model="forest"', 'model="forest", erasable=True')
     choice = python("-c", set_up + "import os; print(os.environ['ALTHING_PYTHON_LEDGER'])").stdout
     (machine.ledger / "records/settings.json").unlink()
-    call = CALL.replace('"forest",', '"forest", person=lambda: "Ana",')
-    assert python("-c", call, ALTHING_PYTHON_LEDGER=choice).returncode == 0
-    assert "erasable" in machine.lines("records", "find")[-1]["marks"]
+    assert python("-c", CALL, ALTHING_PYTHON_LEDGER=choice).returncode == 0
+    assert json.loads((machine.ledger / "records/settings.json").read_text())["content"]["erasable"]
 
 
 @pytest.mark.parametrize("pool", ["joblib", "forkserver"])

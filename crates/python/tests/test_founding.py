@@ -175,7 +175,7 @@ def test_a_new_ledger_is_announced_once(machine, caplog):
 
 
 def test_the_first_person_can_be_erased(machine):
-    althing.init_ledger("althing-ledger", model="forest", erasable=True)
+    althing.init_ledger("althing-ledger", model="forest")
     althing.audited("forest", person=lambda name: name, on_failure="raise")(lambda name: "positive")("Anna Lind")
     assert "positive" in machine.lines("records", "find")[0]["output"]
 

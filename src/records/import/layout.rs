@@ -6,10 +6,12 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use super::hashed_text;
 use super::log_line::LoggedField;
 use super::mapping::rules::Rules;
 use super::mapping::values::List;
 use super::paths::{is_named, select, step};
+use super::row::time::WRAPPER_TIME;
 use super::unmapped_names::is_suspect;
 use crate::records::{LogMember, LogOptions, Preset, RecordKind};
 
@@ -79,6 +81,8 @@ pub(crate) struct Shape {
     pub(crate) lists: Vec<Vec<Hit>>,
     /// The fields that look like an input, and that the mapping does not hash or drop.
     pub(crate) readable: Vec<usize>,
+    /// The fields that are neither the output nor a name, time or context value that a verdict depends on.
+    pub(crate) incidental: Vec<usize>,
     /// The fields that are not mapped, although their names suggest a model or agent.
     pub(crate) suspects: Vec<usize>,
 }
@@ -146,6 +150,7 @@ impl Layout {
 
         Shape {
             suspects: (0..fields.len()).filter(is_suspect).collect(),
+            incidental: self.incidental(fields),
             names: fields.iter().map(|field| field.name.to_string()).collect(),
             may_be_preset: fields.iter().any(|field| Preset::is_trigger(&field.name)),
             time: hits(&rules.time),
@@ -163,6 +168,37 @@ impl Layout {
             lists: rules.calls.iter().map(|rule| hits(&rule.at)).collect(),
             readable: (0..fields.len()).filter(is_readable).collect(),
         }
+    }
+
+    fn incidental(&self, fields: &[LoggedField<'_>]) -> Vec<usize> {
+        // This is how a container's line of plain text arrives. It is a line of the log, and not the model's output.
+        if let [time, line] = fields
+            && time.name == WRAPPER_TIME
+            && line.name == "output"
+        {
+            return vec![1];
+        }
+
+        let rules = &self.rules;
+        let own_tools = rules.calls.iter().filter(|rule| rule.is_for_every_row());
+        let mut judged = vec![
+            &rules.time,
+            &rules.model,
+            &rules.model_aliases,
+            &rules.agent,
+            &rules.agent_aliases,
+        ];
+        judged.extend(own_tools.map(|rule| &rule.name));
+        judged.extend(rules.context.values());
+
+        let mut indexes = Vec::new();
+        for (index, field) in fields.iter().enumerate() {
+            let is_judged = judged.iter().any(|paths| is_named(&field.name, paths));
+            if !is_judged && !hashed_text::is_kept(&field.name) {
+                indexes.push(index);
+            }
+        }
+        indexes
     }
 
     fn claims(&self) -> impl Iterator<Item = &String> {

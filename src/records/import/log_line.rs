@@ -184,15 +184,15 @@ mod tests {
         #[rustfmt::skip]
         let cases = [
             (r#"{"r":NaN,"a\"b":[1.50,-Infinity],"\u006d":"q\u0065"}"#, "m", Some("qe"), r#"{"r":NaN,"a\"b":[1.50,-Infinity]}"#),
-            (r#"{"m": null, "s": "NaN"}"#, "m", None, r#"{"m": null, "s": "NaN"}"#),
+            (r#"{"m": null, "label": "NaN"}"#, "m", None, r#"{"m": null, "label": "NaN"}"#),
             (r#"{"m":"x","output":[0.1, 0.9]}"#, "m", Some("x"), "[0.1, 0.9]"),
             (r#"{"p":{"id":7,"age":NaN},"r":1}"#, "p.id", Some("7"), r#"{"p":{"age":NaN},"r":1}"#),
             (r#"{"p":{"id":7},"p.id":8}"#, "p.id", Some("8"), r#"{"p":{"id":7}}"#),
             (r#"{"output":{"id":7,"r":1}}"#, "output.id", Some("7"), r#"{"r":1}"#),
             (r#"{"p": [7]}"#, "p.id", None, r#"{"p": [7]}"#),
-            (r#"{"m":1} and more"#, "m", None, r#"{"m":1} and more"#),
-            (r#"{"m":1,"#, "m", None, r#"{"m":1,"#),
-            ("no JSON at all", "m", None, "no JSON at all"),
+            (r#"{"m":1} and more"#, "m", None, "null"),
+            (r#"{"m":1,"#, "m", None, "null"),
+            ("[0.1, 0.9]", "m", None, "[0.1, 0.9]"),
         ];
 
         for (text, path, taken, rest) in cases {

@@ -305,8 +305,9 @@ impl<'a> LogReader<'a> {
 
     /// Adds a draft for an event. `state` is `None` if the ledger can't be read.
     pub(crate) fn add_event(&mut self, event: &RecordEvent, state: Option<&State>) {
-        let is_erasable = self.settings.erasable || self.settings.has_erasable;
-        let event = event.clone().without_private_context(state, is_erasable);
+        let event = event
+            .clone()
+            .without_private_context(state, self.settings.erasable);
         event.draft(&mut self.drafts);
     }
 
@@ -452,7 +453,14 @@ impl<'a> LogReader<'a> {
         }
         is_kept &= self.drafts.push(&draft);
         if let Some(repeats) = repeats {
-            repeats.note_draft(&draft, report.counts.recorded, key.map(|key| key.slot), now);
+            let slot = key.map(|key| key.slot);
+            repeats.note_draft(
+                &draft,
+                judged.hidden_context.as_deref(),
+                report.counts.recorded,
+                slot,
+                now,
+            );
         }
 
         if judged.is_unjudged {
@@ -539,8 +547,8 @@ impl<'a> LogReader<'a> {
                 (None, Some(PersonKey::random(PersonKey::NO_SLOT)?))
             }
             Some(person) => {
-                let key = (is_wanted || owner.is_some()).then(|| self.persons.key(&person));
-                (Some(self.persons.pseudonym(&person)?), key.transpose()?)
+                let (pseudonym, key) = self.persons.get_or_add(&person)?;
+                (Some(pseudonym), Some(key))
             }
             // The span that names the person may arrive later, when this record can no longer be linked to them.
             None if is_wanted && row.is_span() => {

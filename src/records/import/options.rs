@@ -30,13 +30,16 @@ use crate::values::time::Timestamp;
 
 /// A [`LogForm`] with options for privacy, times and context.
 ///
+/// Without a [`mapping`](Self::mapping) or a [kept field](Self::keep_field), a call's text is stored only as a hash,
+/// except its output and the fields that its verdict needs.
+///
 /// Paths enter objects, arrays and JSON inside strings, as in `body.messages[0].content`.
 ///
 /// ```
 /// use althing::records::{LogForm, LogOptions, RecordKind};
 ///
 /// let form = LogForm::new(RecordKind::Prediction, "did:example:triage".parse().ok());
-/// let options = LogOptions::new(form).hash_input("prompt").drop_field("client.ip").erasable(true);
+/// let options = LogOptions::new(form).hash_input("prompt").drop_field("client.ip");
 /// ```
 #[derive(Clone)]
 pub struct LogOptions {
@@ -165,7 +168,8 @@ impl LogOptions {
         self
     }
 
-    /// Encrypts each person's content, so that forgetting the person erases it.
+    /// Erases the content of a span without a person on arrival, and warns of any other row without one. A row that
+    /// names a person is always erasable.
     #[must_use]
     pub const fn erasable(mut self, is_erasable: bool) -> Self {
         self.flags.erasable = is_erasable;
@@ -239,13 +243,14 @@ impl LogOptions {
                 .is_some_and(|file| file.rules.erasable)
     }
 
-    /// Returns whether an option or the mapping asks to hash or to encrypt content.
-    pub(crate) fn hides_content(&self) -> bool {
-        let mut mappings = self.mapping.iter();
-        self.is_erasable()
-            || !self.flags.input.is_empty()
-            || self.form.members.contains_key(&LogMember::Input)
-            || mappings.any(|file| !file.rules.input.is_empty())
+    /// Returns `false` only for a mapping that expects neither an input nor a person, and so stores whole rows anyway.
+    pub(crate) fn hides_malformed_lines(&self) -> bool {
+        let Some(file) = &self.mapping else {
+            return true;
+        };
+        let hides =
+            |rules: &Rules| rules.erasable || !rules.input.is_empty() || !rules.person.is_empty();
+        hides(&file.rules) || hides(&self.flags)
     }
 
     /// Returns the text of the mapping that records name, or `None` if a program reports its own calls.
@@ -298,7 +303,7 @@ impl LogOptions {
     }
 
     fn count_unwritten(&self, row: &Row<'_>, report: &mut LogReport) {
-        let is_encrypted = self.is_erasable() && row.get(LogMember::Person).is_some();
+        let is_encrypted = row.get(LogMember::Person).is_some();
         row.count(report);
         row.check_privacy(self.is_erasable(), is_encrypted, report);
     }

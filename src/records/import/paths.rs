@@ -280,7 +280,7 @@ impl<'p> Filter<'p> {
 
 /// Writes an object from names and values that are already JSON.
 pub(crate) fn write_object<'a>(
-    fields: impl Iterator<Item = (&'a str, &'a str)>,
+    fields: impl Iterator<Item = (&'a str, impl AsRef<str>)>,
     json: &mut String,
 ) {
     json.push('{');
@@ -290,7 +290,7 @@ pub(crate) fn write_object<'a>(
         }
         json.push_str(name);
         json.push(':');
-        json.push_str(value);
+        json.push_str(value.as_ref());
     }
     json.push('}');
 }

@@ -26,7 +26,7 @@ use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::draft::RecordDraft;
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
-use comparison::{Comparison, Owner, RowPerson};
+use comparison::{Comparison, Owner, RowPerson, whole_context};
 use identity::{Identity, NO_CONTENT};
 use index::Index;
 use table::Known;
@@ -107,6 +107,7 @@ impl Repeats {
     pub(crate) fn note_draft(
         &mut self,
         draft: &RecordDraft<'_>,
+        hidden_context: Option<&str>,
         ordinal: u64,
         slot: Option<u64>,
         now: Timestamp,
@@ -120,7 +121,7 @@ impl Repeats {
                     person: Owner::new(draft.person, slot),
                     recorded_at: now,
                 },
-                context: draft.shared.context.clone().unwrap_or_default(),
+                context: whole_context(draft.shared.context.as_deref(), hidden_context),
                 happened_at: draft.happened_at,
             });
         }

@@ -6,6 +6,7 @@ pub(super) mod time;
 use std::borrow::Cow;
 
 use super::calls::{Call, RowType};
+use super::hashed_text::{has_text, line_without_text, without_text};
 use super::layout::{Hit, Shape};
 use super::log_line::{LoggedField, is_nested_deeper};
 use super::mapping::rules::Rules;
@@ -108,6 +109,8 @@ pub(crate) struct Row<'a> {
     /// The indexes of the top-level fields that leave the output, by role.
     taken: [usize; 8],
     filter: Filter<'a>,
+    /// The indexes of the top-level fields whose text is stored only as a hash, or `None` if all text stays.
+    hashed: Option<&'a [usize]>,
     /// The event that is recorded in place of a call that was refused.
     event: Option<String>,
     now: Timestamp,
@@ -156,6 +159,7 @@ impl<'a> Row<'a> {
             hidden_person: None,
             taken: [usize::MAX; 8],
             filter: Filter::default(),
+            hashed: None,
             event: None,
             now,
             time: None,
@@ -227,6 +231,7 @@ impl<'a> Row<'a> {
             .extend(self.rules().keep.iter().map(String::as_str));
 
         self.take_answer(report);
+        self.hashed = self.fields_to_hash();
         self.check_options(report);
         if self.row_type.is_span {
             self.filter.remove.extend(SPAN_FIELDS);
@@ -250,9 +255,27 @@ impl<'a> Row<'a> {
             }
             report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
         }
-        if self.options.hides_content() {
+        if self.options.hides_malformed_lines() {
             self.withhold_if_malformed();
         }
+    }
+
+    fn fields_to_hash(&self) -> Option<&'a [usize]> {
+        // A mapping or `keep` says what to store, and a follow-up has no other purpose than its content.
+        if self.options.mapping.is_some() || !self.filter.keep.is_empty() || !self.kind.is_judged()
+        {
+            return None;
+        }
+        let shape = &*self.row_type.shape;
+        // A program that states its answer has written the row for Althing, and so has chosen its fields.
+        Some(match self.yes {
+            Some(_) => &shape.readable,
+            None => &shape.incidental,
+        })
+    }
+
+    fn is_hashed(&self, field: usize) -> bool {
+        self.hashed.is_some_and(|hashed| hashed.contains(&field))
     }
 
     /// Stores a malformed line as its hash, because it may hold a prompt or a name that no erasure would find.
@@ -291,7 +314,7 @@ impl<'a> Row<'a> {
             self.is_malformed = true;
         } else if !is_object && self.text.starts_with('{') {
             let why = "this is not valid JSON";
-            let advice = "it may be cut off, and unless inputs are hashed or erasable, names in it would stay readable";
+            let advice = "it may be cut off, and neither its person nor its input can be found";
             self.is_malformed = true;
             // Other text in braces is a printed value, which has no fields to miss.
             if self.text[1..].trim_start().starts_with('"') {
@@ -655,8 +678,15 @@ impl<'a> Row<'a> {
         if self.is_withheld {
             return "null";
         }
+        buffer.clear();
+        if self.fields.is_empty() && self.hashed.is_some() {
+            buffer.push_str(&line_without_text(self.text));
+            return buffer;
+        }
         let is_untouched = self.fields.is_empty()
-            || self.filter.remove.is_empty() && self.taken == [usize::MAX; 8];
+            || self.filter.remove.is_empty()
+                && self.taken == [usize::MAX; 8]
+                && !self.has_text_to_hash();
         if is_untouched && self.filter.keep.is_empty() {
             return self.text;
         }
@@ -668,16 +698,29 @@ impl<'a> Row<'a> {
             .enumerate()
             .filter(|(index, _)| !self.taken.contains(index));
         let left = fields.filter_map(|(index, field)| match &filtered {
-            Some(filtered) => Some((field.quoted, filtered[index].as_deref()?)),
-            None => Some((field.quoted, field.value)),
+            Some(filtered) => Some((index, field.quoted, filtered[index].as_deref()?)),
+            None => Some((index, field.quoted, field.value)),
         });
+        let stored = |index, value| match self.is_hashed(index) {
+            true => without_text(value),
+            false => Cow::Borrowed(value),
+        };
 
-        buffer.clear();
         let mut rest = left.clone();
         match rest.next() {
-            Some(("\"output\"", value)) if rest.next().is_none() => buffer.push_str(value),
-            _ => write_object(left, buffer),
+            Some((index, "\"output\"", value)) if rest.next().is_none() => {
+                buffer.push_str(&stored(index, value));
+            }
+            _ => write_object(
+                left.map(|(index, name, value)| (name, stored(index, value))),
+                buffer,
+            ),
         }
         buffer
+    }
+
+    fn has_text_to_hash(&self) -> bool {
+        let mut indexes = self.hashed.unwrap_or_default().iter();
+        indexes.any(|index| has_text(self.fields[*index].value))
     }
 }

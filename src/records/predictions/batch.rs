@@ -17,10 +17,10 @@ use crate::records::store::marks::Marks;
 use crate::records::store::restores::RestoreGap;
 use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::Judgement;
-use crate::records::{RecordKind, RecordMark, RecordsError};
+use crate::records::{RecordKind, RecordMark, RecordsError, named_context};
 use crate::values::id::GrantId;
 use crate::values::label::Label;
-use crate::values::scope::Context;
+use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
 pub(super) struct PredictionBatch<'a> {
@@ -60,7 +60,22 @@ impl<'a> PredictionBatch<'a> {
         let ruling = prediction.judge(&context, authorizer, restore);
         let time = prediction.time(authorizer);
         self.present = authorizer.present();
-        self.push(prediction, time, &context, ruling.judgement, ruling.marks)?;
+
+        let mut readable = context;
+        let mut hidden = Context::default();
+        if prediction.person.is_some() {
+            let named = named_context(&readable, authorizer.state(), &prediction.subject);
+            hidden = readable.without(&Vec::from_iter(named.keys().map(ScopeKey::as_str)));
+            readable = named;
+        }
+        self.push(
+            prediction,
+            time,
+            &readable,
+            &hidden,
+            ruling.judgement,
+            ruling.marks,
+        )?;
         Ok(ruling.judgement.allowing_grant())
     }
 
@@ -72,17 +87,19 @@ impl<'a> PredictionBatch<'a> {
             prediction,
             time,
             &prediction.context,
+            &Context::default(),
             judgement,
             Marks::default(),
         )
     }
 
-    /// A prediction without a `time` is new, so no erasure covers it.
+    /// A prediction without a `time` is new, so no erasure covers it. `hidden` is encrypted with its person's key.
     fn push(
         &mut self,
         prediction: &Prediction,
         time: Option<Timestamp>,
         context: &Context,
+        hidden: &Context,
         judgement: Judgement,
         marks: Marks,
     ) -> Result<(), RecordsError> {
@@ -92,14 +109,10 @@ impl<'a> PredictionBatch<'a> {
             if time.is_some_and(|time| self.persons.is_forgotten_since(person, time)) {
                 key = Some(PersonKey::random(PersonKey::NO_SLOT)?);
             } else {
-                pseudonym = Some(self.persons.pseudonym(person)?);
-                if self.settings.erasable {
-                    key = Some(self.persons.key(person)?);
-                }
+                (pseudonym, key) = Some(self.persons.get_or_add(person)?).unzip();
             }
         }
 
-        // The context stays readable: it is exactly what the verdict was asked for.
         let shared = SharedFields {
             context: marks
                 .with(RecordMark::Erasable, key.is_some())
@@ -122,7 +135,8 @@ impl<'a> PredictionBatch<'a> {
         };
         if let Some(key) = &key {
             self.settings.note_erasable(self.dir)?;
-            self.sealer.seal(&mut draft, None, key)?;
+            let hidden = Marks::default().encode(hidden);
+            self.sealer.seal(&mut draft, hidden.as_deref(), key)?;
         }
 
         self.drafts.push(&draft);

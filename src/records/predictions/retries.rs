@@ -114,9 +114,9 @@ pub(super) fn is_conflict(record: &OpenedRecord<'_>, retry: &Prediction) -> bool
         return true;
     }
 
-    let shown = stored.context().without(&[VERSION]);
+    let shown = record.context().without(&[VERSION]);
     if record.is_erased() {
-        // In a row of a log, some of the context is erased too.
+        // The context that no grant names is erased too.
         return shown
             .keys()
             .any(|key| shown.get(key) != retry.context.get(key));

@@ -157,24 +157,17 @@ impl PersonKeys {
         self.tombstones.of(&tag).any(|stone| time <= stone.at)
     }
 
-    /// Returns a person's pseudonym, creating a key if needed. Call [`sync`](Self::sync) before writing a record with
-    /// it.
-    pub(crate) fn pseudonym(&mut self, person: &str) -> Result<Digest, SecretError> {
-        match self.recent.pseudonym(person) {
-            Some(pseudonym) => Ok(pseudonym),
-            None => Ok(self.key(person)?.pseudonym()),
-        }
-    }
-
-    /// Returns a person's key, creating it if needed. It is durable only after [`sync`](Self::sync).
-    pub(crate) fn key(&mut self, person: &str) -> Result<PersonKey, SecretError> {
-        if let Some(key) = self.recent.key(person) {
-            return Ok(key.clone());
+    /// Returns a person's pseudonym and key, creating the key if needed. Call [`sync`](Self::sync) before writing a
+    /// record with them.
+    pub(crate) fn get_or_add(&mut self, person: &str) -> Result<(Digest, PersonKey), SecretError> {
+        if let Some(known) = self.recent.get(person) {
+            return Ok(known);
         }
         let tag = self.file.tag(&spelling::canonical(person));
         let key = self.file.get_or_add(tag)?;
-        self.recent.insert(person, &key);
-        Ok(key)
+        let pseudonym = key.pseudonym();
+        self.recent.insert(person, pseudonym, &key);
+        Ok((pseudonym, key))
     }
 
     /// Returns the key in a slot, unless it was destroyed.

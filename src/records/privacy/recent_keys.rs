@@ -19,18 +19,15 @@ struct CachedKey {
 }
 
 impl RecentKeys {
-    pub(super) fn pseudonym(&self, person: &str) -> Option<Digest> {
-        Some(self.0.get(person)?.pseudonym)
+    pub(super) fn get(&self, person: &str) -> Option<(Digest, PersonKey)> {
+        let cached = self.0.get(person)?;
+        Some((cached.pseudonym, PersonKey::clone(&cached.key)))
     }
 
-    pub(super) fn key(&self, person: &str) -> Option<&PersonKey> {
-        Some(&*self.0.get(person)?.key)
-    }
-
-    pub(super) fn insert(&mut self, person: &str, key: &PersonKey) {
+    pub(super) fn insert(&mut self, person: &str, pseudonym: Digest, key: &PersonKey) {
         if self.0.len() < MAX_NAMES && person.len() <= MAX_NAME_BYTES {
             let cached = CachedKey {
-                pseudonym: key.pseudonym(),
+                pseudonym,
                 key: Box::new(key.clone()),
             };
             self.0.insert(person.to_owned(), cached);

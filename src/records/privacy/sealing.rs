@@ -17,11 +17,13 @@ use zeroize::Zeroizing;
 
 use super::persons::{PersonKey, PersonKeys};
 use crate::keys::secret::{self, SecretBytes};
+use crate::records::import::hashed_text::hash_in;
 use crate::records::import::paths::children;
 use crate::records::store::draft::RecordDraft;
 use crate::records::{RecordMark, RecordsError, StoredRecord};
 use crate::storage::AppendError;
 use crate::values::digest::Digest;
+use crate::values::scope::Context;
 
 /// The longest output that still fits into a record after encoding.
 const MAX_OUTPUT_BYTES: usize = 600 << 10;
@@ -291,21 +293,45 @@ impl<'a> OpenedRecord<'a> {
         }
     }
 
-    /// Returns whether the call's input has this hash. It is false if the content was erased or its key is elsewhere.
+    /// Returns the encrypted keys of the context, as a JSON object.
+    pub(crate) fn hidden_context(&self) -> Option<&Value> {
+        self.content.as_ref()?.fields.get("context")
+    }
+
+    /// Returns the context, with its encrypted keys unless those were erased.
+    #[must_use]
+    pub fn context(&self) -> Context {
+        let mut context = self.stored.context();
+        let hidden = self.hidden_context();
+        for (key, value) in hidden.and_then(Value::as_object).into_iter().flatten() {
+            // This fails for a key that the readable context has, which an encrypted one must not replace.
+            let _ = context.set(key, value.as_str().unwrap_or_default());
+        }
+        context
+    }
+
+    /// Returns whether the call's input, or a field that is stored only as a hash, has this hash. It is false if the
+    /// content was erased or its key is elsewhere.
     #[must_use]
     pub fn has_input(&self, hash: Digest) -> bool {
-        if let Some(input) = self.input() {
-            return input == hash;
+        if self.input() == Some(hash) {
+            return true;
         }
-
-        // The Python package hashes a long input itself, and the hash then stays in the row.
         let output = self.output();
-        if !output.contains(CLIENT_HASH) {
+        if !output.contains("sha256") {
             return false;
         }
-        let fields = children(&output).unwrap_or_default();
-        let mut stated = fields.iter().filter(|field| field.name == CLIENT_HASH);
-        stated.any(|field| field.value.trim_matches('"').parse().ok() == Some(hash))
+        let Some(fields) = children(&output) else {
+            return hash_in(&output) == Some(hash);
+        };
+
+        fields.iter().any(|field| {
+            // The Python package hashes a long input itself, and the hash then stays in the row.
+            if field.name == CLIENT_HASH && self.input().is_none() {
+                return field.value.trim_matches('"').parse().ok() == Some(hash);
+            }
+            hash_in(field.value) == Some(hash)
+        })
     }
 
     /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`. In an auditor's copy,

@@ -124,7 +124,8 @@ impl RecordLog {
         settings.save(&self.ledger)
     }
 
-    /// Sets whether all future records about a person are erasable, whichever program writes them.
+    /// Turns [`LogOptions::erasable`](crate::records::LogOptions::erasable) on or off for every program that writes
+    /// this log. While it is on, denied attempts keep no context.
     ///
     /// # Errors
     /// [`RecordsError`] if the settings cannot be saved.

@@ -14,14 +14,15 @@ use crate::storage::{LedgerFiles, files};
 use crate::values::slug::Slug;
 
 pub(crate) const FILE: &str = "settings.json";
-const ADVICE: &str = "restore it from a backup, or else move any damaged file aside and run `althing serve --erasable` or \
-                      `--erasable=false` once. It holds the log's name, and whether new records can be erased";
+const ADVICE: &str = "restore it from a backup, or else move any damaged file aside and run `althing serve --erasable=false` \
+                      once, or `--erasable` if you used that. It holds that option and the log's name";
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Settings {
     /// The name under which the log is anchored.
     pub(crate) name: Option<Slug>,
-    /// Encrypt every person's content, whether or not the writer asks for it.
+    /// Every writer reads rows as with [`LogOptions::erasable`](crate::records::LogOptions::erasable), and denials keep
+    /// no context.
     pub(crate) erasable: bool,
     /// Some record is encrypted, so follow-ups must look up their request.
     pub(crate) has_erasable: bool,
@@ -42,7 +43,8 @@ impl Settings {
         disk::load(&records_dir(ledger).join(FILE), ADVICE)
     }
 
-    /// Fails if the file is missing beside encrypted records, because the defaults would turn erasure off.
+    /// Fails if the file is missing beside encrypted records, because the defaults would lose `erasable` and the
+    /// number of the last erasure.
     pub(crate) fn load_for_writing(ledger: &Path) -> Result<Self, RecordsError> {
         if let Some(settings) = Self::stored(ledger)? {
             return Ok(settings);

@@ -168,7 +168,7 @@ impl RecordEvent {
         self
     }
 
-    /// Sets what was denied, or what a process was started with. It is recorded unencrypted.
+    /// Sets what was denied, or what a process was started with. The keys that grants name are recorded unencrypted.
     #[doc(hidden)]
     #[must_use]
     pub fn with_request(mut self, request: Option<DeniedRequest>) -> Self {
@@ -223,20 +223,18 @@ impl RecordEvent {
         }
     }
 
-    /// Leaves out the context values that may name a person, because no erasure would reach them. Those of a start that
-    /// grants name stay readable, as in the record of a call.
+    /// Keeps only the context values that grants name, as the record of a call does. The others may name a person, and
+    /// no erasure would reach them. `is_erasable` is the log's setting, under which only a start keeps any.
     pub(crate) fn without_private_context(
         mut self,
         state: Option<&State>,
         is_erasable: bool,
     ) -> Self {
-        if self.event == EventKind::Started {
-            let named =
-                |request: DeniedRequest| Some(request.named_by(state?, self.subject.as_ref()?));
-            self.request = self.request.take().and_then(named);
-        } else if is_erasable {
+        if is_erasable && self.event != EventKind::Started {
             self.request = None;
         }
+        let named = |request: DeniedRequest| Some(request.named_by(state?, self.subject.as_ref()?));
+        self.request = self.request.take().and_then(named);
         self
     }
 

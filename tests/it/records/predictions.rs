@@ -50,12 +50,11 @@ fn a_retry_is_a_conflict_only_if_the_record_still_shows_a_difference() {
         (call("dosage", "1", b"pulse", "0.5"), [true, true]),
         (
             original().with_context(context("env", "test")),
-            [true, true],
+            [true, false],
         ),
     ] {
         let machine = Machine::new();
         let records = RecordLog::at(machine.path());
-        records.set_erasable(true, WAIT).unwrap();
         let mut log = PredictionLog::of(&machine.ledger).unwrap();
 
         let batch = [original(), retry];
@@ -77,7 +76,7 @@ fn a_retry_is_a_conflict_only_if_the_record_still_shows_a_difference() {
 #[test]
 fn an_identical_retry_matches_an_older_record_that_keeps_less() {
     let long = "x".repeat(1 << 20);
-    for is_erasable in [false, true] {
+    for person in [None, Some("ana")] {
         for prediction in [
             original(),
             call("triage", "1", b"pulse", &long),
@@ -85,13 +84,10 @@ fn an_identical_retry_matches_an_older_record_that_keeps_less() {
             original().with_request(Some("sha256:1".parse().unwrap())),
         ] {
             let machine = Machine::new();
-            RecordLog::at(machine.path())
-                .set_erasable(is_erasable, WAIT)
-                .unwrap();
             let mut log = PredictionLog::of(&machine.ledger).unwrap();
 
             // Like the releases up to 0.1.8, an import adds no version to the context.
-            let batch = [prediction];
+            let batch = [prediction.with_person(person.map(|name| name.parse().unwrap()))];
             log.import(&batch, machine.ledger.now()).unwrap();
             let retry = log.append_once(&batch, &machine.ledger).unwrap()[0];
             assert_eq!((retry.is_new, retry.is_conflict), (false, false));
@@ -166,12 +162,15 @@ fn a_stored_record_returns_what_its_prediction_set() {
     let mut judged_context = context("env", "prod");
     judged_context.set("version", "1").unwrap();
     let mut count = 0;
-    let found = RecordQuery::default().search::<RecordsError>(machine.path(), |record| {
+    let records = RecordLog::at(machine.path());
+    let found = records.search::<RecordsError>(&RecordQuery::default(), None, |opened| {
+        assert_eq!(opened.input(), Some(Digest::of(b"pulse")));
+        assert_eq!(opened.output(), "0.5");
+        assert_eq!(opened.context(), judged_context);
+
+        let record = opened.stored();
         assert_eq!(record.subject(), Some(actions::model("triage")));
         assert_eq!(record.version().unwrap(), "1");
-        assert_eq!(record.input(), Some(Digest::of(b"pulse")));
-        assert_eq!(record.output(), "0.5");
-        assert_eq!(record.context(), judged_context);
         assert_eq!(record.request().unwrap(), "r1");
         assert_eq!(
             Some(record.person().unwrap()),

@@ -95,7 +95,10 @@ fn options_beat_default_names_and_reach_into_arrays_and_strings() {
             r#"{"x":4}"#,
         ),
         (
-            options().hash_input("request").hash_input("body.m[*].c"),
+            options()
+                .hash_input("request")
+                .hash_input("body.m[*].c")
+                .keep_field("*"),
             r#"["secret",1,3]"#,
             r#"{"body":"{\"m\":[{\"r\":2},{}]}","x":4}"#,
         ),
@@ -141,7 +144,7 @@ fn a_name_matches_in_every_spelling() {
     ] {
         for name in spellings {
             machine
-                .record(format!("{{\"user\":{name},\"nested\":{}}}", json!(name)))
+                .record(format!("{{\"user\":{name},\"result\":{}}}", json!(name)))
                 .unwrap();
         }
         assert_eq!(
@@ -192,7 +195,6 @@ fn a_key_under_an_earlier_spelling_is_found_and_destroyed_too() {
 fn a_record_key_opens_one_record_and_only_with_its_commitment() {
     let machine = Machine::new();
     let log = RecordLog::at(machine.path());
-    log.set_erasable(true, WAIT).unwrap();
     // The follow-up is submitted before the request is on disk.
     machine
         .records

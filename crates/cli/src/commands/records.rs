@@ -53,7 +53,7 @@ pub enum RecordsCommand {
     /// Sign the head of the records into the ledger, so that any later change is detected.
     #[command(after_long_help = help!("  althing records anchor --as clinic"))]
     Anchor(anchor::AnchorArgs),
-    /// Destroy a person's key, which unlinks their records and erases the erasable ones.
+    /// Destroy a person's key, which erases the content of their records. Exits with 3 if some stay readable.
     #[command(after_long_help = help!("  althing records forget 'Anna Lind'"))]
     Forget(ForgetArgs),
     /// Delete the files of old months. The deletion is recorded, and the rest still verifies.
@@ -105,7 +105,7 @@ pub fn run(
         RecordsCommand::Preset { name } => output.text(name.mapping())?,
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
         RecordsCommand::Anchor(asked) => return anchor::run(asked, session, output),
-        RecordsCommand::Forget(asked) => forget::run(asked, session, output)?,
+        RecordsCommand::Forget(asked) => return forget::run(asked, session, output),
     }
     Ok(ExitReason::Ok)
 }

@@ -47,7 +47,7 @@ fn every_line_is_recorded_as_it_stands_and_found_again() {
     let place = Place::founded();
     let count = LOGS.lines().count();
     let report = place.run_with(
-        "record prediction --subject did:example:x --json",
+        "record prediction --subject did:example:x --keep * --json",
         LOGS.as_bytes(),
     );
     assert_eq!(report.exits(0).json()["recorded"], count);
@@ -82,9 +82,10 @@ fn every_line_is_recorded_as_it_stands_and_found_again() {
     );
     assert_eq!(found(&place, "--subject did:example:y").len(), 0);
     let words = "no JSON at all\n0.93\n\n\"a label\"\n{\"cut\":";
+    place.file("whole.toml", "version = 1");
     place
         .run_with(
-            "record prediction --subject did:example:x",
+            "record prediction --subject did:example:x --mapping whole.toml",
             words.as_bytes(),
         )
         .exits(0);
@@ -618,7 +619,7 @@ fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
 #[test]
 fn a_name_that_stays_in_clear_shows_in_a_dry_run_and_when_it_is_forgotten() {
     let place = Place::founded();
-    let line = br#"{"patient":{"mrn":"M-1"},"note":"see M-1"}"#;
+    let line = br#"{"patient":{"mrn":"M-1"},"answer":"see M-1"}"#;
     let record = "record prediction --subject did:example:x --person patient.mrn";
     let shown = place
         .run_with(&format!("{record} --dry-run --json"), line)
@@ -627,11 +628,14 @@ fn a_name_that_stays_in_clear_shows_in_a_dry_run_and_when_it_is_forgotten() {
     assert_eq!(found(&place, "").len(), 0);
     place.run_with(record, line).exits(0);
     place
-        .run_with(record, br#"{"patient":{"mrn":"M-1"}}"#)
+        .run_with(
+            record,
+            br#"{"patient":{"mrn":"M-2"},"answer":"as for M-1"}"#,
+        )
         .exits(0);
     assert_eq!(found(&place, "--text M-1")[0]["output"], shown["output"]);
     let forgotten = place.json("records forget M-1");
-    assert_eq!([&forgotten["unlinked"], &forgotten["in_clear"]], [2, 1]);
+    assert_eq!([&forgotten["unlinked"], &forgotten["in_clear"]], [1, 1]);
 }
 
 #[test]

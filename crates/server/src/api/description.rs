@@ -92,7 +92,7 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
     (
         "keep",
         "risk",
-        "A field to keep in the output; all others are left out",
+        "A field to keep in the output, with its text; all others are left out",
     ),
     (
         "where",
@@ -132,7 +132,7 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
     (
         "erasable",
         "true",
-        "Encrypt each person's content so that it can be erased",
+        "Store no content of spans without a person, and warn of other rows without one",
     ),
     (
         "lapsed",

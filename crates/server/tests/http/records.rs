@@ -120,8 +120,13 @@ fn bodies_go_through_the_same_pipeline_as_files() {
         post(query, row.as_bytes()).is(200).json()["warnings"][0]["code"].clone()
     };
     assert_eq!(warning("", r#"{"time":"03/04/2026"}"#), "record.time");
-    assert_eq!(warning("", r#"{"user":1,"prompt":"a"}"#), "record.readable");
-    assert!(warning("erasable=true", r#"{"user":1,"prompt":"a"}"#).is_null());
+    assert_eq!(warning("", r#"{"input":[54]}"#), "record.readable");
+    assert!(warning("", r#"{"user":1,"input":[54]}"#).is_null());
+    assert!(warning("", r#"{"prompt":"a"}"#).is_null());
+    assert_eq!(
+        warning("erasable=true", r#"{"prompt":"a"}"#),
+        "record.not-erasable"
+    );
 }
 
 #[test]

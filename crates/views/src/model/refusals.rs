@@ -4,6 +4,7 @@
 //! group's limits, so a proposal is suggested only for a model that has never had a grant.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
@@ -13,6 +14,7 @@ use althing::authorization::{Authorizer, Question, Standing};
 use althing::plan::dormant::is_dormant;
 use althing::records::{DeniedAttempts, UseCounts};
 use althing::rules::grants::CheckReason;
+use althing::values::scope::ScopeKey;
 use althing::{Context, Digest, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
 
 /// The most refusals that are listed.
@@ -25,7 +27,7 @@ pub struct Refusal {
     pub subject: Subject,
     /// The kind of grant that was asked for.
     pub kind: GrantKind,
-    /// `None` if the records don't have it.
+    /// The context keys that the subject's grants named at the time. `None` if the records have no context.
     pub context: Option<Context>,
     /// The number of denied requests.
     pub count: u64,
@@ -73,7 +75,7 @@ impl Refusal {
         refusals.take(MOST).collect()
     }
 
-    /// `None` if the request is allowed by now.
+    /// `None` if the request is allowed by now, or may be.
     fn of(authorizer: &Authorizer, attempts: &DeniedAttempts) -> Option<Self> {
         let state = authorizer.state();
         let subject = &attempts.subject;
@@ -102,9 +104,13 @@ impl Refusal {
             (None, Some(answer)) if answer.reason() == CheckReason::NotYetValid.name() => {
                 Remedy::NotYetValid
             }
+            // If the caller is still refused, its next attempt is recorded with the keys of the new grant.
+            _ if live_scopes(state, &standing).any(|scope| may_admit(scope, state, attempts)) => {
+                return None;
+            }
             // No new grant is needed: the caller only has to supply the missing keys.
             _ if !unstated.is_empty() => Remedy::Unknown,
-            _ => new_grant(state, kind, subject, &asked),
+            _ => new_grant(state, kind, attempts, &asked),
         };
 
         Some(Self {
@@ -146,10 +152,39 @@ fn obstacle(authorizer: &Authorizer, standing: &Standing) -> Option<Remedy> {
     }
 }
 
-fn new_grant(state: &State, kind: GrantKind, subject: &Subject, context: &Context) -> Remedy {
+/// Whether a scope depends on keys that the record could not keep, because no grant named them yet, and admits the rest.
+fn may_admit(scope: &Scope, state: &State, attempts: &DeniedAttempts) -> bool {
+    let Some(request) = &attempts.request else {
+        return false;
+    };
+    let mut kept = BTreeSet::from(["artifact"]);
+    for kind in GrantKind::ALL {
+        for id in state.grants.of(*kind, &attempts.subject) {
+            if let Some(grant) = state.grants.get(*id)
+                && grant.granted_at <= attempts.last_at
+            {
+                kept.extend(grant.terms.scope.dimensions().map(|(key, _)| key.as_str()));
+            }
+        }
+    }
+
+    let outside = Vec::from_iter(scope.keys_outside(&request.context));
+    let was_dropped =
+        |key: &&ScopeKey| request.context.about(key).is_none() && !kept.contains(key.as_str());
+    !outside.is_empty() && outside.iter().all(was_dropped)
+}
+
+fn new_grant(
+    state: &State,
+    kind: GrantKind,
+    attempts: &DeniedAttempts,
+    context: &Context,
+) -> Remedy {
+    let subject = &attempts.subject;
+    let admits = |scope: &Scope| scope.admits(context) || may_admit(scope, state, attempts);
     let admitting = Vec::from_iter(state.proposals.open().filter(|vote| {
         let granted = vote.content.action.grants();
-        granted.is_some_and(|(_, it)| it.subject == *subject && it.scope.admits(context))
+        granted.is_some_and(|(_, it)| it.subject == *subject && admits(&it.scope))
     }));
     let mut kinds = GrantKind::ALL.iter();
     let is_new_model = kind == GrantKind::Model

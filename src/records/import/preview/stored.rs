@@ -1,10 +1,13 @@
-//! Warns in a preview about what an import would store unexpectedly: repeated calls, and readable text.
+//! Warns in a preview about what an import would store unexpectedly: repeated calls, and readable or hashed text.
 
 use std::collections::BTreeSet;
 
-use super::Survey;
+use indexmap::IndexSet;
+
+use super::{MAX_PATHS, Survey};
 use crate::records::LogMember::{Model, Person, Request, Tool};
 use crate::records::LogOptions;
+use crate::records::import::hashed_text::hash_in;
 use crate::records::import::paths::children;
 use crate::records::import::row::Row;
 use crate::values::digest::Digest;
@@ -25,6 +28,10 @@ pub struct RecordSurvey {
     readable: Survey,
     /// True if an unencrypted output is plain text, which has no path to report.
     has_bare_text: bool,
+    /// The first names of fields whose text would be stored only as a hash.
+    hashed: IndexSet<String>,
+    /// True if a whole line would be stored only as a hash.
+    has_hashed_line: bool,
 }
 
 impl RecordSurvey {
@@ -41,8 +48,10 @@ impl RecordSurvey {
                 self.repeats += u64::from(!is_new);
             }
 
-            let is_encrypted =
-                options.is_erasable() && (row.get(Person).is_some() || row.is_span());
+            if options.mapping.is_none() {
+                self.add_hashed(output);
+            }
+            let is_encrypted = row.get(Person).is_some() || options.is_erasable() && row.is_span();
             if !is_encrypted && !row.rules().denied.any_holds(row.text, row.fields) {
                 match children(output) {
                     Some(fields) => self.readable.add_fields("", &fields, 0),
@@ -51,6 +60,15 @@ impl RecordSurvey {
             }
             Some(())
         });
+    }
+
+    fn add_hashed(&mut self, output: &str) {
+        self.has_hashed_line |= hash_in(output).is_some();
+        for field in children(output).unwrap_or_default() {
+            if hash_in(field.value).is_some() && self.hashed.len() < MAX_PATHS {
+                self.hashed.insert(field.name.into_owned());
+            }
+        }
     }
 
     /// Describes what the user should check before an import.
@@ -68,19 +86,34 @@ impl RecordSurvey {
         if self.has_bare_text {
             paths.insert(0, "output".to_owned());
         }
-        if paths.len() > MAX_NAMED {
-            let more = format!("and {} more", paths.len() - MAX_NAMED);
-            paths.truncate(MAX_NAMED);
-            paths.push(more);
-        }
         if !paths.is_empty() {
             hints.push(format!(
                 "text stays readable permanently at {}; see `input`, `drop` and `keep`",
-                paths.join(", ")
+                listed(paths)
             ));
+        }
+        if !self.hashed.is_empty() {
+            hints.push(format!(
+                "text is stored only as a hash at {}; to store it, name the fields with --keep, or use a mapping",
+                listed(Vec::from_iter(self.hashed.iter().cloned()))
+            ));
+        }
+        if self.has_hashed_line {
+            hints.push(
+                "a line of text is stored only as a hash; to store it, use a mapping".to_owned(),
+            );
         }
         hints
     }
+}
+
+fn listed(mut paths: Vec<String>) -> String {
+    if paths.len() > MAX_NAMED {
+        let more = format!("and {} more", paths.len() - MAX_NAMED);
+        paths.truncate(MAX_NAMED);
+        paths.push(more);
+    }
+    paths.join(", ")
 }
 
 /// Returns what two entries for one call would have in common. Without an id or a time, equal rows are normal.

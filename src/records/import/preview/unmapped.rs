@@ -52,7 +52,9 @@ impl Survey {
             && rules.person.is_empty()
             && let Some(path) = guesses::named(self, &rules, guesses::PERSONS)
         {
-            hints.push(format!("{path} may name a person, who could then not be erased; see `person` and `erasable`"));
+            hints.push(format!(
+                "{path} may name a person, who could then not be erased; see `person`"
+            ));
         }
 
         if options.mapping.is_some() {

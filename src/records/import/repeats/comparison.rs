@@ -20,7 +20,7 @@ use crate::values::time::Timestamp;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
     Nobody,
-    /// The record is not erasable, so nothing shows whether this person was forgotten.
+    /// An earlier release wrote the record without encryption, so nothing shows whether this person was forgotten.
     Pseudonym(u32),
     /// The person still has this key.
     Remembered(u32),
@@ -96,6 +96,11 @@ fn start_of(pseudonym: &Digest) -> u32 {
     start.map_or(0, |bytes| u32::from_be_bytes(*bytes))
 }
 
+/// Joins the readable and the encrypted part of a record's context, each a JSON object, for a [`Comparison`].
+pub(super) fn whole_context(readable: Option<&str>, hidden: Option<&str>) -> String {
+    [readable, hidden].map(Option::unwrap_or_default).concat()
+}
+
 /// Compares a record's context with a row's. One request may call a tool twice in a second.
 pub(super) struct Comparison<'a> {
     pub(super) recorded: &'a str,
@@ -110,8 +115,9 @@ pub(super) struct Comparison<'a> {
 
 impl Comparison<'_> {
     pub(super) fn differs(&self, given: &Context, values: &RowValues) -> bool {
-        let recorded: BTreeMap<ScopeKey, Cow<'_, str>> =
-            serde_json::from_str(self.recorded).unwrap_or_default();
+        let parts = serde_json::Deserializer::from_str(self.recorded)
+            .into_iter::<BTreeMap<ScopeKey, Cow<'_, str>>>();
+        let recorded = BTreeMap::from_iter(parts.map_while(Result::ok).flatten());
         let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite());
         let is_other = |(key, logged): &(ScopeKey, String)| match recorded.get(key) {
             _ if self.is_rewritten && logged == INVALID => false,

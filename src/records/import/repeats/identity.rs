@@ -4,15 +4,15 @@
 //! would confirm a guess after an erasure, and the records of earlier releases would lack it.
 
 use std::borrow::Cow;
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::{BuildHasher as _, Hash as _, Hasher as _, RandomState};
 
 use super::Route;
 use crate::records::LogMember::{About, Input, Model, Request, Tool, Version};
+use crate::records::import::hashed_text::comparable_parts;
 use crate::records::import::log_form::short;
 use crate::records::import::log_line::unquoted;
 use crate::records::import::row::Row;
-use crate::records::privacy::persons::PersonKeys;
-use crate::records::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
+use crate::records::{OpenedRecord, RecordKind, RecordMark, StoredRecord};
 use crate::values::digest::Digest;
 use crate::values::id::Subject;
 use crate::values::time::Timestamp;
@@ -86,16 +86,14 @@ impl Identities {
         )
     }
 
-    /// Returns `None` if no call could be compared with the record.
-    pub(super) fn of_record(
-        &self,
-        record: &StoredRecord<'_>,
-        keys: &PersonKeys,
-    ) -> Result<Option<Identity>, RecordsError> {
+    /// Returns whether any call could be compared with the record.
+    pub(super) fn is_comparable(&self, record: &StoredRecord<'_>) -> bool {
+        !record.has(RecordMark::Undated) || self.route == Route::RewrittenFile
+    }
+
+    pub(super) fn of_record(&self, opened: &OpenedRecord<'_>) -> Identity {
+        let record = opened.stored();
         let is_dated = !record.has(RecordMark::Undated);
-        if !is_dated && self.route != Route::RewrittenFile {
-            return Ok(None);
-        }
         let key = Key {
             kind: record.kind,
             micros: is_dated.then_some(record.happened_at.as_micros()),
@@ -106,7 +104,6 @@ impl Identities {
 
         let mut content = NO_CONTENT;
         if key.needs_content() || self.route.is_live() {
-            let opened = OpenedRecord::new(record, Some(keys))?;
             content = self.content(
                 &opened.output(),
                 opened.input(),
@@ -115,23 +112,20 @@ impl Identities {
         }
         let model = record.model.map(unquoted);
         let subject = record.subject.map(unquoted);
-        Ok(Some(self.identity(
-            &key,
-            model.as_deref(),
-            subject.as_deref(),
-            content,
-        )))
+        self.identity(&key, model.as_deref(), subject.as_deref(), content)
     }
 
     fn content(&self, output: &str, input: Option<Digest>, version: Option<&str>) -> u64 {
-        match self.route {
-            _ if output.is_empty() => NO_CONTENT,
-            // An edit may have masked the input.
-            Route::RewrittenFile => self.hasher.hash_one(output),
-            _ => self
-                .hasher
-                .hash_one((output, input.as_ref().map(Digest::as_bytes), version)),
+        if output.is_empty() {
+            return NO_CONTENT;
         }
+        let mut hasher = self.hasher.build_hasher();
+        comparable_parts(output, |part| part.hash(&mut hasher));
+        // An edit may have masked the input.
+        if self.route != Route::RewrittenFile {
+            (input.as_ref().map(Digest::as_bytes), version).hash(&mut hasher);
+        }
+        hasher.finish()
     }
 
     fn identity(

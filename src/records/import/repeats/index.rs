@@ -8,14 +8,14 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::Route;
-use super::comparison::Owner;
+use super::comparison::{Owner, whole_context};
 use super::identity::Identities;
 use super::table::{Known, RecordTable, TableEntry};
 use crate::chain::lines::ReadLineError;
 use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::book::records_dir;
 use crate::records::store::retraction::is_retracted;
-use crate::records::{EventKind, RecordLog, RecordsError, StoredRecord};
+use crate::records::{EventKind, OpenedRecord, RecordLog, RecordsError, StoredRecord};
 use crate::storage::LedgerFiles;
 use crate::values::time::Timestamp;
 
@@ -203,20 +203,17 @@ impl Index {
             let event = record.event().map(|event| event.kind());
             changes_earlier |= matches!(event, Some(EventKind::Erased | EventKind::Retracted));
 
-            if !is_retracted(&record, &retractions)
-                && let Some(identity) = self.identities.of_record(&record, keys)?
-            {
+            if !is_retracted(&record, &retractions) && self.identities.is_comparable(&record) {
+                let opened = OpenedRecord::new(&record, Some(keys))?;
                 let known = Known {
                     number: record.line.seq,
-                    identity,
+                    identity: self.identities.of_record(&opened),
                     person: Owner::of_record(&record, keys, &erased_slots)?,
                     recorded_at: record.line.timestamp,
                 };
-                self.insert(
-                    &known,
-                    record.context.unwrap_or_default(),
-                    record.happened_at,
-                );
+                let hidden = opened.hidden_context().map(ToString::to_string);
+                let context = whole_context(record.context, hidden.as_deref());
+                self.insert(&known, &context, record.happened_at);
                 self.table.make_room().map_err(ReadLineError::Io)?;
             }
         }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::{Row, SEARCHED_ROWS};
+use crate::records::import::hashed_text::{has_text, hash_in};
 use crate::records::import::layout::INPUT_NAMES;
 use crate::records::import::paths;
 use crate::records::import::report::{Problem, excerpt};
@@ -52,24 +53,33 @@ impl Row<'_> {
             && report.counts.recorded <= SEARCHED_ROWS
             && looks_structured(self.text)
         {
-            report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable; a mapping's `pattern` reads such lines".into());
+            report.note(Problem::Readable, "", || {
+                let content = match self.hashed {
+                    Some(_) => "only its hash is stored",
+                    None => "names in it stay readable",
+                };
+                format!("this is neither a JSON object nor a row under a header, so its time is not read and {content}; a mapping's `pattern` reads such lines")
+            });
         }
 
         let is_input = |name: &str, value: &str| {
-            INPUT_NAMES.contains(&name) && value.starts_with(['"', '[', '{'])
+            INPUT_NAMES.contains(&name)
+                && value.starts_with(['"', '[', '{'])
+                && hash_in(value).is_none()
         };
+        let is_hidden = |index: usize| self.is_hashed(index) && has_text(self.fields[index].value);
         let path = match self.readable {
             _ if !self.filter.keep.is_empty() => None,
-            Some(index) => Some(self.fields[index].name.clone()),
-            None if report.counts.recorded <= SEARCHED_ROWS => {
+            Some(index) if !is_hidden(index) => Some(self.fields[index].name.clone()),
+            _ if report.counts.recorded <= SEARCHED_ROWS => {
                 paths::search(self.output(&mut String::new()), 3, &is_input).map(Cow::Owned)
             }
-            None => None,
+            _ => None,
         };
         if let Some(path) = path {
             report.note(Problem::Readable, &path, || {
                 format!(
-                    "the field {} stays readable permanently; see --input, --drop and --erasable",
+                    "the field {} stays readable permanently; see --input, --drop and --person",
                     excerpt(&path)
                 )
             });

@@ -53,7 +53,7 @@ impl CommandReport for ExportReport {
             ),
         ]));
         text.line(completeness::summary(&self.completeness));
-        text.line("Content that is not erasable is readable in the copy.");
+        text.line("Records that name a person are encrypted in the copy, unless they are from before 0.1.12. All others are readable.");
 
         if let Some(shortfall) = &self.shortfall {
             text.warning(shortfall);

@@ -78,10 +78,10 @@ pub struct RowArgs {
     /// Leave a field out. Repeatable.
     #[arg(long, value_name = "FIELD")]
     drop: Vec<String>,
-    /// Keep only this field in the output. Repeatable.
+    /// Keep only this field in the output, and don't hash its text. Repeatable.
     #[arg(long, value_name = "FIELD")]
     keep: Vec<String>,
-    /// Encrypt each person's content, so that `althing records forget` erases it.
+    /// Store no content of spans without a person, and warn of other rows without one.
     #[arg(long)]
     erasable: bool,
 }

@@ -238,7 +238,7 @@ impl<'a> Selection<'a> {
                 let message = format!("no matching record or input has the hash {hash}");
                 Err(CliError::new(ExitReason::Failure, "records.unknown-hash", message).hint(
                     "the record may be on another machine, pruned or cut off, and `althing records verify` counts what is missing; \
-                     the input of an erasable record can be found only where its key is",
+                     the input of a person's record can be found only where its key is",
                 ))
             }
             _ => Ok(()),

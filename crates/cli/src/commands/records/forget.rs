@@ -32,6 +32,8 @@ struct ForgetReport {
     unlinked: usize,
     /// The unlinked records whose content was encrypted and is now unreadable.
     erased: usize,
+    /// The unlinked records whose content this key did not encrypt.
+    readable: usize,
     /// The records whose output or context still contains the name.
     in_clear: usize,
     #[serde(flatten)]
@@ -53,12 +55,12 @@ impl CommandReport for ForgetReport {
                 records(self.erased)
             ));
         }
-        if self.unlinked > self.erased {
-            text.line(format!(
-        "The output of {} stays readable: it was recorded without --erasable, or is a follow-up that came \
-         before its call.",
-        records(self.unlinked - self.erased)
-    ));
+        if self.readable > 0 {
+            text.warning(format!(
+                "The content of {} stays readable: it was recorded before 0.1.12, or is a follow-up that could not be \
+                 linked to this person's key. Only `althing records prune` removes it.",
+                records(self.readable)
+            ));
         }
         if self.in_clear > 0 {
             text.line(format!(
@@ -80,8 +82,12 @@ impl CommandReport for ForgetReport {
     }
 }
 
-/// Runs `althing records forget`.
-pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
+/// Runs `althing records forget`. It exits as refused if some of the person's records stay readable.
+pub fn run(
+    args: &ForgetArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
     let (dirs, person) = (args.logs.dirs(session)?, args.person.as_str());
     let (mut report, mut is_known) = (ForgetReport::default(), false);
     // An erasure request may arrive before this ledger has any records. Any other directory without records is an
@@ -97,7 +103,11 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             let stored = record.stored();
             let is_own = !stored.has(RecordMark::Authored)
                 || (pseudonyms.iter()).any(|own| stored.line.data.contains(&own.to_string()));
-            report.erased += usize::from(is_own && record.key().is_some());
+            if is_own && record.key().is_some() {
+                report.erased += 1;
+            } else if !record.is_erased() && !stored.has(RecordMark::Event) {
+                report.readable += 1;
+            }
             Ok(())
         })?;
     }
@@ -148,7 +158,10 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
     }
 
     output.report(&report);
-    Ok(())
+    if report.readable > 0 {
+        return Ok(ExitReason::Refused);
+    }
+    Ok(ExitReason::Ok)
 }
 
 fn no_person(message: impl Into<String>, unreached: &Unreached) -> CliError {

@@ -52,7 +52,7 @@ pub struct LogSettingsArgs {
     /// member needs its own.
     #[arg(long, value_name = "NAME")]
     record_log: Option<Slug>,
-    /// Encrypt each person's records, so that `althing records forget` erases them. This stays
+    /// Store no content of spans without a person, and no context of refused requests. This stays
     /// on until you pass --erasable=false.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     erasable: Option<bool>,

@@ -75,7 +75,7 @@ fn the_suggested_command_is_safe_to_paste_and_allows_what_was_refused() {
     assert!(kinds(&status).is_empty(), "{status}");
     let text = run_now(&place, "status").stdout;
     println!("{text}");
-    assert!(!text.contains('\u{1b}') && text.says("fraud, environment=prod: 2 times"));
+    assert!(!text.contains('\u{1b}') && text.says("fraud: 2 times"));
     let today = server.request_text("GET /", &token, "").1;
     assert!(today.contains("Propose to allow it") && !today.contains("<b>"));
     assert_eq!(
@@ -135,7 +135,7 @@ fn only_a_first_grant_for_a_model_is_suggested_and_a_revocation_is_named() {
     let cases = [
         ("frozen", vec![], "It is frozen", false),
         ("blocked", vec![], "It is blocked here", false),
-        ("smuggler", vec!["a=1, b=2"], "1 time", false),
+        ("smuggler", vec!["artifact=1, b=2"], "1 time", false),
         ("revoked", vec![], "The group revoked it on", false),
         ("limited", vec![], "did not state: environment", false),
         ("capped", vec!["tool=delete"], "tool=delete: 1 time", false),
@@ -147,7 +147,7 @@ fn only_a_first_grant_for_a_model_is_suggested_and_a_revocation_is_named() {
         ),
         ("urn:agent:intruder", vec!["tool=pay"], "1 time", false),
         ("unwanted", vec![], "is not going to pass", false),
-        ("payer", vec!["amount=37"], "--scope amount=37", true),
+        ("payer", vec!["amount=37"], "payer: 1 time", true),
     ];
     for (name, context, ..) in &cases {
         assert_eq!(server.request(&query(name, context), &token, "").0, 403);
@@ -177,7 +177,37 @@ fn only_a_first_grant_for_a_model_is_suggested_and_a_revocation_is_named() {
 }
 
 #[test]
-fn a_log_with_erasable_records_keeps_no_context_of_a_denial() {
+fn a_denial_keeps_only_named_keys_and_is_not_blamed_for_those_of_a_later_grant() {
+    let place = recent_group();
+    let token = token(&place, "--scope check");
+    let server = Server::start(&place, "");
+    let ask = |environment| {
+        let request = query("fraud", &[environment, "to=eva@example.org"]);
+        assert_eq!(server.request(&request, &token, "").0, 403);
+        await_count(&place, 1);
+        refused(&place).remove(0)
+    };
+    assert_eq!(ask("environment=prod")["context"], serde_json::json!({}));
+
+    let propose = "propose authorize-model fraud --scope environment=prod --title T --approve";
+    let proposal = run_now(&place, &format!("{propose} --as ada --wait 60 --json")).json();
+    let id = proposal["proposal_id"].as_str().unwrap();
+    assert_eq!(
+        refused(&place)[0]["command"],
+        format!("althing proposal show {}", &id[..8])
+    );
+    run_now(&place, &format!("vote {id} approve --as bea --wait 60")).exits(0);
+    assert!(refused(&place).is_empty());
+
+    assert_eq!(
+        ask("environment=test")["context"],
+        serde_json::json!({"environment": "test"})
+    );
+    assert!(!run_now(&place, "records find").stdout.contains("eva@"));
+}
+
+#[test]
+fn a_log_with_the_option_erasable_keeps_no_context_of_a_denial() {
     let place = recent_group();
     let token = token(&place, "--scope check");
     let server = Server::start(&place, "--erasable");

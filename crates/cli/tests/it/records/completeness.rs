@@ -273,7 +273,7 @@ fn a_shutdown_trusts_the_anchored_peaks_and_a_full_pass_notices_an_old_change() 
     let serve = |score: &str, before_shutdown: &dyn Fn()| {
         let server = Server::start(&place, "");
         let request = "POST /v1/records/prediction?subject=triage";
-        let body = json!({ "score": score }).to_string();
+        let body = json!({ "label": score }).to_string();
         assert_eq!(server.request(request, &secret, &body).0, 200);
         before_shutdown();
         server.shut_down();

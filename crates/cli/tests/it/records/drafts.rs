@@ -24,7 +24,6 @@ fn a_draft_asks_for_the_zone_and_a_mapping_without_one_says_what_depends_on_it()
     for line in [
         "\ntime = [\"started\", \"timestamp\"]",
         "\ntimezone = \"ZONE\"",
-        "\n# erasable = true",
         "\n# denied = ",
     ] {
         assert!(text.contains(line), "{text}");
@@ -41,10 +40,7 @@ fn a_draft_asks_for_the_zone_and_a_mapping_without_one_says_what_depends_on_it()
     );
 
     let text = draft(&place, &json!({"time": now, "model": "small"}).to_string());
-    assert!(
-        !text.contains("timezone") && !text.contains("erasable"),
-        "{text}"
-    );
+    assert!(!text.contains("timezone"), "{text}");
 }
 
 #[test]

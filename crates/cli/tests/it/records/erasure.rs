@@ -16,7 +16,7 @@ const LOG: &[u8] = br#"{"user":"P-17","request":"r1","prompt":"Am I ill?","answe
 fn forgetting_erases_content_while_the_chain_and_its_anchor_verify() {
     let place = Place::founded();
     place.pass("authorize-model did:example:triage --scope environment=prod");
-    let options = "--erasable --input prompt --context environment=prod --context ward=oncology";
+    let options = "--input prompt --context environment=prod --context ward=oncology";
     place.run_with(&format!("{RECORD} {options}"), LOG).exits(0);
     let follow_up = || {
         place
@@ -70,9 +70,7 @@ fn forgetting_erases_content_while_the_chain_and_its_anchor_verify() {
 #[test]
 fn several_logs_are_verified_searched_and_erased_together() {
     let place = Place::founded();
-    place
-        .run_with(&format!("{RECORD} --erasable"), LOG)
-        .exits(0);
+    place.run_with(RECORD, LOG).exits(0);
     place.ok("records anchor --as ada --log ward");
     fs::create_dir(place.path("ward")).unwrap();
     fs::rename(
@@ -80,9 +78,7 @@ fn several_logs_are_verified_searched_and_erased_together() {
         place.path("ward/records"),
     )
     .unwrap();
-    place
-        .run_with(&format!("{RECORD} --erasable"), LOG)
-        .exits(0);
+    place.run_with(RECORD, LOG).exits(0);
     place.ok("records anchor --as ada");
     let alone = &place.json_lines("records verify")[0];
     assert_eq!(alone["intact"], false);
@@ -133,15 +129,23 @@ fn the_library_refuses_to_verify_or_prune_records_cut_below_their_anchor() {
 fn a_receipt_discloses_one_record() {
     let place = Place::founded();
     place.pass("authorize-model did:example:triage");
-    place
-        .run_with(&format!("{RECORD} --erasable"), &[LOG, LOG].join(&b'\n'))
-        .exits(0);
+    place.run_with(RECORD, &[LOG, LOG].join(&b'\n')).exits(0);
     place.ok("records anchor --as ada");
     let [first, third] = [1, 3].map(|number| {
         place.ok(&format!(
             "receipt create --record {number} --as ada --as bea --as dan"
         ))
     });
+    let mode = |file| place.path(file).metadata().unwrap().permissions().mode() & 0o777;
+    place.file("existing", "");
+    fs::set_permissions(place.path("existing"), fs::Permissions::from_mode(0o666)).unwrap();
+    for file in ["new", "existing"] {
+        place.ok(&format!(
+            "receipt create --record 1 --as ada --as bea --as dan --out {file}"
+        ));
+    }
+    assert_eq!([mode("new") & !0o640, mode("existing")], [0, 0o640]);
+
     place.ok("records forget P-17");
     place.file("receipt", &first.stdout);
     assert!(
@@ -159,9 +163,9 @@ fn a_receipt_discloses_one_record() {
 fn a_server_saves_its_log_name_and_erasability_for_every_writer() {
     let place = Place::founded();
     drop(Server::start(&place, "--record-log ward --erasable"));
-    place.run_with(RECORD, LOG).exits(0);
+    let report = place.run_with(&format!("{RECORD} --json"), br#"{"risk":1}"#);
+    assert_eq!(report.json()["warnings"][0]["code"], "record.not-erasable");
     assert_eq!(place.json("records verify")["log"], "ward");
-    assert_eq!(place.json("records forget P-17")["erased"], 1);
 }
 
 #[test]
@@ -196,25 +200,27 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
 }
 
 #[test]
-fn a_torn_line_is_stored_as_its_hash_if_content_is_to_be_hidden() {
+fn a_torn_line_is_stored_as_its_hash_unless_a_mapping_stores_whole_rows() {
     let torn = r#"{"user":"P-17","prompt":"Am I i"#;
-    let mapped = "--mapping hashed.toml";
-    for (options, line, is_hashed) in [
-        ("--input prompt", torn, true),
-        ("--erasable", torn, true),
-        (mapped, torn, true),
-        ("", torn, false),
-        ("--erasable", "Am I ill?", false),
+    let mapped = "--mapping m.toml";
+    for (options, mapping, line, is_hashed) in [
+        ("", "", torn, true),
+        (mapped, "input = 'prompt'", torn, true),
+        (mapped, "person = 'user'", torn, true),
+        (mapped, "erasable = true", torn, true),
+        ("--mapping m.toml --input prompt", "", torn, true),
+        (mapped, "", torn, false),
+        (mapped, "erasable = true", "Am I ill?", false),
     ] {
         let place = Place::founded();
-        place.file("hashed.toml", "version = 1\ninput = \"prompt\"");
+        place.file("m.toml", format!("version = 1\n{mapping}"));
         let command = format!("{RECORD} {options}");
         place.run_with(&command, line.as_bytes()).exits(0);
 
         let record = &found(&place, "")[0];
         let hash = althing::Digest::of(line.as_bytes()).to_string();
-        assert_eq!(record["input"] == hash, is_hashed, "{options}");
-        assert_eq!(record.to_string().contains("Am I"), !is_hashed, "{options}");
+        assert_eq!(record["input"] == hash, is_hashed, "{mapping}");
+        assert_eq!(record.to_string().contains("Am I"), !is_hashed, "{mapping}");
     }
 }
 
@@ -222,8 +228,7 @@ fn a_torn_line_is_stored_as_its_hash_if_content_is_to_be_hidden() {
 fn forgetting_names_the_other_logs_and_the_spool() {
     let place = Place::founded();
     copy_dir(&place.path("althing-ledger"), &place.path("ward"));
-    let record = format!("{RECORD} --erasable");
-    place.run_with(&record, LOG).exits(0);
+    place.run_with(RECORD, LOG).exits(0);
     place.ok("records anchor --as ada --log ward-2");
     fs::rename(
         place.path("althing-ledger/records"),
@@ -234,7 +239,7 @@ fn forgetting_names_the_other_logs_and_the_spool() {
         let from = place.path("althing-ledger").join(name);
         let _ = fs::rename(from, place.path("ward").join(name));
     }
-    place.run_with(&record, LOG).exits(0);
+    place.run_with(RECORD, LOG).exits(0);
     fs::create_dir_all(place.path("state/spool/server/refused")).unwrap();
     place.file("state/spool/server/refused/1-a", "{}");
 

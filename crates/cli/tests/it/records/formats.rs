@@ -228,14 +228,14 @@ fn an_unreadable_time_does_not_yield_to_a_lesser_field() {
 #[test]
 fn live_output_is_marked_and_text_stays_text() {
     let place = Place::founded();
-    let log = b"{\"ts\":\"03/04/2026\",\"prompt\":\"20 \x80\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
+    let log = b"{\"ts\":\"03/04/2026\",\"answer\":\"20 \x80\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
     let told = place
         .run_with(
             &format!("{RECORD} --person who --timezone Europe/Berlin"),
             log,
         )
         .exits(0);
-    for warning in ["ambiguous", "no field \"who\"", "\"prompt\" stays readable"] {
+    for warning in ["ambiguous", "no field \"who\""] {
         assert!(told.stderr.contains(warning), "{told:?}");
     }
     let records = found(&place, "");

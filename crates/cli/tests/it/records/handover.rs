@@ -16,7 +16,7 @@ const FIRST_FILE: &str = "ledger/00000000000000000001.jsonl";
 /// Records one erasable call, and returns its hash.
 fn record(place: &Place, person: &str) -> String {
     let row = json!({"user": person, "answer": "test positive"}).to_string();
-    let line = "record prediction --subject triage --erasable --json";
+    let line = "record prediction --subject triage --json";
     let report = place.run_with(line, row.as_bytes()).exits(0).json();
     report["last_hash"].as_str().unwrap().to_owned()
 }

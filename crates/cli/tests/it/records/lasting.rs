@@ -151,9 +151,7 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
     let place = Place::founded();
     let add = |person: &str| {
         let row = json!({"user": person, "output": format!("of {person}")}).to_string();
-        place
-            .run_with(&format!("{RECORD} --erasable"), row.as_bytes())
-            .exits(0);
+        place.run_with(RECORD, row.as_bytes()).exits(0);
     };
     add("ana");
     let backup = fs::read(place.path(KEYS)).unwrap();
@@ -183,9 +181,7 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
 fn record_two(place: &Place) -> Vec<u8> {
     let rows = br#"{"user":"ana","output":"of ana"}
 {"user":"bo","output":"of bo"}"#;
-    place
-        .run_with(&format!("{RECORD} --erasable"), rows)
-        .exits(0);
+    place.run_with(RECORD, rows).exits(0);
     fs::read(place.path(KEYS)).unwrap()
 }
 
@@ -275,16 +271,13 @@ fn a_prompt_under_request_and_a_follow_up_by_a_clinician_are_erased_with_the_per
     let rows = br#"{"patient":"Ines","request":"I have chest pain"}
 {"patient":"Ines","request":"Order 17"}"#;
     let follow_up = br#"{"about":"Order 17","user":"dr-okoro","reason":"epilepsy"}"#;
-    for option in ["", "--erasable"] {
-        let _ = fs::remove_dir_all(place.path("althing-ledger/records"));
-        place.run_with(&format!("{RECORD} {option}"), rows).exits(0);
-        place.run_with("record follow-up", follow_up).exits(0);
-        let own = found(&place, "--person Ines");
-        assert_eq!(
-            json!([own.len(), own[0]["request"], own[1]["request"]]),
-            json!([3, null, "Order 17"])
-        );
-    }
+    place.run_with(RECORD, rows).exits(0);
+    place.run_with("record follow-up", follow_up).exits(0);
+    let own = found(&place, "--person Ines");
+    assert_eq!(
+        json!([own.len(), own[0]["request"], own[1]["request"]]),
+        json!([3, null, "Order 17"])
+    );
     assert_eq!(found(&place, "--text dr-okoro").len(), 1);
     place.ok("records forget Ines");
     place.run_with("record follow-up", follow_up).exits(0);
@@ -296,22 +289,26 @@ fn a_prompt_under_request_and_a_follow_up_by_a_clinician_are_erased_with_the_per
 }
 
 #[test]
-fn a_follow_up_under_the_key_of_its_author_does_not_count_as_erased() {
+fn a_follow_up_under_the_key_of_its_author_stays_readable_and_fails_the_erasure() {
     let place = Place::founded();
-    place
-        .run_with(RECORD, br#"{"patient":"Ines","request":17}"#)
-        .exits(0);
     let follow_up = br#"{"about":17,"user":"dr-okoro","reason":"epilepsy"}"#;
-    let told = place
-        .run_with("record follow-up --erasable", follow_up)
-        .exits(0);
+    let told = place.run_with("record follow-up", follow_up).exits(0);
     assert!(
         told.stderr.contains("erased only with its user"),
         "{told:?}"
     );
-    for (person, counts) in [("Ines", [2, 0]), ("dr-okoro", [1, 1])] {
-        let report = place.json(&format!("records forget {person}"));
-        assert_eq!(json!([report["unlinked"], report["erased"]]), json!(counts));
+    place
+        .run_with(RECORD, br#"{"patient":"Ines","request":17}"#)
+        .exits(0);
+    for (person, counts, code) in [("Ines", [2, 1, 1], 3), ("dr-okoro", [1, 1, 0], 0)] {
+        let report = place
+            .run(&format!("records forget {person} --json"))
+            .exits(code)
+            .json();
+        assert_eq!(
+            json!([report["unlinked"], report["erased"], report["readable"]]),
+            json!(counts)
+        );
     }
 }
 
@@ -332,7 +329,7 @@ fn an_erased_row_from_a_clock_that_was_ahead_stays_erased_after_its_time() {
     let place = Place::founded();
     let now: althing::Timestamp = place.now().to_string().parse().unwrap();
     let row = json!({"user": "ana", "at": now.saturating_add(Seconds::HOUR), "output": "secret"});
-    let record = || place.run_with(&format!("{RECORD} --erasable"), row.to_string().as_bytes());
+    let record = || place.run_with(RECORD, row.to_string().as_bytes());
     record().exits(0);
     place.ok("records forget ana");
     place.wait_days(1);
@@ -344,7 +341,7 @@ fn an_erased_row_from_a_clock_that_was_ahead_stays_erased_after_its_time() {
 fn lost_keys_are_reported_and_tombstones_are_not_silently_orphaned() {
     let place = Place::founded();
     let row = json!({"user": "ana", "at": place.now(), "output": "secret"}).to_string();
-    let record = || place.run_with(&format!("{RECORD} --erasable"), row.as_bytes());
+    let record = || place.run_with(RECORD, row.as_bytes());
     record().exits(0);
     place.ok("records forget ana");
     fs::remove_file(place.path(KEYS)).unwrap();
@@ -375,10 +372,7 @@ fn a_row_whose_person_is_dropped_or_hashed_is_still_erased_on_arrival() {
     let row = |user| json!({"user": {"id": user}, "at": place.now(), "output": "secret"});
     let rows = format!("{}\n{}\n", row("ana"), row("bo"));
     place
-        .run_with(
-            &format!("{RECORD} --erasable"),
-            row("ana").to_string().as_bytes(),
-        )
+        .run_with(RECORD, row("ana").to_string().as_bytes())
         .exits(0);
     place.wait_days(1);
     place.ok("records forget ana");
@@ -400,9 +394,9 @@ fn an_erased_or_nameless_record_of_a_batch_stands_for_no_other_person() {
             .map(|user| format!("{time},batch,{user},secret\n"));
         let log = place.file(
             name,
-            format!("time,request,user,note\n{}", rows.collect::<String>()),
+            format!("time,request,user,answer\n{}", rows.collect::<String>()),
         );
-        place.json(&format!("{RECORD} --erasable --lenient {log}"))["recorded"].clone()
+        place.json(&format!("{RECORD} --lenient {log}"))["recorded"].clone()
     };
     assert_eq!(import("a.csv", &["4711", "bo", ""]), 3);
     place.wait_days(1);
@@ -422,9 +416,7 @@ fn a_follow_up_to_a_request_whose_key_is_missing_does_not_claim_an_erasure() {
     let place = Place::founded();
     let record = |user: &str| {
         let row = json!({"user": user, "request": user}).to_string();
-        place
-            .run_with(&format!("{RECORD} --erasable"), row.as_bytes())
-            .exits(0);
+        place.run_with(RECORD, row.as_bytes()).exits(0);
     };
     record("ana");
     let backup = fs::read(place.path(KEYS)).unwrap();
@@ -442,7 +434,7 @@ fn a_follow_up_to_a_request_whose_key_is_missing_does_not_claim_an_erasure() {
 #[test]
 fn forgetting_an_unknown_person_counts_the_records_that_still_name_them() {
     let place = Place::founded();
-    place.run_with(RECORD, br#"{"caller":"erik"}"#).exits(0);
+    place.run_with(RECORD, br#"{"answer":"erik"}"#).exits(0);
     for name in ["erik", "ana"] {
         place
             .run_with(&format!("{RECORD} --context user_id={name}"), b"{}")

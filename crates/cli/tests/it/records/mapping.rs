@@ -139,7 +139,7 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
     let tool_spans = "spans of tool calls are skipped";
     let spans = "run.* may hold spans";
     let readable = "readable permanently at turn.said.*";
-    let talk = with(with(call("a"), "turn", question), "user", "Anna".into());
+    let talk = with(call("a"), "turn", question);
     let url = with(call("a"), "turn", json!({"said": ["/ask?q=my+rash"]}));
     let ended = json!({"gen_ai.request.model": "small", "gen_ai.response.id": "a"});
     let no_id = json!({"at": at, "model": "small"});
@@ -167,7 +167,7 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
         ("", vec![chat("1", "0"), tool], Some(tool_spans)),
         ("", vec![talk.clone()], Some(readable)),
         ("--input turn", vec![talk.clone()], None),
-        ("--erasable", vec![talk], None),
+        ("", vec![with(talk, "user", "Anna".into())], None),
     ];
     let mapping = "version = 1\nmodel = ['model', 'althing.actor']\ntime = ['at', 'althing.start']\n\
         request = ['request_id', 'althing.request']\nperson = 'user'";

@@ -3,7 +3,7 @@
 use std::process::Child;
 use std::thread::sleep;
 
-use althing::records::{RecordQuery, RecordsError};
+use althing::records::{RecordLog, RecordQuery, RecordsError};
 
 use super::formats::RECORD;
 use super::*;
@@ -84,19 +84,17 @@ fn overlapping_files_record_a_call_once() {
 
 #[test]
 fn a_call_about_another_person_is_no_repeat_but_that_of_a_forgotten_one_is() {
-    for options in ["", "--erasable"] {
-        let place = Place::founded();
-        let import = |name: &str, persons: &[&str]| {
-            let row = |person| format!("2020-05-01,1,{person},{name}\n");
-            let rows = String::from_iter(persons.iter().map(row));
-            let log = place.file(name, format!("at,request,patient,file\n{rows}"));
-            place.json(&format!("{RECORD} {log} {options}"))["recorded"].clone()
-        };
-        assert_eq!(import("a", &["Anna", "Bo"]), 2);
-        assert_eq!(import("b", &["Cy", "Bo"]), 1);
-        place.ok("records forget Anna");
-        assert_eq!(import("c", &["Cy", "Bo", "Anna"]), 0);
-    }
+    let place = Place::founded();
+    let import = |name: &str, persons: &[&str]| {
+        let row = |person| format!("2020-05-01,1,{person},{name}\n");
+        let rows = String::from_iter(persons.iter().map(row));
+        let log = place.file(name, format!("at,request,patient,file\n{rows}"));
+        place.json(&format!("{RECORD} {log}"))["recorded"].clone()
+    };
+    assert_eq!(import("a", &["Anna", "Bo"]), 2);
+    assert_eq!(import("b", &["Cy", "Bo"]), 1);
+    place.ok("records forget Anna");
+    assert_eq!(import("c", &["Cy", "Bo", "Anna"]), 0);
 }
 
 #[test]
@@ -194,8 +192,9 @@ impl Follower {
         for _ in 0..6_000 {
             assert_eq!(self.0.try_wait().unwrap(), None);
             numbers.clear();
-            let read = RecordQuery::default().search::<RecordsError>(
-                &place.path("althing-ledger"),
+            let read = RecordLog::at(place.path("althing-ledger")).search::<RecordsError>(
+                &RecordQuery::default(),
+                None,
                 |record| {
                     if !record.output().contains("rows-skipped") {
                         numbers.push(record.output().parse().unwrap());

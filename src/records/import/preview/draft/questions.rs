@@ -1,4 +1,4 @@
-//! The lines of a draft about what no log can show: its zone, its pattern, its refusals and its need for erasure.
+//! The lines of a draft about what no log can show: its zone, its pattern and its refusals.
 
 use super::MappingDraft;
 use crate::records::RecordKind;
@@ -67,9 +67,6 @@ impl MappingDraft<'_> {
             ));
         }
 
-        if !self.rules.person.is_empty() && !self.rules.erasable {
-            lines.push("# erasable = true  # decide: use this line to be able to erase a person's content later".to_owned());
-        }
         if self.rules.denied.0.is_empty() {
             lines.push(r#"# denied = { status = [401, 403] }  # decide: adapt this line if the log has refused calls, which are not uses"#.to_owned());
         }

@@ -1,0 +1,129 @@
+//! Replaces text by its hash in rows that no mapping describes (REC-2).
+//!
+//! Any string may be a prompt, a mail address or an API key, and the chain keeps it for good. A field is hashed whole,
+//! as an `input` is, so that the same hash finds it.
+
+use std::borrow::Cow;
+
+use serde::de::IgnoredAny;
+
+use super::log_line::fields_of;
+use super::paths::is_named;
+use crate::values::digest::Digest;
+
+/// Fields that usually hold what the model or tool returned.
+const OUTPUT_NAMES: [&str; 10] = [
+    "output",
+    "outputs",
+    "result",
+    "response",
+    "answer",
+    "completion",
+    "choices",
+    "prediction",
+    "label",
+    "decision",
+];
+
+/// Returns whether a field stays readable by its name alone: it is the output, or its writer has already hashed it.
+pub(crate) fn is_kept(name: &str) -> bool {
+    is_named(name, &OUTPUT_NAMES) || name.ends_with("_sha256")
+}
+
+/// Returns a JSON value as it is stored: unchanged if it has no text, and otherwise as `"sha256:…"`.
+#[inline]
+pub(crate) fn without_text(value: &str) -> Cow<'_, str> {
+    if has_text(value) && hash_in(value).is_none() {
+        return Cow::Owned(hashed(value));
+    }
+    Cow::Borrowed(value)
+}
+
+/// As [`without_text`], for a line without fields, which need not be JSON.
+pub(crate) fn line_without_text(line: &str) -> Cow<'_, str> {
+    match serde_json::from_str::<IgnoredAny>(line) {
+        Ok(_) => without_text(line),
+        Err(_) => Cow::Owned(hashed(line)),
+    }
+}
+
+fn hashed(text: &str) -> String {
+    format!("\"sha256:{}\"", Digest::of(text.as_bytes()))
+}
+
+/// Returns the hash in a JSON value that [`without_text`] has replaced.
+pub(crate) fn hash_in(value: &str) -> Option<Digest> {
+    let digits = value.strip_prefix("\"sha256:")?.strip_suffix('"')?;
+    digits.parse().ok()
+}
+
+/// Passes an output to `see` in parts that are the same whichever of its fields were hashed. A call then still matches
+/// the record in which an earlier release, or a mapping, kept its text.
+pub(crate) fn comparable_parts(output: &str, mut see: impl FnMut(&str)) {
+    let Some(fields) = fields_of(output) else {
+        return see(&without_text(output));
+    };
+    for field in fields {
+        see(field.quoted);
+        see(&without_text(field.value));
+    }
+}
+
+/// Returns whether a JSON value has a string that is neither empty nor the name of a field.
+#[inline]
+pub(crate) fn has_text(value: &str) -> bool {
+    match value.as_bytes() {
+        [b'{' | b'[', ..] => has_nested_text(value),
+        [b'"', _, _, ..] => true,
+        _ => false,
+    }
+}
+
+fn has_nested_text(value: &str) -> bool {
+    let mut bytes = value.bytes();
+    while bytes.any(|byte| byte == b'"') {
+        let mut is_empty = true;
+        while let Some(byte) = bytes.next()
+            && byte != b'"'
+        {
+            is_empty = false;
+            if byte == b'\\' {
+                bytes.next();
+            }
+        }
+        let next = bytes.find(|byte| !byte.is_ascii_whitespace());
+        if !is_empty && next != Some(b':') {
+            return true;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_values_with_a_string_or_lines_of_text_are_hashed() {
+        for (value, is_hashed) in [
+            ("0.93", false),
+            ("[1e-3, true, null]", false),
+            (r#"{"refund": 0.91, "a \"b\"" : {"": ""}}"#, false),
+            (r#""sk-1""#, true),
+            (r#""1""#, true),
+            ("\"\"", false),
+            (r#"{"a\\":"b"}"#, true),
+            (r#"[1, {"to": ["eva@example.org"]}]"#, true),
+            (r#"["a\": 1"]"#, true),
+            (r#""sha256:Anna""#, true),
+            ("Anna has sepsis", true),
+            ("078-05-1120", true),
+        ] {
+            let stored = line_without_text(value);
+            let expected = is_hashed.then(|| Digest::of(value.as_bytes()));
+            assert_eq!(hash_in(&stored), expected, "{value}");
+            assert_eq!(stored == value, !is_hashed, "{value}");
+            assert_eq!(without_text(&stored), stored, "{value}");
+        }
+    }
+}
