@@ -1,8 +1,9 @@
-//! A service that logs its predictions, for the checker in `tests/evidence`. It answers each line of its input with one
-//! JSON object:
+//! A service that logs its predictions, for `tests/evidence` and `tests/leaks`. It answers each line of its input
+//! with one JSON object:
 //!
 //! - `ask REQUEST VERSION` checks the model, and after a yes adds a prediction to the batch.
 //! - `ask REQUEST VERSION timed` also dates that prediction by the service's own clock.
+//! - `add INPUT OUTPUT WARD [PERSON]` adds a prediction without a check.
 //! - `write` appends the batch to the log.
 //!
 //! It uses only released API, so that it can be linked against a release too.
@@ -63,6 +64,8 @@ impl Service<'_> {
         match line.split(' ').collect::<Vec<_>>()[..] {
             ["ask", request, version] => self.ask(request, version, false),
             ["ask", request, version, "timed"] => self.ask(request, version, true),
+            ["add", input, output, ward] => self.add(input, output, ward, None),
+            ["add", input, output, ward, person] => self.add(input, output, ward, Some(person)),
             ["write"] => self.write(),
             _ => Err(format!("unknown request: {line}").into()),
         }
@@ -87,6 +90,23 @@ impl Service<'_> {
         }
         self.batch.push(prediction);
         Ok(json!({ "allowed": true }))
+    }
+
+    fn add(
+        &mut self,
+        input: &str,
+        output: &str,
+        ward: &str,
+        person: Option<&str>,
+    ) -> Result<Value> {
+        let mut context = Context::default();
+        context.set("ward", ward)?;
+        let input = Digest::of(input.as_bytes());
+        let prediction = Prediction::new(self.model.parse()?, "1".parse()?, input, output.into())
+            .with_context(context)
+            .with_person(person.map(str::parse).transpose()?);
+        self.batch.push(prediction);
+        Ok(json!({ "added": true }))
     }
 
     /// After an error the batch is kept, so the next `write` repeats it.
