@@ -83,7 +83,7 @@ fn verifies_records(build: Option<&Path>, copy: &Path) -> Outcome<bool> {
 }
 
 /// Runs a command under the shell's `time`, which works for any build.
-fn cpu_milliseconds(command: &Process, input: Option<&Path>) -> Outcome<f64> {
+pub fn cpu_milliseconds(command: &Process, input: Option<&Path>) -> Outcome<f64> {
     let mut shell = Process::new("bash");
     shell.args([
         "-c",

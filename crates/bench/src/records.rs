@@ -7,9 +7,11 @@ use std::process::Command as Process;
 
 use althing::ledger::clock::system_time;
 
-use crate::program::{command, peak_memory, with_grant};
+use crate::assessments::cpu_milliseconds;
+use crate::program::{command, peak_memory, with_build, with_grant};
 use crate::{
-    BARE_LOOP, OPENSSL, Outcome, bare_loop, compare, openssl, output, peer, timed, writes_of,
+    BARE_LOOP, OPENSSL, Outcome, ROUNDS, bare_loop, compare, openssl, output, peer, side_by_side,
+    timed, writes_of,
 };
 
 /// The number of lines of the log, and of the persons that they are about.
@@ -81,16 +83,61 @@ fn growth(dir: &Path) -> Outcome {
     Ok(())
 }
 
+/// `recording PROGRAM LINES`: the CPU time to record a log without a mapping. The other build gets `--erasable` for
+/// the persons, which it may need to encrypt their records.
+pub fn recording() -> Outcome {
+    let lines = match std::env::args().nth(3) {
+        Some(lines) => lines.parse()?,
+        None => LINES,
+    };
+    let rows = [
+        &format!("ms of CPU time to record {lines} calls without persons"),
+        "the same with 10,000 persons",
+        "without persons, but with a prompt in each row",
+    ];
+    let set_up = |build: Option<&Path>| Ok(build.map(Path::to_owned));
+    side_by_side::report(rows, ROUNDS, set_up, |build, _| {
+        let measure = |option_of_other: &str, fields: fn(usize) -> String| {
+            let dir = with_grant()?;
+            let log = write_rows(dir.path(), lines, fields)?;
+            let mut record = command(dir.path(), RECORD)?;
+            if let Some(build) = build.as_deref() {
+                record = with_build(build, &record);
+                record.args(option_of_other.split_whitespace());
+            }
+            cpu_milliseconds(&record, Some(&log))
+        };
+        Ok([
+            measure("", |_| String::new())?,
+            measure("--erasable", |number| person_field(number % 10_000))?,
+            measure("", |number| {
+                format!(
+                    "\"prompt\":\"I was charged twice for order {number}. Can I have my money back?\","
+                )
+            })?,
+        ])
+    })
+}
+
 pub fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
+    write_rows(dir, lines, |number| person_field(number % persons))
+}
+
+fn person_field(person: usize) -> String {
+    format!("\"user_id\":\"p{person}\",")
+}
+
+/// `fields` returns the further fields of the row with a number, each followed by a comma.
+fn write_rows(dir: &Path, lines: usize, fields: impl Fn(usize) -> String) -> Outcome<PathBuf> {
     let path = dir.join("log.jsonl");
     let mut file = BufWriter::new(File::create(&path)?);
     for number in 0..lines {
         writeln!(
             file,
-            "{{\"timestamp\":\"{}\",\"model\":\"qwen3:14b\",\"request_id\":\"r{number}\",\"user_id\":\"p{}\",\
+            "{{\"timestamp\":\"{}\",\"model\":\"qwen3:14b\",\"request_id\":\"r{number}\",{}\
              \"risk\":0.{number:07},\"label\":\"refund\",\"scores\":{{\"refund\":0.91,\"other\":0.09}}}}",
             system_time(),
-            number % persons
+            fields(number)
         )?;
     }
     file.into_inner()?.sync_all()?;
