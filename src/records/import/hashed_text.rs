@@ -7,27 +7,55 @@ use std::borrow::Cow;
 
 use serde::de::IgnoredAny;
 
-use super::log_line::fields_of;
-use super::paths::is_named;
+use super::log_line::{LoggedField, fields_of};
+use super::paths::{is_named, write_object};
 use crate::values::digest::Digest;
 
 /// Fields that usually hold what the model or tool returned.
-const OUTPUT_NAMES: [&str; 10] = [
+///
+/// No word alone makes a name count, because a `lab_result` or a `security_answer` is an input.
+const OUTPUT_NAMES: [&str; 17] = [
     "output",
     "outputs",
+    "output_text",
+    "model_output",
+    "generated_text",
     "result",
+    "results",
     "response",
     "answer",
     "completion",
     "choices",
     "prediction",
+    "predictions",
+    "predicted_class",
+    "predicted_label",
     "label",
     "decision",
 ];
 
-/// Returns whether a field stays readable by its name alone: it is the output, or its writer has already hashed it.
-pub(crate) fn is_kept(name: &str) -> bool {
-    is_named(name, &OUTPUT_NAMES) || name.ends_with("_sha256")
+/// The fields in which a logged response has its cookies, or repeats its request.
+const ECHO_NAMES: [&str; 4] = ["headers", "request", "prompt", "messages"];
+
+pub(crate) fn is_output(name: &str) -> bool {
+    is_named(name, &OUTPUT_NAMES)
+}
+
+/// Returns an output's JSON value as it is stored: with the text in its headers and its request replaced.
+pub(crate) fn without_echoes(output: &str) -> Cow<'_, str> {
+    let fields = fields_of(output).unwrap_or_default();
+    let is_echo = |field: &LoggedField<'_>| is_named(&field.name, &ECHO_NAMES);
+    if !fields.iter().any(is_echo) {
+        return Cow::Borrowed(output);
+    }
+
+    let stored = fields.iter().map(|field| match is_echo(field) {
+        true => (field.quoted, without_text(field.value)),
+        false => (field.quoted, Cow::Borrowed(field.value)),
+    });
+    let mut json = String::new();
+    write_object(stored, &mut json);
+    Cow::Owned(json)
 }
 
 /// Returns a JSON value as it is stored: unchanged if it has no text, and otherwise as `"sha256:…"`.
@@ -65,7 +93,11 @@ pub(crate) fn comparable_parts(output: &str, mut see: impl FnMut(&str)) {
     };
     for field in fields {
         see(field.quoted);
-        see(&without_text(field.value));
+        if is_output(&field.name) {
+            see(&without_text(&without_echoes(field.value)));
+        } else {
+            see(&without_text(field.value));
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use super::hashed_text;
+use super::hashed_text::is_output;
 use super::log_line::LoggedField;
 use super::mapping::rules::Rules;
 use super::mapping::values::List;
@@ -83,6 +83,8 @@ pub(crate) struct Shape {
     pub(crate) readable: Vec<usize>,
     /// The fields that are neither the output nor a name, time or context value that a verdict depends on.
     pub(crate) incidental: Vec<usize>,
+    /// The fields whose names suggest that they hold the output.
+    pub(crate) outputs: Vec<usize>,
     /// The fields that are not mapped, although their names suggest a model or agent.
     pub(crate) suspects: Vec<usize>,
 }
@@ -151,6 +153,9 @@ impl Layout {
         Shape {
             suspects: (0..fields.len()).filter(is_suspect).collect(),
             incidental: self.incidental(fields),
+            outputs: (0..fields.len())
+                .filter(|index| is_output(&fields[*index].name))
+                .collect(),
             names: fields.iter().map(|field| field.name.to_string()).collect(),
             may_be_preset: fields.iter().any(|field| Preset::is_trigger(&field.name)),
             time: hits(&rules.time),
@@ -194,7 +199,8 @@ impl Layout {
         let mut indexes = Vec::new();
         for (index, field) in fields.iter().enumerate() {
             let is_judged = judged.iter().any(|paths| is_named(&field.name, paths));
-            if !is_judged && !hashed_text::is_kept(&field.name) {
+            let is_hash = field.name.ends_with("_sha256");
+            if !is_judged && !is_hash && !is_output(&field.name) {
                 indexes.push(index);
             }
         }

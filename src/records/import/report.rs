@@ -51,6 +51,8 @@ pub(crate) enum Problem {
     Stray,
     NoPerson,
     Readable,
+    /// Text is hashed in a row that has no known field for the output.
+    HashedOutput,
     Forgotten,
     Unavailable,
     /// The answer in a row is disregarded.
@@ -80,6 +82,7 @@ impl Problem {
             Self::Orphan => "record.missing-parent",
             Self::NoPerson => "record.not-erasable",
             Self::Readable => "record.readable",
+            Self::HashedOutput => "record.hashed-output",
             Self::Forgotten => "record.forgotten",
             Self::Unavailable => "record.unavailable",
             Self::Answer => "record.answer",
@@ -307,6 +310,7 @@ impl LogReport {
             }
             Problem::AbsentAmount => is_complete,
             Problem::Readable
+            | Problem::HashedOutput
             | Problem::CoarseTime
             | Problem::AssumedZone
             | Problem::Unmatched

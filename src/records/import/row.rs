@@ -6,7 +6,7 @@ pub(super) mod time;
 use std::borrow::Cow;
 
 use super::calls::{Call, RowType};
-use super::hashed_text::{has_text, line_without_text, without_text};
+use super::hashed_text::{line_without_text, without_echoes, without_text};
 use super::layout::{Hit, Shape};
 use super::log_line::{LoggedField, is_nested_deeper};
 use super::mapping::rules::Rules;
@@ -276,6 +276,25 @@ impl<'a> Row<'a> {
 
     fn is_hashed(&self, field: usize) -> bool {
         self.hashed.is_some_and(|hashed| hashed.contains(&field))
+    }
+
+    /// The fields that stay readable as the output, of a row that was not written for Althing.
+    fn guessed_outputs(&self) -> &[usize] {
+        if self.hashed.is_none() || self.yes.is_some() {
+            return &[];
+        }
+        &self.row_type.shape.outputs
+    }
+
+    /// The JSON that a record gets for the `value` of the field at `index`.
+    fn stored_value<'v>(&self, index: usize, value: &'v str) -> Cow<'v, str> {
+        if self.is_hashed(index) {
+            without_text(value)
+        } else if value.starts_with('{') && self.guessed_outputs().contains(&index) {
+            without_echoes(value)
+        } else {
+            Cow::Borrowed(value)
+        }
     }
 
     /// Stores a malformed line as its hash, because it may hold a prompt or a name that no erasure would find.
@@ -701,18 +720,14 @@ impl<'a> Row<'a> {
             Some(filtered) => Some((index, field.quoted, filtered[index].as_deref()?)),
             None => Some((index, field.quoted, field.value)),
         });
-        let stored = |index, value| match self.is_hashed(index) {
-            true => without_text(value),
-            false => Cow::Borrowed(value),
-        };
 
         let mut rest = left.clone();
         match rest.next() {
             Some((index, "\"output\"", value)) if rest.next().is_none() => {
-                buffer.push_str(&stored(index, value));
+                buffer.push_str(&self.stored_value(index, value));
             }
             _ => write_object(
-                left.map(|(index, name, value)| (name, stored(index, value))),
+                left.map(|(index, name, value)| (name, self.stored_value(index, value))),
                 buffer,
             ),
         }
@@ -720,7 +735,7 @@ impl<'a> Row<'a> {
     }
 
     fn has_text_to_hash(&self) -> bool {
-        let mut indexes = self.hashed.unwrap_or_default().iter();
-        indexes.any(|index| has_text(self.fields[*index].value))
+        let mut fields = self.fields.iter().enumerate();
+        fields.any(|(index, field)| matches!(self.stored_value(index, field.value), Cow::Owned(_)))
     }
 }

@@ -61,6 +61,11 @@ fn without_a_mapping_only_the_output_and_what_the_verdict_needs_stay_text() {
             r#"{"scores": {"urgent": 0.9}}"#,
             r#"{"scores": {"urgent": 0.9}}"#.into(),
         ),
+        (
+            plain(),
+            r#"{"response": {"text": "Yes", "headers": "Help"}}"#,
+            format!(r#"{{"response":{{"text":"Yes","headers":{help}}}}}"#),
+        ),
         (plain(), "key=sk-1", hashed("key=sk-1")),
         (plain(), container_line, hashed(r#""key=sk-1""#)),
         (
@@ -111,8 +116,34 @@ fn a_hashed_field_is_named_in_the_preview_and_found_by_its_hash() {
 }
 
 #[test]
+fn hashing_what_may_be_the_answer_gets_a_warning() {
+    for (row, is_warned_of) in [
+        (r#"{"prompt":"Help","diagnosis":"flu"}"#, true),
+        (r#"{"user":"ana","diagnosis":"flu"}"#, true),
+        (
+            r#"{"prompt":"Help","generated_text":"flu","to":"eva"}"#,
+            false,
+        ),
+        (r#"{"user":"ana","prompt":"Help","risk":0.5}"#, false),
+    ] {
+        let machine = Machine::new();
+        let options = LogOptions::new(form());
+        let report = machine.records.append_with(options, row).unwrap();
+        let warnings = serde_json::to_string(&Vec::from_iter(report.warnings())).unwrap();
+        assert_eq!(
+            warnings.contains("record.hashed-output"),
+            is_warned_of,
+            "{row}"
+        );
+    }
+}
+
+#[test]
 fn a_call_matches_the_record_that_kept_its_text() {
-    let row = |to: &str| json!({"at": "2025-03-04T10:00:00.000001Z", "to": to}).to_string();
+    let row = |to: &str| {
+        let response = json!({"text": "Yes", "prompt": "Help"});
+        json!({"at": "2025-03-04T10:00:00.000001Z", "to": to, "response": response}).to_string()
+    };
     let machine = Machine::new();
     machine
         .records

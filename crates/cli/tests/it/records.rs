@@ -639,6 +639,27 @@ fn a_name_that_stays_in_clear_shows_in_a_dry_run_and_when_it_is_forgotten() {
 }
 
 #[test]
+fn forgetting_a_person_reports_the_rows_that_have_her_name_as_a_hash() {
+    let place = Place::founded();
+    let log = br#"{"patient":"Anna Lind","label":"flu"}
+{"Patient Name":"Anna Lind","label":"sepsis"}
+{"Patient Name":"Ben Okoro","label":"flu"}"#;
+    place
+        .run_with("record prediction --subject did:example:x", log)
+        .exits(0);
+    let forgotten = place
+        .run("records forget 'Anna Lind' --json")
+        .exits(3)
+        .json();
+    assert_eq!([&forgotten["erased"], &forgotten["hashed"]], [1, 1]);
+
+    let error = place.run("records forget 'Ben Okoro'").exits(1).stderr;
+    let words = Vec::from_iter(error.split(['`', ' ', '\n']));
+    let hash = words.iter().find(|word| word.len() == 64).unwrap();
+    assert_eq!(found(&place, &format!("--hash {hash}"))[0]["record"], 3);
+}
+
+#[test]
 fn a_follow_up_about_a_request_of_two_persons_is_shown_to_neither() {
     let place = Place::founded();
     let log = br#"{"patient":"Anna","request":1}

@@ -16,7 +16,7 @@ use crate::values::time::Timestamp;
 
 pub(super) const REQUESTS: &str = "requestid reqid callid id uuid eventid runid traceid";
 pub(super) const PERSONS: &str =
-    "userid user patientid customerid enduser useremail email username";
+    "userid user patientid patientname mrn customerid enduser useremail email username";
 const MORE_INPUTS: [&str; 4] = ["system", "systemprompt", "contents", "usermessage"];
 const TOOL_NAMES: &str = "name tool toolname functionname function action recipientname";
 const MORE_ARGUMENTS: [&str; 4] = ["toolinput", "toolargs", "actioninput", "kwargs"];

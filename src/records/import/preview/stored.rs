@@ -86,16 +86,22 @@ impl RecordSurvey {
         if self.has_bare_text {
             paths.insert(0, "output".to_owned());
         }
+        if paths.len() > MAX_NAMED {
+            let more = format!("and {} more", paths.len() - MAX_NAMED);
+            paths.truncate(MAX_NAMED);
+            paths.push(more);
+        }
         if !paths.is_empty() {
             hints.push(format!(
                 "text stays readable permanently at {}; see `input`, `drop` and `keep`",
-                listed(paths)
+                paths.join(", ")
             ));
         }
         if !self.hashed.is_empty() {
             hints.push(format!(
                 "text is stored only as a hash at {}; to store it, name the fields with --keep, or use a mapping",
-                listed(Vec::from_iter(self.hashed.iter().cloned()))
+                // None is left out, because it could be the model's answer.
+                Vec::from_iter(self.hashed.iter().cloned()).join(", ")
             ));
         }
         if self.has_hashed_line {
@@ -105,15 +111,6 @@ impl RecordSurvey {
         }
         hints
     }
-}
-
-fn listed(mut paths: Vec<String>) -> String {
-    if paths.len() > MAX_NAMED {
-        let more = format!("and {} more", paths.len() - MAX_NAMED);
-        paths.truncate(MAX_NAMED);
-        paths.push(more);
-    }
-    paths.join(", ")
 }
 
 /// Returns what two entries for one call would have in common. Without an id or a time, equal rows are normal.

@@ -1,4 +1,4 @@
-//! Warnings about the parts of a row that no erasure can reach.
+//! Warnings about the parts of a row that no erasure can reach, or that are lost by default.
 
 use std::borrow::Cow;
 
@@ -27,6 +27,7 @@ impl Row<'_> {
             });
             return;
         }
+        self.check_hashed_output(report);
         if is_encrypted {
             if self.marks.has(RecordMark::Authored) {
                 report.note(Problem::Readable, "user", || {
@@ -84,5 +85,31 @@ impl Row<'_> {
                 )
             });
         }
+    }
+
+    /// Warns if no field has the name of an output, so that the model's answer may be among the hashed ones.
+    fn check_hashed_output(&self, report: &mut LogReport) {
+        if !self.row_type.shape.outputs.is_empty() || self.yes.is_some() {
+            return;
+        }
+        let mut names = Vec::new();
+        for index in self.hashed.unwrap_or_default() {
+            let field = &self.fields[*index];
+            let is_input = paths::is_named(&field.name, &INPUT_NAMES);
+            if !is_input && !self.taken.contains(index) && has_text(field.value) {
+                names.push(&field.name);
+            }
+        }
+        if names.is_empty() {
+            return;
+        }
+
+        report.note(Problem::HashedOutput, "", || {
+            let names = Vec::from_iter(names.iter().map(|name| excerpt(name)));
+            format!(
+                "no field is named like an output, so only a hash is stored of {}; if one is the model's answer, name all the fields to store with --keep, after retracting any records that lack them",
+                names.join(", ")
+            )
+        });
     }
 }

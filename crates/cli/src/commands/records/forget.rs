@@ -13,6 +13,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
+use althing::Digest;
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
 use althing_views::layout::{Text, escaped, plural};
 use althing_views::wording::completeness::AFTER_DAMAGE;
@@ -36,8 +37,22 @@ struct ForgetReport {
     readable: usize,
     /// The records whose output or context still contains the name.
     in_clear: usize,
+    /// The records in which a field was the name, and is now its hash.
+    hashed: usize,
+    #[serde(skip)]
+    name_hash: String,
     #[serde(flatten)]
     unreached: Unreached,
+}
+
+impl ForgetReport {
+    fn hashed_sentence(&self) -> String {
+        format!(
+            "Anyone who guesses the name can find {} that had it in another field than the person's; see `althing records find --hash {}`",
+            plural(self.hashed, "record"),
+            self.name_hash
+        )
+    }
 }
 
 impl CommandReport for ForgetReport {
@@ -67,6 +82,9 @@ impl CommandReport for ForgetReport {
                 "The name is still readable in {}; see `althing records find --text NAME`.",
                 records(self.in_clear)
             ));
+        }
+        if self.hashed > 0 {
+            text.warning(self.hashed_sentence() + ".");
         }
 
         for sentence in self.unreached.sentences() {
@@ -135,7 +153,7 @@ pub fn run(
     }
 
     for dir in &dirs {
-        report.in_clear += count_mentions(&RecordLog::at(dir), person.trim())
+        count_mentions(&RecordLog::at(dir), person.trim(), &mut report)
             .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
     }
 
@@ -147,7 +165,12 @@ pub fn run(
             plural(report.in_clear, "record")
         );
         let error = no_person(message, &report.unreached);
-        return Err(error.hint("look for the name in the output of `althing records find`; for future records, give that field as the person"));
+        return Err(error.hint("see `althing records find --text NAME`; for future records, give that field as the person"));
+    }
+    if !is_known && report.hashed > 0 {
+        let mut error = no_person("no record is linked to this person", &report.unreached);
+        error.causes.push(report.hashed_sentence());
+        return Err(error.hint("for future records, give that field as the person"));
     }
     if !is_known {
         let message = "no record is about this person, or they were already forgotten";
@@ -158,7 +181,7 @@ pub fn run(
     }
 
     output.report(&report);
-    if report.readable > 0 {
+    if report.readable > 0 || report.hashed > 0 {
         return Ok(ExitReason::Refused);
     }
     Ok(ExitReason::Ok)
@@ -170,8 +193,8 @@ fn no_person(message: impl Into<String>, unreached: &Unreached) -> CliError {
     error
 }
 
-/// Counts the records that have a name in their output, or as a value of their context.
-fn count_mentions(log: &RecordLog, name: &str) -> Result<usize, CliError> {
+/// Counts the records that have a name in their output or as a value of their context, and those that have its hash.
+fn count_mentions(log: &RecordLog, name: &str, report: &mut ForgetReport) -> Result<(), CliError> {
     let mut numbers = BTreeSet::new();
     let in_output = RecordQuery {
         text: Some(name.to_owned()),
@@ -185,7 +208,10 @@ fn count_mentions(log: &RecordLog, name: &str) -> Result<usize, CliError> {
     })?;
 
     let quoted = serde_json::json!(name).to_string();
+    let hash = Digest::of(quoted.as_bytes());
+    report.name_hash = hash.to_string();
     log.search::<CliError>(&RecordQuery::default(), None, |record| {
+        report.hashed += usize::from(record.has_input(hash));
         let line = record.stored().line;
         if line.data.contains(&quoted)
             && let Ok(data) = serde_json::from_str::<serde_json::Value>(line.data)
@@ -196,5 +222,6 @@ fn count_mentions(log: &RecordLog, name: &str) -> Result<usize, CliError> {
         }
         Ok(())
     })?;
-    Ok(numbers.len())
+    report.in_clear += numbers.len();
+    Ok(())
 }
