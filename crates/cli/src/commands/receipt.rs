@@ -282,6 +282,9 @@ fn create(
         .is_some_and(|it| it.record.is_some())
     {
         write_private_text(&options.out, &text, output)?;
+        output.note(
+            "Anyone who has this receipt can read the record, even after its person is forgotten.",
+        );
     } else {
         write_text(&options.out, &text, output)?;
     }

@@ -178,7 +178,7 @@ impl CommandReport for ServeReport {
         let url = bold(&self.url);
         let mut text = Text::of(format!("Open {url} in a browser. Ctrl-C stops the server."));
         if self.takes_tokens {
-            text.line("Reading needs a token: `althing token create NAME --scope read`.");
+            text.line("Your own commands and Python programs need no token. For a browser or another reader: `althing token create NAME --scope read`.");
         }
         text.to_string()
     }

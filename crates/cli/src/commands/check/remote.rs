@@ -53,7 +53,7 @@ pub(super) fn check(
     let server = Server::new(url, asked.token_file.as_deref(), session)?;
     let checked = server.check(query(asked.kind, &asked.subject, context));
     let (decision, json) = checked.map_err(|error| match error.code.as_str() {
-        codes::HOST_SILENT | codes::SERVER_UPGRADE_REQUIRED => error,
+        codes::HOST_SILENT | codes::SERVER_UPGRADE_REQUIRED | codes::ACCESS_TOKEN_MISSING => error,
         _ => error.hint("check ALTHING_URL, the token (scope check) and the server's /readyz"),
     })?;
 

@@ -166,6 +166,10 @@ pub(super) fn refused(names: &Names<'_>, all: &[RefusalView], detail: Detail) ->
         if let Some(command) = command
             && (detail == Detail::Full || !is_draft)
         {
+            if is_draft {
+                // The record of a refusal keeps no context that could limit the proposal.
+                advice.line("To allow it in every context, unless you add --scope:");
+            }
             advice.verbatim(command);
         }
         list.indented(advice);
