@@ -59,10 +59,11 @@ How long Althing takes beside programs that do a part of its work, as a table.
 Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, long-replay, footprint, cedar, votes, enforcement, wrappers, clients, replicas, stops, urgent,
-idle, inventory, pages, records, recording, assessments, sharing, sharing-traffic or builds; all of them by default.
+plain-stop, idle, inventory, pages, records, recording, assessments, sharing, sharing-traffic or builds; all of them
+by default.
 `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers`, `stops`, `urgent`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure another build if
-its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+`ledgers`, `stops`, `urgent`, `plain-stop`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure
+another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 `long-replay PROGRAM ENTRIES` compares with another build on a history of that length; both are optional.
 `recording PROGRAM LINES` does the same for a log of that length.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
@@ -112,6 +113,7 @@ fn run() -> Outcome {
         ("replicas", stops::at_length),
         ("stops", stops::by_path),
         ("urgent", urgent::measure),
+        ("plain-stop", urgent::with_defaults),
         ("idle", idle::traffic),
         ("sharing", sharing::measure),
         ("sharing-traffic", sharing::traffic),

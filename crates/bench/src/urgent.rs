@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::testing::actions;
 use althing_hosting::known_checkpoint;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -20,6 +21,9 @@ use crate::{Outcome, ROUNDS, output};
 const SLOW_REPLY_MILLIS: u64 = 1_200;
 
 const MISSED_STOPS: usize = 20;
+
+/// The exit code of a stop that needs more votes.
+const NOT_STOPPED_YET: i32 = 3;
 
 /// The member on whose replica the models run.
 const PEER: usize = 1;
@@ -48,7 +52,8 @@ impl Scene {
             voters: members,
             announcing: members,
             has_proxies: false,
-            entries: 0,
+            // This asks for at least one model.
+            entries: 2,
             revocations,
         };
         let link = SlowLink::new()?;
@@ -73,14 +78,38 @@ impl Scene {
     /// The milliseconds from the start of the command until a model at a peer gets SIGTERM.
     fn time_to_sigterm(&mut self, fault: impl Fn(&mut Self) -> Outcome) -> Outcome<f64> {
         let model = self.group.take_model()?;
-        let mut wrapper = wrap(self.group.command(PEER, "run")?, &model)?;
+        let stop = self.stop(&model)?;
+        self.time_command(&model, stop, fault)
+    }
+
+    /// The same for the first model, once a third of the members have run a plain stop.
+    fn time_plain_stop(&mut self) -> Outcome<f64> {
+        let model = actions::model("0").to_string();
+        let line = format!("stop {model} --reason Incident");
+        for member in 0..self.group.members.signers.len() / 3 {
+            let result = self.group.command(member, &line)?.output()?;
+            if result.status.code() != Some(NOT_STOPPED_YET) {
+                return Err(String::from_utf8_lossy(&result.stderr).into());
+            }
+        }
+        let stop = self.group.command(self.laptop, &line)?;
+        self.time_command(&model, stop, |_| Ok(()))
+    }
+
+    fn time_command(
+        &mut self,
+        model: &str,
+        mut stop: Command,
+        fault: impl Fn(&mut Self) -> Outcome,
+    ) -> Outcome<f64> {
+        let mut wrapper = wrap(self.group.command(PEER, "run")?, model)?;
         self.group.await_idle()?;
         output(&mut self.group.command(self.laptop, "status")?)?;
         self.link.take_requests();
         fault(self)?;
 
         let started = Instant::now();
-        let mut stop = Running::start(&mut self.stop(&model)?)?;
+        let mut stop = Running::start(&mut stop)?;
         wrapper.expect("term")?;
         let elapsed = started.elapsed();
 
@@ -158,6 +187,23 @@ pub fn among(members: usize) -> Outcome {
         |build| Scene::start(build, members, STOPS),
         |scene, _| Ok([scene.time_to_sigterm(|_| Ok(()))?]),
     )
+}
+
+/// As [`among`], when every member runs `althing stop` without options. The ballot that first ends the model is then
+/// the one that decides the freeze.
+pub fn with_defaults() -> Outcome {
+    for members in [5, 20] {
+        report(
+            [&format!(
+                "ms from Enter on a plain stop to SIGTERM among {members} members"
+            )],
+            3 * ROUNDS,
+            |build| Ok(build.map(Path::to_owned)),
+            // A minority can freeze only once in 30 days, so each round needs a new group.
+            |build, _| Ok([Scene::start(build.as_deref(), members, 0)?.time_plain_stop()?]),
+        )?;
+    }
+    Ok(())
 }
 
 fn old_confirmations() -> Outcome {
