@@ -53,7 +53,7 @@ def serve(model: Model, port: int) -> None:
                 "time": datetime.now(timezone.utc).isoformat(),
                 "request": str(uuid.uuid4()),
                 "model": "triage",
-                "department": department,
+                "prediction": department,
             }
             with open("calls.jsonl", "a") as log:
                 print(json.dumps(call), file=log)
