@@ -84,9 +84,9 @@ fn a_wrapper_hides_the_password_only_if_its_own_ledger_is_in_the_database() {
             );
         }
 
-        for wrapper in ["run", "mcp"] {
-            let file = home.join(format!("{wrapper}-environment"));
-            let mut wrapper = command(&home, &ledger, &format!("{wrapper} m"));
+        for line in ["run urn:model:m", "mcp urn:agent:m"] {
+            let file = home.join(line);
+            let mut wrapper = command(&home, &ledger, line);
             wrapper
                 .args(["--", "/bin/sh", "-c", "export -p > \"$0\""])
                 .arg(&file);
