@@ -113,7 +113,8 @@ def test_what_an_agent_did_is_recorded_also_if_it_failed(ledger):
     (record,), (failure,) = (ledger.records("--request", it.request) for it in (action, failed))
     assert (record["kind"], record["tool"], output(record)) == ("action", "refill", {"order": 5})
     assert output(failure) == {"error": "KeyError"}
-    assert "marks" not in record and "marks" not in failure
+    assert record["marks"] == ["erasable"]
+    assert "marks" not in failure
 
 
 def test_persons_and_requests_are_found_by_their_text(ledger, caplog):
