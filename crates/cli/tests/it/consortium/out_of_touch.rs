@@ -4,6 +4,12 @@ use serde_json::Value;
 
 use super::Year;
 use crate::harness::Says as _;
+use crate::support::waiting::eventually;
+
+/// A server that has just restarted accepts connections before it can answer.
+fn await_yes(group: &Year, name: &str) {
+    eventually(|| group.run(name, "check urn:m:x").code == 0);
+}
 
 fn allows_until(group: &Year, name: &str) -> Value {
     group.json(name, "status")["health"]["allows_until"].take()
@@ -15,7 +21,7 @@ fn a_replica_that_reaches_nobody_names_the_date_and_then_allows_nothing() {
     group.stop("a");
     group.wait_days(30);
     // With the server of `b`, it has half of the weight.
-    group.ok("c", "check urn:m:x");
+    await_yes(&group, "c");
     assert_eq!(allows_until(&group, "c"), Value::Null);
 
     group.stop("b");
@@ -42,13 +48,14 @@ fn a_replica_that_reaches_nobody_names_the_date_and_then_allows_nothing() {
     group.ok("c", "check urn:m:x --max-staleness 60d");
 
     group.serve("a");
-    group.ok("c", "check urn:m:x");
+    await_yes(&group, "c");
 }
 
 #[test]
 fn an_export_of_a_quiet_ledger_allows_for_seven_days_from_the_export() {
     let group = Year::with_spare_machine();
     group.wait_days(30);
+    await_yes(&group, "c");
     group.ok("c", "export --format segments exported");
     for (days, code) in [(6, 0), (2, 1)] {
         group.wait_days(days);
