@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The server holds a lock on the file for as long as it listens at that address. Readers ignore an unlocked file, so
-//! the token of a killed server never reaches whoever takes the port next. The Python package reads the same files.
+//! the token of a killed server never reaches the next process on that port. The Python package reads the same files.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _, Write as _};

@@ -1,6 +1,6 @@
 //! Replaces text by its hash in rows that no mapping describes (REC-2).
 //!
-//! Any string may be a prompt, a mail address or an API key, and the chain keeps it for good. A field is hashed whole,
+//! Any string may be a prompt, a mail address or an API key, and the chain keeps it forever. A field is hashed whole,
 //! as an `input` is, so that the same hash finds it.
 
 use std::borrow::Cow;
