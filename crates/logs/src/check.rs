@@ -60,18 +60,22 @@ impl Checker {
     pub(crate) fn new(importer: &Importer) -> Result<Self> {
         let (options, now) = (Arc::clone(&importer.options), importer.ledger.now());
         let state = importer.ledger.state().map_err(RecordsError::Ledger)?;
-        // If the authorizer is unhealthy, check the file by judging its calls in a dry run. Only that shows whether the
-        // problem affects them, and a refused file can be imported later.
-        if let Ok(authorizer) = importer.ledger.authorizer_or_last()
-            && authorizer.health().problem().is_some()
-        {
-            let judge = move |lines: &[u8]| options.dry_run(lines, &authorizer);
-            return Ok(Self::with(Arc::new(judge), false));
-        }
-        Ok(Self::with(
-            Arc::new(move |lines| options.inspect(lines, &state, now)),
-            false,
-        ))
+        let authorizer = importer.ledger.authorizer_or_last().ok();
+        let inspect = move |lines: &[u8]| {
+            let Some(authorizer) = &authorizer else {
+                return options.inspect(lines, &state, now);
+            };
+            // Judging the calls is slower, but only a dry run shows whether an unhealthy authorizer or an assumed time
+            // zone affects them. A refused file can be imported later.
+            if authorizer.health().problem().is_none() {
+                let report = options.inspect(lines, &state, now);
+                if report.assumed_utc() == 0 {
+                    return report;
+                }
+            }
+            options.dry_run(lines, authorizer)
+        };
+        Ok(Self::with(Arc::new(inspect), false))
     }
 
     /// Creates a checker that also judges the calls and totals their verdicts.

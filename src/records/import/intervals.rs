@@ -9,7 +9,7 @@ use std::rc::Rc;
 use super::report::Problem;
 use super::row::{Doubt, Row};
 use super::row_context::CallQuestion;
-use super::times::HOUR;
+use super::times::{HOUR, MINUTE};
 use crate::authorization::Authorizer;
 use crate::records::usage::judgement::{self, RecentAnswers};
 use crate::records::{LogReport, RecordKind, RecordMark};
@@ -54,6 +54,11 @@ fn later(time: Timestamp, micros: u64, now: Timestamp) -> Timestamp {
     end.min(now).max(time)
 }
 
+/// Whether two times are too close to be in different zones.
+const fn is_near(one: Timestamp, other: Timestamp) -> bool {
+    one.as_micros().abs_diff(other.as_micros()) <= MINUTE
+}
+
 impl<'a> Intervals<'a> {
     pub(crate) const fn new(authorizer: &'a Authorizer, given: &'a Context) -> Self {
         Self {
@@ -63,7 +68,7 @@ impl<'a> Intervals<'a> {
         }
     }
 
-    /// Leaves a call unjudged if its verdict changes within its interval, and notes whether an assumed zone matters.
+    /// Leaves a call unjudged if its verdict changes within its interval, or would in another zone than the assumed one.
     pub(crate) fn check(
         &mut self,
         row: &mut Row<'_>,
@@ -72,18 +77,28 @@ impl<'a> Intervals<'a> {
     ) {
         let now = self.authorizer.now();
         let (start, end) = interval_of(row, now).into_inner();
-        if self.changes(row.kind, question, start, end) {
+        let is_coarse = self.changes(row.kind, question, start, end);
+        if is_coarse {
             let why = "the time is too coarse: the call was allowed for only a part of the day, minute or second that it names";
             let advice = "such calls are unjudged; if the log has a more precise time, name it with --time, or with `time` in a mapping";
             row.marks = row.marks.with(RecordMark::CoarseTime, true);
             row.doubt(Doubt::Subject, Problem::CoarseTime, why, advice, report);
         }
 
-        if row.precision.is_zone_assumed {
-            let earliest = Timestamp::from_micros(start.as_micros().saturating_sub(MAX_AHEAD));
-            let latest = later(end, MAX_BEHIND, now);
-            row.depends_on_zone |=
-                self.changes(row.kind, question, earliest.unwrap_or(start), latest);
+        // The time of the call's answer shows that UTC is right.
+        let is_utc = row.yes.is_some_and(|yes| is_near(yes.at, start));
+        if !row.precision.is_zone_assumed || is_utc {
+            return;
+        }
+        let earliest = Timestamp::from_micros(start.as_micros().saturating_sub(MAX_AHEAD));
+        let latest = later(end, MAX_BEHIND, now);
+        if self.changes(row.kind, question, earliest.unwrap_or(start), latest) {
+            row.depends_on_zone = true;
+            if !is_coarse {
+                let why = "the time has no offset, and the verdict depends on its zone";
+                let advice = "name the log's zone, such as UTC or Europe/Berlin, with --timezone, or with `timezone` in a mapping";
+                row.doubt(Doubt::Subject, Problem::DecisiveZone, why, advice, report);
+            }
         }
     }
 

@@ -30,6 +30,8 @@ pub(crate) enum Problem {
     /// The verdict changes within the interval of a time. No option can correct that, so a file is not refused.
     CoarseTime,
     AssumedZone,
+    /// A time has no offset, and another zone would change the verdict.
+    DecisiveZone,
     /// A line does not match the mapping's pattern.
     Unmatched,
     /// A row equals a record, but nothing shows that they are one call.
@@ -68,7 +70,7 @@ impl Problem {
             Self::Stray => "record.stray-row",
             Self::Time => "record.time",
             Self::CoarseTime => "record.coarse-time",
-            Self::AssumedZone => "record.assumed-zone",
+            Self::AssumedZone | Self::DecisiveZone => "record.assumed-zone",
             Self::Unmatched => codes::RECORD_UNMATCHED,
             Self::Lookalike => "record.possible-duplicate",
             Self::Unjudged => "record.unjudged",
@@ -298,6 +300,7 @@ impl LogReport {
             | Problem::TooDeep
             | Problem::Shape
             | Problem::Time
+            | Problem::DecisiveZone
             | Problem::Conflict
             | Problem::Amount
             | Problem::Orphan

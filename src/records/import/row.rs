@@ -393,9 +393,12 @@ impl<'a> Row<'a> {
         if self.precision.is_zone_assumed {
             report.assumed_utc += 1;
             report.zone_dependent += u64::from(self.depends_on_zone);
-            report.note(Problem::AssumedZone, "", || {
-                "times without an offset are read as UTC; name the log's zone with --timezone, or with `timezone` in a mapping".to_owned()
-            });
+            // A row that is unjudged because of its zone has a warning of its own.
+            if !self.depends_on_zone || self.marks.has(RecordMark::CoarseTime) {
+                report.note(Problem::AssumedZone, "", || {
+                    "times without an offset are read as UTC; name the log's zone with --timezone, or with `timezone` in a mapping".to_owned()
+                });
+            }
         }
     }
 

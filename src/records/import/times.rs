@@ -11,7 +11,7 @@ use crate::values::time::{Seconds, Timestamp};
 
 const MICROS: i64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000_000;
-const MINUTE: u64 = 60 * SECOND;
+pub(crate) const MINUTE: u64 = 60 * SECOND;
 pub(crate) const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 const YEAR_2000: u64 = 946_684_800_000_000;

@@ -52,6 +52,7 @@ proptest! {
     fn a_verdict_holds_throughout_its_interval(pauses in prop::collection::vec(prop_oneof![1..90_u64, 1..2 * DAY], 2..6)) {
         let (machine, decisions) = history(&pauses);
         let options = LogOptions::new(form());
+        let in_utc = LogOptions::new(form()).time_zone(|_| [0; 2]);
         let changes_between = |start, end| decisions.iter().any(|time| at(start) < *time && *time < at(end));
 
         let mut reasons = BTreeSet::new();
@@ -67,11 +68,16 @@ proptest! {
                         _ => "revoked",
                     };
 
-                    let (reason, report) = judge(&machine, &options, written);
+                    let (reason, report) = judge(&machine, &in_utc, written);
                     prop_assert_eq!(reason, expected, "{} in {:?}", written, decisions);
-                    let depends = changes_between(start - 14 * HOUR, start + width + 12 * HOUR);
-                    prop_assert_eq!((report.assumed_utc(), report.zone_dependent()), (1, depends.into()));
+                    prop_assert!(report.refusal(true).is_none());
                     reasons.insert(reason);
+
+                    let depends = changes_between(start - 14 * HOUR, start + width + 12 * HOUR);
+                    let (reason, report) = judge(&machine, &options, written);
+                    prop_assert_eq!(reason, if depends { "unjudged" } else { expected });
+                    prop_assert_eq!((report.assumed_utc(), report.zone_dependent()), (1, depends.into()));
+                    prop_assert_eq!(report.refusal(true).is_some(), depends && expected != "unjudged");
                 }
             }
         }

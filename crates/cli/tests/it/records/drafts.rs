@@ -31,8 +31,12 @@ fn a_draft_asks_for_the_zone_and_a_mapping_without_one_says_what_depends_on_it()
     assert!(place.run(IMPORT).exits(2).stderr.contains("time zone"));
 
     place.file("m.toml", text.replace("timezone", "# timezone"));
-    let ran = place.ok(IMPORT);
-    assert!(ran.stderr.contains("read as UTC"), "{ran:?}");
+    let refused = place.run(IMPORT).exits(1);
+    assert!(
+        refused.stderr.contains("record.assumed-zone"),
+        "{refused:?}"
+    );
+    let ran = place.ok(&format!("{IMPORT} --lenient"));
     assert!(
         ran.stdout
             .contains("another time zone could change 1 verdict"),
