@@ -13,6 +13,8 @@ use crate::records::store::restores::RestoreGap;
 use crate::records::usage::judgement::{Judgement, Ruling, is_beyond_knowledge, question};
 use crate::records::usage::obeyed::{self, Yes};
 use crate::records::{RecordKind, RecordMark};
+use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, Subject};
 use crate::values::label::Label;
@@ -95,9 +97,9 @@ impl Prediction {
     /// Sets when the call was made.
     ///
     /// Without an [answer](Self::with_answer), the call is then judged as of that time. It is not linked to a person who
-    /// has been forgotten since. A call with neither counts as made when it is written. The record is never dated
-    /// later than that, unless its answer or the ledger's last entry is, and never before a decision that its answer
-    /// knew.
+    /// has been forgotten since. A call with neither counts as made when it is written, and is unjudged if its model has
+    /// lost its permission by then. The record is never dated later than its writing, unless its answer or the ledger's
+    /// last entry is, and never before a decision that its answer knew.
     #[must_use]
     pub fn with_time(self, time: Timestamp) -> Self {
         Self {
@@ -210,12 +212,29 @@ impl Prediction {
             authorizer
         };
         let kind = RecordKind::Prediction;
-        let ruling =
+        let mut ruling =
             Judgement::authorize(authorizer, kind, Some(&self.subject), context, at, marks);
 
         if is_beyond_knowledge(at, ruling.unavailable.is_some(), restore, authorizer.now()) {
             return ruling.with_doubt(Some(Doubt::Subject));
         }
+        // A batch may be written long after its calls, so a stop that is in force now says nothing about them.
+        if time.is_none()
+            && ruling.judgement.allowing_grant().is_none()
+            && was_ever_covered(&self.subject, context, authorizer.state(), at)
+        {
+            ruling.marks = ruling.marks.with(RecordMark::Undated, true);
+            return ruling.with_doubt(Some(Doubt::Subject));
+        }
         ruling.with_doubt(conflict)
     }
+}
+
+/// Whether a grant that had begun by `at` admits a call of the model, even if it has ended since.
+fn was_ever_covered(model: &Subject, context: &Context, state: &State, at: Timestamp) -> bool {
+    let ids = state.grants.of(GrantKind::Model, model).iter();
+    let mut grants = ids.filter_map(|id| state.grants.get(*id));
+    grants.any(|grant| {
+        grant.terms.not_before.is_none_or(|start| start <= at) && grant.terms.scope.admits(context)
+    })
 }

@@ -216,7 +216,17 @@ fn both_writers_give_a_call_the_same_verdict_marks_and_person() {
 
         let calls = judged_calls(&machine);
         let (predictions, rows) = calls.split_at(batch.len());
-        prop_assert_eq!(predictions, rows);
+        for ((call, prediction), row) in case.calls.iter().zip(predictions).zip(rows) {
+            // A row is posted at once, but a prediction may have waited in its batch since before a stop.
+            let is_excused = call.time.is_none()
+                && prediction["verdict"]["reason"] == "unjudged"
+                && !["granted", "no-grant"].contains(&row["verdict"]["reason"].as_str().unwrap());
+            if is_excused {
+                prop_assert_eq!(&prediction["person"], &row["person"]);
+            } else {
+                prop_assert_eq!(prediction, row);
+            }
+        }
 
         for row in rows {
             let marks = row["marks"].as_array().unwrap();

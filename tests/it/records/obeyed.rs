@@ -230,3 +230,40 @@ fn a_slow_clock_dates_no_call_before_the_lift_that_allowed_it() {
     member.call(json!({}));
     assert_eq!(member.assessments(), ["allowed"; 5]);
 }
+
+#[test]
+fn a_prediction_without_an_answer_or_a_time_is_unjudged_if_it_may_predate_a_stop() {
+    type Case = (&'static str, fn(&mut Member), &'static str);
+    let revoke = |it: &mut Member| _ = it.hear(actions::revoke("triage"));
+    let cases: [Case; 6] = [
+        ("1", |_| {}, "allowed"),
+        ("1", revoke, "unjudged"),
+        (
+            "1",
+            |it| _ = it.hear(actions::freeze("triage", 1)),
+            "unjudged",
+        ),
+        (
+            "1",
+            |it| {
+                let subject = actions::model("triage");
+                it.local().block(&subject, "", "", it.group.now).unwrap();
+            },
+            "unjudged",
+        ),
+        // The call's version was never allowed, so its time makes no difference.
+        ("2", |_| {}, "not-allowed"),
+        ("2", revoke, "not-allowed"),
+    ];
+    for (index, (version, stop, expected)) in cases.into_iter().enumerate() {
+        let mut member = Member::new();
+        member.hear(super::assessment::approve(&[("version", version)], &[]));
+        stop(&mut member);
+        member.wait(10);
+        append(&member, prediction());
+        append(&member, prediction().with_time(member.group.now));
+
+        let dated = if index == 0 { "allowed" } else { "not-allowed" };
+        assert_eq!(member.assessments(), [expected, dated], "case {index}");
+    }
+}
