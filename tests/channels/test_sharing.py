@@ -21,11 +21,12 @@ from test_channels import main_text
 from group import LATE, SOON, Group, Work, terms
 
 IN_USE = r"(is|was) in use at clinic( \(as of [^)]*\))?, and (stops|loses its \w+) at the deciding vote"
+CALLED = r"was called in the last day at clinic, and loses its \w+ at the deciding vote"
 UNKNOWN = r"Use at clinic is unknown"
 UNREPORTED = r"Neither lab nor clinic reports using it"
 SURVIVES = r"stays (allowed, and is|approved, and was) in use at clinic"
 DOWN = r"is down at clinic until this passes"
-SENTENCES = [IN_USE, UNKNOWN, UNREPORTED, SURVIVES, DOWN]
+SENTENCES = [IN_USE, CALLED, UNKNOWN, UNREPORTED, SURVIVES, DOWN]
 
 VERSION_1 = Work("chat", "prod", "v1")
 VERSION_2 = Work("chat", "prod", "v2")
@@ -87,7 +88,7 @@ class Sharing(unittest.TestCase):
         }
         with self.group.oracle(passed=vote) as oracle:
             is_denied = any(not oracle.allows(it) for it in work)
-        self.assertEqual(is_denied, IN_USE in expected or (is_denied and UNKNOWN in expected))
+        self.assertEqual(is_denied, IN_USE in expected or CALLED in expected or (is_denied and UNKNOWN in expected))
 
         for channel, text in channels.items():
             with self.subTest(channel, action=action[:2]):
@@ -120,6 +121,25 @@ class Sharing(unittest.TestCase):
         self.assertTrue(self.check_vote(release(self.grants[0]), [VERSION_2], [UNREPORTED]))
         # No later version would stay.
         self.assertFalse(self.check_vote(release(self.grants[2]), [VERSION_2], [UNREPORTED]))
+
+    def test_one_test_call_hides_the_old_version_from_keep_but_not_from_the_voters(self):
+        for work in (VERSION_1, VERSION_2):
+            log = self.group.directory / f"{work.files}.jsonl"
+            log.write_text(json.dumps({"answer": work.files}))
+            self.clinic.run("record", "prediction", str(log), "--subject", *work.arguments())
+        self.share("called in the last day at clinic")
+        self.assertIn("Called in the last day at clinic", main_text(self.host.page("/authorizations?subject=chat")))
+        self.assertFalse(self.check_vote(release(self.grants[0]), [VERSION_1], [CALLED]))
+
+        token = self.host.run("token", "create", "ci", "--propose=chat", "--member=lab")["secret"]
+        pipeline = Runner(env={"ALTHING_URL": self.host.url, "ALTHING_TOKEN": token}, cwd=self.group.directory)
+        reply = pipeline.run("propose", *release(None), "--title=Release", "--keep=v2", "--remote")
+        self.assertFalse(reply.get("spared"))
+
+        self.clinic.run("record", "prediction", str(log), "--again", "--subject", *VERSION_1.arguments())
+        self.clinic.serve("--share-use")
+        wait_until(lambda: self.host.screen("status", "chat").count("in use at clinic") == 2, "both versions in use")
+        self.assertNotIn("called in the last day", self.host.screen("status", "chat"))
 
     def test_the_voters_are_mailed_again_if_the_clinic_rolls_back_during_the_vote(self):
         self.share("reported by lab and clinic")

@@ -196,6 +196,7 @@ impl<'a> Situation<'a> {
             for index in indexes {
                 seen[index].last_seen = seen[index].last_seen.max(Some(evidence.sighting.until));
                 seen[index].is_in_use |= evidence.usage == Usage::InUse;
+                seen[index].was_called |= work.was_called_lately(evidence, self.state.at);
             }
         }
 
@@ -213,6 +214,7 @@ impl<'a> Situation<'a> {
             let grants = Vec::from_iter(row.grants());
             if row.is_live() {
                 row.activity.in_use_at = self.claims_on(&grants, access);
+                row.activity.called_at = self.callers_of(&grants, access);
             } else if let Some(outage) = outages.iter().find(|it| grants.contains(&it.grant)) {
                 row.activity.down_at.clone_from(&outage.members);
             }

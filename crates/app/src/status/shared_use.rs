@@ -31,6 +31,8 @@ impl Situation<'_> {
                 let down_since = row.activity.down_since;
                 if row.is_in_use() || (row.is_live() && row.is_down()) {
                     found.in_use.insert(row.id);
+                } else if row.is_live() && row.activity.was_called {
+                    found.called.insert(row.id);
                 } else if down_since.is_some_and(|at| has_lasted(at, self.state.at)) {
                     found.down.insert(row.id);
                 }
@@ -49,9 +51,24 @@ impl Situation<'_> {
 
     /// The members whose lists have any of `grants` in use.
     pub(super) fn claims_on(&self, grants: &[GrantId], access: Access) -> Vec<Claim> {
+        self.claims(access, |list| {
+            grants.iter().any(|id| list.in_use.contains(id))
+        })
+    }
+
+    /// The members that have none of `grants` in use, but have called one in the last day.
+    pub(super) fn callers_of(&self, grants: &[GrantId], access: Access) -> Vec<Claim> {
+        let users = self.claims_on(grants, access);
+        self.claims(access, |list| {
+            users.iter().all(|user| user.member != list.member)
+                && grants.iter().any(|id| list.has_called(*id))
+        })
+    }
+
+    fn claims(&self, access: Access, is_claimed: impl Fn(&UseList) -> bool) -> Vec<Claim> {
         let mut claims = Vec::new();
         for list in self.lists_for(access) {
-            if grants.iter().any(|id| list.in_use.contains(id)) {
+            if is_claimed(list) {
                 let claim = Claim {
                     member: list.member,
                     as_of: (!list.is_recent(self.state.at)).then_some(list.at),

@@ -35,7 +35,9 @@ impl Stopped {
 
     /// Leaves out the work here, for a page that shows it in another way.
     pub fn forget_local_work(&mut self) {
-        self.work.grants.retain(|lost| !lost.members.is_empty());
+        self.work
+            .grants
+            .retain(|lost| !lost.members.is_empty() || !lost.callers.is_empty());
         for lost in &mut self.work.grants {
             lost.here = None;
         }
@@ -49,6 +51,7 @@ impl Stopped {
                 id,
                 here: None,
                 members: Vec::new(),
+                callers: Vec::new(),
                 is_partly_kept: false,
             });
             grants.len() - 1
@@ -137,7 +140,8 @@ impl Situation<'_> {
         let open = self.state.proposals.open();
         for vote in open.filter(|vote| !vote.content.action.is_stop()) {
             for lost in self.stopped_by(vote, Access::Member).work.grants {
-                let members = lost.members.iter().map(|claim| claim.member);
+                let members = lost.members.iter().chain(&lost.callers);
+                let members = members.map(|claim| claim.member);
                 votes.entry(vote.id).or_default().extend(members);
             }
         }
@@ -173,9 +177,10 @@ impl Situation<'_> {
         for evidence in &local.evidence {
             let work = local.lease_of(&evidence.source);
             let is_open = work.is_some_and(|it| it.lease.end.is_none());
+            let is_used =
+                evidence.usage == Usage::InUse || local.was_called_lately(evidence, self.state.at);
             // A freeze plainly stops all later work, so only what runs now is news.
-            let is_expected =
-                evidence.usage == Usage::InUse && action.kind() != ProposalKind::EmergencyFreeze;
+            let is_expected = is_used && action.kind() != ProposalKind::EmergencyFreeze;
             if !(is_open || is_expected) || !changed.contains(&evidence.sighting.subject) {
                 continue;
             }
@@ -192,7 +197,7 @@ impl Situation<'_> {
             if let (Some(work), true) = (work, is_open) {
                 stopped.leases.insert(work.lease.id);
             }
-            if evidence.usage == Usage::InUse {
+            if is_used {
                 let run = LocalRun {
                     is_running: work.is_some_and(Work::is_running),
                     last_seen: evidence.sighting.until,
@@ -216,7 +221,8 @@ impl Situation<'_> {
         let state = &self.state;
         for (listed, grant) in self.grants_within(found) {
             let claims = self.claims_on(&[listed], access);
-            if claims.is_empty() {
+            let callers = self.callers_of(&[listed], access);
+            if claims.is_empty() && callers.is_empty() {
                 continue;
             }
             let Some(id) = Need::Scope(grant).lost_by(found, state, state.at) else {
@@ -226,6 +232,9 @@ impl Situation<'_> {
             lost.is_partly_kept |= is_partly_kept(grant, found);
             for claim in claims {
                 claim.add_to(&mut lost.members);
+            }
+            for claim in callers {
+                claim.add_to(&mut lost.callers);
             }
         }
     }

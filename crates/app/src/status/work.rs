@@ -16,9 +16,10 @@ use althing::plan::renewal::{ends_at, successors};
 use althing::records::DeniedAttempts;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
-use althing::{Grant, GrantId, State, Timestamp};
+use althing::{Grant, GrantId, Seconds, State, Timestamp};
 use althing_hosting::internal::{
-    EnforcementPoints, OutageCause, Runs, Seen, Sighting, Usage, WaitingWrapper, Work, unwanted_end,
+    EnforcementPoints, OutageCause, Point, Runs, Seen, Sighting, Usage, WaitingWrapper, Work,
+    unwanted_end,
 };
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::standing::has_block;
@@ -98,7 +99,7 @@ impl LocalWork {
         }
     }
 
-    fn with_usage(&self, usage: Usage) -> impl Iterator<Item = &Evidence> {
+    pub(super) fn with_usage(&self, usage: Usage) -> impl Iterator<Item = &Evidence> {
         self.evidence.iter().filter(move |it| it.usage == usage)
     }
 
@@ -206,6 +207,16 @@ impl LocalWork {
                 outage
             }
         })
+    }
+
+    /// Whether work that another version has followed was called in the last day. One test call of that version is
+    /// enough to follow it, so voters must not take it for unused. A wrapper's end, by contrast, is a real switch.
+    pub(super) fn was_called_lately(&self, evidence: &Evidence, now: Timestamp) -> bool {
+        let work = self.lease_of(&evidence.source);
+        evidence.usage == Usage::Followed
+            && evidence.sighting.seen == Seen::Running
+            && work.is_none_or(|it| it.lease.point != Point::Run)
+            && now < evidence.sighting.until.saturating_add(Seconds::DAY)
     }
 
     pub(super) fn lease_of(&self, source: &Source) -> Option<&Work> {

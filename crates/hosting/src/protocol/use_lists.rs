@@ -37,6 +37,8 @@ const RETENTION: Seconds = Seconds::days(30);
 pub struct LocalUse {
     /// The live grants whose work is in use or down.
     pub in_use: BTreeSet<GrantId>,
+    /// The other live grants that were called in the last day.
+    pub called: BTreeSet<GrantId>,
     /// The ended grants whose work is down.
     pub down: BTreeSet<GrantId>,
     /// True if there may be more work than this.
@@ -52,17 +54,31 @@ impl LocalUse {
         }
     }
 
-    /// Leaves out what does not fit into a list. The grants in use come first, because votes can still end those.
-    fn shortened(self) -> Self {
-        let is_too_long = self.in_use.len() + self.down.len() > MAX_GRANTS;
-        let in_use = BTreeSet::from_iter(self.in_use.into_iter().take(MAX_GRANTS));
+    /// Folds `called` into `in_use`, and leaves out what does not fit into a list. The grants in use come first, because
+    /// votes can still end those.
+    fn as_listed(&self) -> Self {
+        let is_too_long = self.in_use.len() + self.called.len() + self.down.len() > MAX_GRANTS;
+        let called = self.called.iter().map(|id| alias_for_calls(*id));
+        let listed = self.in_use.iter().copied().chain(called);
+        let in_use = BTreeSet::from_iter(listed.take(MAX_GRANTS));
         let room = MAX_GRANTS - in_use.len();
         Self {
             in_use,
-            down: self.down.into_iter().take(room).collect(),
+            called: BTreeSet::new(),
+            down: self.down.iter().copied().take(room).collect(),
             is_partial: self.is_partial || is_too_long,
         }
     }
+}
+
+/// The id under which `in_use` says that a grant was only called in the last day.
+///
+/// Release 0.1.11 refuses a list with another field, and its `--keep` spares every grant that `in_use` names. But it
+/// ignores an id that the ledger lacks.
+fn alias_for_calls(grant: GrantId) -> GrantId {
+    let hash = Digest::of(format!("called {grant}").as_bytes());
+    let bytes = hash.as_bytes().first_chunk().copied().unwrap_or_default();
+    GrantId::from_uuid(Uuid::from_bytes(bytes))
 }
 
 /// The grants that one of a member's installations uses. It is signed with the member's machine key.
@@ -74,7 +90,7 @@ pub struct UseList {
     pub at: Timestamp,
     /// The ended grants whose work has been down for five minutes.
     pub down: BTreeSet<GrantId>,
-    /// The live grants whose work is in use or down.
+    /// The live grants whose work is in use or down, and an alias of each other one that was called in the last day.
     pub in_use: BTreeSet<GrantId>,
     /// The installation, under the id of its confirmations.
     #[cfg_attr(feature = "schemars", schemars(with = "String"))]
@@ -101,7 +117,7 @@ impl UseList {
         last: Option<&Self>,
         facts: Facts<'_>,
     ) -> Option<Self> {
-        let found = found.shortened();
+        let found = found.as_listed();
         let mut at = facts.now;
         if let Some(last) = last {
             if last.local_use() == found && at < last.at.saturating_add(RENEWAL) {
@@ -132,9 +148,16 @@ impl UseList {
     pub(crate) fn local_use(&self) -> LocalUse {
         LocalUse {
             in_use: self.in_use.clone(),
+            called: BTreeSet::new(),
             down: self.down.clone(),
             is_partial: self.is_partial,
         }
+    }
+
+    /// Returns whether a grant that is not in use was called in the day before the list.
+    #[must_use]
+    pub fn has_called(&self, grant: GrantId) -> bool {
+        self.in_use.contains(&alias_for_calls(grant))
     }
 
     /// Returns whether the list still says what is so. An older one only says what was in use at its date.

@@ -63,6 +63,8 @@ pub struct LostGrant {
     pub here: Option<LocalRun>,
     /// The members that report using it.
     pub members: Vec<Claim>,
+    /// The other members that report calls of it in the last day.
+    pub callers: Vec<Claim>,
     /// Whether some of what it allows stays allowed. A list does not say which part a member needs.
     pub is_partly_kept: bool,
 }

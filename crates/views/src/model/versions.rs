@@ -33,8 +33,12 @@ pub struct Activity {
     pub last_seen: Option<Timestamp>,
     /// Whether it runs, or is expected to run again because no other version has taken over.
     pub is_in_use: bool,
+    /// Whether it was called in the last day, although another version has begun since.
+    pub was_called: bool,
     /// The members that report using it.
     pub in_use_at: Vec<Claim>,
+    /// The other members that report calls of it in the last day.
+    pub called_at: Vec<Claim>,
     /// The members that report it down.
     pub down_at: Vec<NodeId>,
 }

@@ -131,7 +131,7 @@ fn activity(names: &Names<'_>, row: &Row<'_>) -> Vec<String> {
         words.push("down here".to_owned());
     }
     if words.is_empty()
-        && row.is_in_use()
+        && (row.is_in_use() || (row.is_live() && seen.was_called))
         && row.version.is_stated()
         && let Some(at) = seen.last_seen
     {
@@ -145,6 +145,9 @@ fn activity(names: &Names<'_>, row: &Row<'_>) -> Vec<String> {
             ""
         };
         words.push(escaped(&format!("{was}in use {places}")));
+    }
+    if let Some(calls) = shared_use::calls(names, &seen.called_at) {
+        words.push(escaped(&calls));
     }
     if !seen.down_at.is_empty() {
         let members = shared_use::members(names, &seen.down_at);

@@ -36,6 +36,11 @@ pub fn use_of_grant(names: &Names<'_>, grant: GrantId, claims: &[Claim]) -> Opti
     Some(format!("It {verb} in use {}.", places(names, claims)?))
 }
 
+/// "called in the last day at clinic"; `None` without a claim.
+pub fn calls(names: &Names<'_>, claims: &[Claim]) -> Option<String> {
+    Some(format!("called in the last day {}", places(names, claims)?))
+}
+
 /// "Reported by uni and clinic. Unknown at lab."
 pub fn coverage(names: &Names<'_>, coverage: &Coverage) -> Option<String> {
     let known = members(names, &coverage.known);

@@ -3,6 +3,7 @@
 use super::names::Names;
 use super::shared_use::{self, is_frozen, places};
 use super::warnings::{Concern, Warnings};
+use crate::model::shared_use::Claim;
 use crate::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor};
 use althing::plan::stale::is_for_one_grant;
 use althing::{Action, GrantId, Subject};
@@ -103,7 +104,11 @@ impl Vote<'_> {
         let Some(coverage) = &self.work.coverage else {
             return;
         };
-        let claims = self.work.grants.iter().flat_map(|lost| &lost.members);
+        let claims = self
+            .work
+            .grants
+            .iter()
+            .flat_map(|lost| lost.members.iter().chain(&lost.callers));
         let users = Vec::from_iter(claims.map(|claim| claim.member));
         let mut unknown = coverage.unknown.clone();
         unknown.retain(|member| !users.contains(member));
@@ -146,6 +151,7 @@ impl Vote<'_> {
         if let Some(others) = others {
             text += &format!(" {others}");
         }
+        text += &self.calls(&lost.callers);
         text += &self.gap();
         if run.is_running && self.replaces(lost.id) {
             text += &format!(" To avoid an outage, don't replace that {noun}.");
@@ -156,26 +162,44 @@ impl Vote<'_> {
     fn stops_elsewhere(&self, lost: &LostGrant) -> String {
         let name = self.system_or(lost.id, self.name(lost.id));
         let mut members = Vec::new();
+        let mut callers = Vec::new();
         for other in self.work.grants.iter().filter(|it| it.here.is_none()) {
             if other.id == lost.id || self.stops_together(other.id, lost.id) {
                 for claim in &other.members {
                     claim.add_to(&mut members);
                 }
+                for claim in &other.callers {
+                    claim.add_to(&mut callers);
+                }
             }
         }
-        let places = places(self.names, &members).unwrap_or_default();
+        callers.retain(|caller| members.iter().all(|user| user.member != caller.member));
+
+        let noun = self.names.grant_noun();
         let when = self.when();
-        let gap = self.gap();
+        let Some(places) = places(self.names, &members) else {
+            let calls = shared_use::calls(self.names, &callers).unwrap_or_default();
+            return format!(
+                "{name} was {calls}, and loses its {noun} {when}.{}",
+                self.gap()
+            );
+        };
+        let more = self.calls(&callers) + &self.gap();
         if is_frozen(self.names, lost.id) {
-            let noun = self.names.grant_noun();
-            return format!("{name} was in use {places}, and loses its {noun} {when}.{gap}");
+            return format!("{name} was in use {places}, and loses its {noun} {when}.{more}");
         }
         let stops = if lost.is_partly_kept {
             "may stop"
         } else {
             "stops"
         };
-        format!("{name} is in use {places}, and {stops} {when}.{gap}")
+        format!("{name} is in use {places}, and {stops} {when}.{more}")
+    }
+
+    /// A sentence to append if members have called the grant lately.
+    fn calls(&self, callers: &[Claim]) -> String {
+        let calls = shared_use::calls(self.names, callers);
+        calls.map_or_else(String::new, |calls| format!(" It was {calls}."))
     }
 
     /// A grant's system, if the vote stops all of it.

@@ -165,3 +165,43 @@ fn a_members_use_is_known_only_if_recent_whole_lists_cover_all_of_its_installati
         }
     }
 }
+
+#[test]
+fn a_grant_that_was_only_called_is_listed_without_a_new_field_and_is_not_in_use() {
+    let group = TestGroup::of(&[1, 1]);
+    let found = || LocalUse {
+        called: grants([2]),
+        ..using([1])
+    };
+    let signed = list(&group, 1, 0, found());
+    let read = Vec::from_iter(
+        grants(1..=3)
+            .into_iter()
+            .map(|id| (signed.in_use.contains(&id), signed.has_called(id))),
+    );
+    assert_eq!(read, [(true, false), (false, true), (false, false)]);
+
+    let fields = serde_json::json!(signed);
+    let released = [
+        "at",
+        "down",
+        "in_use",
+        "installation",
+        "is_partial",
+        "ledger",
+        "member",
+    ];
+    assert!(fields.as_object().unwrap().keys().eq(released));
+
+    let facts = Facts::new(&group.state, after(&group, 1));
+    let next = |found| {
+        UseList::due(
+            found,
+            signed.member,
+            signed.installation,
+            Some(&signed),
+            facts,
+        )
+    };
+    assert!(next(found()).is_none() && next(using([1])).is_some());
+}

@@ -281,6 +281,9 @@ impl<'a> VersionList<'a> {
             @if let Some(places) = shared_use::places(self.names, &seen.in_use_at) {
                 " " span.verb.allows { (Icon::Running) @if row.status() == Status::Frozen { "Was in use" } @else { "In use" } } " " small { (said(&places)) }
             }
+            @if let Some(places) = shared_use::places(self.names, &seen.called_at) {
+                " " span { "Called in the last day" } " " small { (said(&places)) }
+            }
             @if !seen.down_at.is_empty() {
                 " " span.verb.bad { (Icon::Warning) "Down" } " " small { "at " (said(&shared_use::members(self.names, &seen.down_at))) }
             }
