@@ -70,12 +70,16 @@ pub use store::verifying::ReviewOptions;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
 pub use usage::assessment::{Assessed, Assessment, Assessor};
+#[doc(hidden)]
+pub use usage::covering::CoveringGrant;
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
 #[doc(hidden)]
 pub use usage::processes::VersionProcesses;
 #[doc(hidden)]
 pub use usage::refusals::{DeniedAttempts, DeniedRequest, named_context};
 pub use usage::tally::CallCounts;
+#[doc(hidden)]
+pub use usage::uses::violations::{OpenViolations, ViolationsByGrant};
 pub use usage::uses::{
     DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
 };

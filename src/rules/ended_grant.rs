@@ -15,7 +15,7 @@ use crate::values::time::Timestamp;
 const SEARCHED: usize = 200;
 
 /// A grant that covered a request. It has expired, unless it was revoked or replaced.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct EndedGrant {

@@ -11,6 +11,7 @@ mod obeyed;
 mod predictions;
 mod privacy;
 mod reading;
+mod violations;
 
 use std::collections::BTreeSet;
 use std::fs;

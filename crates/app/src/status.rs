@@ -329,7 +329,7 @@ impl<'a> OwnFacts<'a> {
         match situation.records() {
             Ok(records) => {
                 facts.records = Some(records);
-                facts.unauthorized = UnauthorizedUse::worded(state, inquiry.vocabulary, records);
+                facts.unauthorized = UnauthorizedUse::worded(state, &situation.names, inquiry.vocabulary, records);
                 facts.unjudged = UnjudgedCalls::all(state.at, records);
                 facts.around_stops = Some(records.around_stops(day_before(state.at, 29)));
                 facts.refused_batches = records.refused_batches(state.at);

@@ -10,15 +10,21 @@ use super::status::{StatusItem, StatusSubject};
 use super::text::csv_line;
 pub use crate::model::standing::DayStanding;
 use crate::model::standing::charted;
+use crate::model::versions::Version;
 #[doc(inline)]
 pub use crate::wording::findings::plural_uses;
+use crate::wording::names::Names;
 use crate::wording::vocabulary::Vocabulary;
 use althing::records::{
-    Assessment, DailyUses, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
+    Assessment, CoveringGrant, DailyUses, OpenViolations, SetAside, USED_DAYS, UseCounts, UsedName,
+    ViolationsByGrant, day_before,
 };
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
-use althing::{Grant, GrantKind, Subject, Timestamp};
+use althing::{GrantKind, Subject, Timestamp};
+
+/// The most versions that a sentence names for one reason.
+const NAMED_VERSIONS: usize = 5;
 
 /// The number of uses per verdict.
 pub type UsesByReason = BTreeMap<CheckReason, u64>;
@@ -32,7 +38,7 @@ pub struct UnauthorizedUse {
     pub kind: GrantKind,
     /// The uses and their reasons in a sentence.
     pub sentence: String,
-    /// The number of uses that happened or were recorded in the last 30 days.
+    /// The number of uses that happened or were recorded in the last 30 days, and that no later grant would have allowed.
     pub uses: u64,
     /// The time of the last use.
     pub last: Timestamp,
@@ -53,85 +59,56 @@ pub struct DeniedDay {
 }
 
 impl UnauthorizedUse {
-    /// Like [`all`](Self::all), worded in the given vocabulary.
+    /// The violations of the last 30 days that no later grant would have allowed, the most frequent first.
     #[doc(hidden)]
     #[must_use]
     pub fn worded(
         state: &SettledState<'_>,
+        names: &Names<'_>,
         vocabulary: Vocabulary<'_>,
         uses: &UseCounts,
     ) -> Vec<Self> {
         let since = day_before(state.at, 29);
-        let mut recent: BTreeMap<_, _> = (uses.backfilled(since))
-            .map(|(name, daily, recorded_at)| (name, (daily, Some(recorded_at))))
-            .collect();
-
-        for (name, daily) in &uses.names {
-            let (merged, _) = recent.entry(name).or_default();
-            // The counts in `daily` already include backfilled uses, so overwrite the backfilled counts for the same
-            // days instead of adding to them.
-            merged.days.extend(
-                daily
+        let mut all = Vec::new();
+        for open in uses.open_violations(state, since) {
+            let mut found = Self::of(&open, names, vocabulary);
+            let counted = uses.names.get(&open.name);
+            if counted.is_some_and(|counted| counted.last_local_denial >= Some(since))
+                && open
                     .days
-                    .range(since..)
-                    .map(|(day, uses)| (*day, uses.clone())),
-            );
-            merged.last_denied = merged.last_denied.max(daily.last_denied);
-        }
-
-        let found = recent.into_iter().filter_map(|(name, (daily, recorded_at))| {
-            let mut found = Self::of(state, vocabulary, name, &daily, recorded_at)?;
-            let counted = uses.names.get(name);
-            if counted.is_some_and(|counted| counted.last_local_denial >= Some(since)) {
+                    .values()
+                    .any(|it| it.contains_key(&CheckReason::Frozen))
+            {
                 found.sentence += " Uses during a local block, or while authorization was unavailable, count as frozen.";
             }
-            Some(found)
-        });
-
-        let mut found: Vec<Self> = found.collect();
-        found.sort_by_key(|it| std::cmp::Reverse(it.uses));
-        found
+            all.push(found);
+        }
+        all.sort_by_key(|it| std::cmp::Reverse(it.uses));
+        all
     }
 
-    fn of(
-        state: &SettledState<'_>,
-        vocabulary: Vocabulary<'_>,
-        name: &UsedName,
-        uses: &DailyUses,
-        backfilled_at: Option<Timestamp>,
-    ) -> Option<Self> {
-        let last = uses.last_denied?;
-        let denied = uses.days.iter();
-        let denied = denied.map(|(day, uses)| (*day, denied_of(uses)));
-        let days: Vec<_> = denied.filter(|(_, uses)| !uses.is_empty()).collect();
-        let reasons = sum(days.iter().map(|(_, uses)| uses));
-
-        // A grant issued after the last denied use resolves the finding, unless the uses were backfilled after that
-        // grant.
-        let is_seen_to = |it: &&Grant| it.granted_at >= last && Some(it.granted_at) > backfilled_at;
-        if days.is_empty() || grants_of(state, name).iter().any(is_seen_to) {
-            return None;
-        }
-
-        Some(Self {
+    fn of(open: &OpenViolations, names: &Names<'_>, vocabulary: Vocabulary<'_>) -> Self {
+        let name = &open.name;
+        let reasons = sum(open.days.values());
+        Self {
             name: name.name.clone(),
             kind: name.kind,
             sentence: format!(
                 "{} made {} that the group had not allowed: {}.",
                 vocabulary.system(&name.name),
                 plural_uses(name.kind, reasons.values().sum()),
-                by_reason(&reasons, vocabulary.grant())
+                by_reason(&reasons, &open.by_grant, names, vocabulary.grant())
             ),
             uses: reasons.values().sum(),
-            last,
+            last: open.last_at,
             needs_grant: reasons.keys().any(|it| *it != CheckReason::Frozen),
-            days: (days.iter())
+            days: (open.days.iter())
                 .map(|(day, uses)| DeniedDay {
                     day: *day,
                     uses: uses.values().sum(),
                 })
                 .collect(),
-        })
+        }
     }
 
     /// The notice to show if usage is unknown, so that missing data is not mistaken for compliance.
@@ -259,18 +236,6 @@ pub fn set_aside(uses: &UseCounts) -> Vec<String> {
     sentences
 }
 
-/// All grants ever issued to a name. For an agent, this includes delegations from other agents.
-fn grants_of<'a>(state: &'a SettledState<'_>, name: &UsedName) -> Vec<&'a Grant> {
-    let kinds: &[GrantKind] = match name.kind {
-        GrantKind::Model => &[GrantKind::Model],
-        GrantKind::Agent | GrantKind::Delegation => &[GrantKind::Agent, GrantKind::Delegation],
-    };
-    let subject = name.name.parse::<Subject>().ok();
-    let of = |kind: &GrantKind| Some(state.grants.of(*kind, subject.as_ref()?));
-    let ids = kinds.iter().filter_map(of).flatten();
-    ids.filter_map(|id| state.grants.get(*id)).collect()
-}
-
 /// The uses that were not allowed.
 #[must_use]
 pub fn denied_of(uses: &UsesByReason) -> UsesByReason {
@@ -287,19 +252,53 @@ pub fn sum<'a>(days: impl Iterator<Item = &'a UsesByReason>) -> UsesByReason {
     all
 }
 
-/// Like [`in_words`], with `grant` as the word for a grant.
-pub(crate) fn by_reason(denied: &UsesByReason, grant: &str) -> String {
-    let words = denied.iter().map(|(why, uses)| match why {
-        CheckReason::Granted => format!("{uses} under its {grant}"),
-        CheckReason::NoGrant => format!("{uses} without any {grant}"),
-        CheckReason::Revoked => format!("{uses} after its {grant} was revoked"),
-        CheckReason::Expired => format!("{uses} after its {grant} had expired"),
-        CheckReason::NotYetValid => format!("{uses} before its {grant} began"),
-        CheckReason::ParentNotLive => format!("{uses} while its parent {grant} was not in force"),
-        CheckReason::OutOfScope => format!("{uses} outside the limits of its {grant}"),
-        CheckReason::Frozen => format!("{uses} while it was frozen"),
-    });
-    Vec::from_iter(words).join(", ")
+/// Words the uses that were not allowed, and names the versions that made them. `grant` is the word for a grant.
+pub(crate) fn by_reason(
+    denied: &UsesByReason,
+    by_grant: &ViolationsByGrant,
+    names: &Names<'_>,
+    grant: &str,
+) -> String {
+    let mut words = Vec::new();
+    for (&why, &count) in denied {
+        let mut rest = count;
+        let covered = by_grant.iter().filter(|((reason, _), _)| *reason == why);
+        for ((_, covering), &count) in covered.take(NAMED_VERSIONS) {
+            let Some(terms) = names.state().grants.get(covering.id()).map(|it| &it.terms) else {
+                continue;
+            };
+            if !Version::of(&terms.scope).is_stated() {
+                continue;
+            }
+            let when = match covering {
+                CoveringGrant::Ended(ended) if ended.replaced_by.is_some() => {
+                    format!("after its {grant} was replaced")
+                }
+                _ => circumstance(why, grant),
+            };
+            words.push(format!("{count} {} {when}", names.label(terms).extent()));
+            rest = rest.saturating_sub(count);
+        }
+        if rest > 0 {
+            words.push(format!("{rest} {}", circumstance(why, grant)));
+        }
+    }
+    // A version's label can have commas of its own.
+    let has_commas = words.iter().any(|it| it.contains(','));
+    words.join(if has_commas { "; " } else { ", " })
+}
+
+fn circumstance(why: CheckReason, grant: &str) -> String {
+    match why {
+        CheckReason::Granted => format!("under its {grant}"),
+        CheckReason::NoGrant => format!("without any {grant}"),
+        CheckReason::Revoked => format!("after its {grant} was revoked"),
+        CheckReason::Expired => format!("after its {grant} had expired"),
+        CheckReason::NotYetValid => format!("before its {grant} began"),
+        CheckReason::ParentNotLive => format!("while its parent {grant} was not in force"),
+        CheckReason::OutOfScope => format!("outside the limits of its {grant}"),
+        CheckReason::Frozen => "while it was frozen".to_owned(),
+    }
 }
 
 /// One day in a chart.

@@ -28,7 +28,7 @@ use crate::ledger_files::progress::{OnProgress, Progress, Watched};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::processes::{ProcessTally, VersionProcesses};
 use crate::records::usage::tally::Tally;
-use crate::records::usage::versions::{VersionTally, VersionUse};
+use crate::records::usage::versions::{DenialTally, VersionTally, VersionUse};
 use crate::records::{
     Assessor, CallCounts, RecordLog, RecordMark, RecordRestore, RecordsError, Retraction,
     StoredRecord, VerifyLogError,
@@ -37,7 +37,7 @@ use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
 use crate::storage::OpenError;
-use crate::values::id::NodeId;
+use crate::values::id::{GrantId, NodeId};
 use crate::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
 use crate::values::time::Timestamp;
 
@@ -103,6 +103,9 @@ pub struct RecordAudit {
     /// Empty unless [`ReviewOptions::counts_versions`] is set.
     #[doc(hidden)]
     pub versions: Vec<VersionUse>,
+    /// Likewise: the denied attempts, by the ended grant that would have allowed them.
+    #[doc(hidden)]
+    pub denied_attempts: BTreeMap<GrantId, u64>,
     /// Likewise.
     #[doc(hidden)]
     pub processes: Vec<VersionProcesses>,
@@ -305,6 +308,7 @@ fn verify_once(
         last_entry_at: basis.state.now,
         matched: Vec::new(),
         contradicted: Vec::new(),
+        denied_attempts: counts.denials.0,
         versions: counts.versions.into_uses(),
         processes: counts.processes.during(&basis.options.period),
     })
@@ -318,6 +322,7 @@ struct Counts {
     /// What each retraction has withdrawn.
     withdrawn: Vec<Tally>,
     newer: u64,
+    denials: DenialTally,
     versions: VersionTally,
     processes: ProcessTally,
 }
@@ -330,6 +335,7 @@ impl Counts {
             tally: Tally::default(),
             withdrawn: vec![Tally::default(); basis.retractions.len()],
             newer: 0,
+            denials: DenialTally::default(),
             versions: VersionTally::default(),
             processes: ProcessTally::default(),
         }
@@ -355,7 +361,7 @@ impl Counts {
         self.denied += u64::from(is_denial && !record.has(RecordMark::Unjudged));
         self.tally.count(record, assessed.outcome);
         if basis.options.counts_versions && record.kind.is_judged() {
-            self.versions.count(record);
+            self.versions.count(record, assessed.covering);
         }
     }
 
@@ -364,6 +370,7 @@ impl Counts {
         self.late += other.late;
         self.newer += other.newer;
         self.tally.add(other.tally);
+        self.denials.add(other.denials);
         self.versions.add(other.versions);
         self.processes.add(other.processes);
         for (withdrawn, more) in self.withdrawn.iter_mut().zip(other.withdrawn) {
@@ -449,6 +456,9 @@ impl CheckedChunk {
                 found.omissions.count(&event);
                 if basis.options.counts_versions && !is_retracted(record, basis.retractions) {
                     found.counts.processes.count(record, &event);
+                    if basis.options.period.contains(&event.at()) {
+                        found.counts.denials.count(&event, basis.state);
+                    }
                 }
             }
             if record.has(RecordMark::Event) {

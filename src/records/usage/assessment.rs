@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use super::covering::CoveringGrant;
 use super::judgement::{RecentAnswers, has_earlier_grant};
 use crate::authorization::history::entry_of;
 use crate::records::import::log_line::unquoted;
@@ -73,6 +74,8 @@ pub struct Assessed {
     /// The date of the stop, if the call came after one.
     pub stop_at: Option<Timestamp>,
     pub(crate) outcome: Outcome,
+    /// For a call that was not allowed: the grant of its version.
+    pub(crate) covering: Option<CoveringGrant>,
 }
 
 impl Assessed {
@@ -96,6 +99,7 @@ impl From<Outcome> for Assessed {
             assessment,
             stop_at: None,
             outcome,
+            covering: None,
         }
     }
 }
@@ -104,6 +108,7 @@ impl From<Outcome> for Assessed {
 #[derive(Clone, Copy)]
 enum Reading {
     Certain(Outcome),
+    NotAllowed(Option<CoveringGrant>),
     /// Allowed until a stop of this date.
     BeforeStop(Timestamp),
     AfterStop(Timestamp),
@@ -113,6 +118,10 @@ impl Reading {
     fn of_record(self, record: &StoredRecord<'_>) -> Assessed {
         match self {
             Self::Certain(outcome) => outcome.into(),
+            Self::NotAllowed(covering) => Assessed {
+                covering,
+                ..Outcome::NotAllowed.into()
+            },
             Self::BeforeStop(stop_at) if is_late(stop_at, record.line.timestamp) => {
                 Outcome::RecordedAfterStop.into()
             }
@@ -245,7 +254,7 @@ fn read_call(record: &StoredRecord<'_>, state: &State) -> (Reading, Range<Timest
     if record.has(RecordMark::Unjudged) {
         return always(Outcome::Unjudged);
     }
-    if record.has(RecordMark::Blocked) || record.has(RecordMark::Unavailable) {
+    if record.has(RecordMark::Unavailable) {
         return always(Outcome::NotAllowed);
     }
     if is_granted && has_earlier_grant(record) {
@@ -299,16 +308,18 @@ fn read_yes(call: &Call<'_>, grant: Option<GrantId>, is_late: bool) -> Reading {
 }
 
 fn read_denial(call: &Call<'_>, record: &StoredRecord<'_>) -> (Reading, Range<Timestamp>) {
+    let not_allowed = || Reading::NotAllowed(call.covering_grant());
     let permission = call.permission();
-    if permission == Permission::Denied {
-        return (Reading::Certain(Outcome::NotAllowed), call.period());
+    if permission == Permission::Denied || record.has(RecordMark::Blocked) {
+        return (not_allowed(), call.period());
     }
 
     let (reason_then, period) = call.reason_as_of_entry();
-    let outcome = if Some(reason_then) != record.reason {
+    if Some(reason_then) != record.reason {
         // The ledger did not deny it, so the installation did, as during a pending stop.
-        Outcome::NotAllowed
-    } else if permission == Permission::Open || record.marks.have_doubt() {
+        return (not_allowed(), period);
+    }
+    let outcome = if permission == Permission::Open || record.marks.have_doubt() {
         Outcome::Unjudged
     } else {
         Outcome::Cleared

@@ -2,12 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use super::covering::CoveringGrant;
+use super::judgement::question;
 use super::tally::Series;
 use super::uses::{MOST_NAMES, OTHER_NAMES, UsedName};
-use crate::records::StoredRecord;
+use crate::records::{EventKind, RecordEvent, RecordKind, StoredRecord};
 use crate::rules::grants::CheckReason;
+use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
 use crate::values::artifact_scope::ARTIFACT;
 use crate::values::id::GrantId;
+use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
 const VERSION: &str = "version";
@@ -19,6 +24,8 @@ pub struct UsedVersion {
     pub name: UsedName,
     /// `None` for calls that were not recorded as granted.
     pub grant: Option<GrantId>,
+    /// For calls that were not allowed: the grant of their version.
+    pub covering: Option<CoveringGrant>,
     /// The version that the caller or its log stated.
     pub version: Option<String>,
 }
@@ -37,12 +44,13 @@ pub struct VersionUse {
 pub(crate) struct VersionTally(BTreeMap<UsedVersion, Series>);
 
 impl VersionTally {
-    pub(crate) fn count(&mut self, record: &StoredRecord<'_>) {
+    pub(crate) fn count(&mut self, record: &StoredRecord<'_>, covering: Option<CoveringGrant>) {
         let is_granted = record.reason == Some(CheckReason::Granted);
         let version = UsedVersion {
             name: UsedName::of(record),
             grant: record.grant().filter(|_| is_granted),
-            version: stated_version(record, is_granted),
+            covering,
+            version: stated_version(record, is_granted || covering.is_some()),
         };
         self.add_series(version, Series::of(record));
     }
@@ -57,7 +65,7 @@ impl VersionTally {
         // Callers choose the versions, and the names of denied calls.
         if self.0.len() >= MOST_NAMES && !self.0.contains_key(&key) {
             key.version = None;
-            if key.grant.is_none() {
+            if key.grant.is_none() && key.covering.is_none() {
                 key.name.name = OTHER_NAMES.to_owned();
             }
         }
@@ -78,15 +86,61 @@ impl VersionTally {
 }
 
 /// A caller may name its version in the context. Without a grant, its files are all that tell one version from another.
-fn stated_version(record: &StoredRecord<'_>, is_granted: bool) -> Option<String> {
+fn stated_version(record: &StoredRecord<'_>, has_grant: bool) -> Option<String> {
     if let Some(version) = record.version() {
         return Some(version.into_owned());
     }
     // Most records have no such key, and reading a context is slow.
-    if is_granted && !record.context?.contains(VERSION) {
+    if has_grant && !record.context?.contains(VERSION) {
         return None;
     }
     let context = record.context();
-    let files = || context.named(ARTIFACT).filter(|_| !is_granted);
+    let files = || context.named(ARTIFACT).filter(|_| !has_grant);
     context.named(VERSION).or_else(files).map(str::to_owned)
+}
+
+/// The attempts that an enforcement point denied, by the ended grant that would have allowed them.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct DenialTally(pub(crate) BTreeMap<GrantId, u64>);
+
+impl DenialTally {
+    pub(crate) fn count(&mut self, event: &RecordEvent, state: &State) {
+        if event.kind() == EventKind::Denied
+            && let Some(grant) = event.ended_grant().or_else(|| ended_grant(event, state))
+        {
+            self.add_attempts(grant, event.count());
+        }
+    }
+
+    pub(crate) fn add(&mut self, other: Self) {
+        for (grant, count) in other.0 {
+            self.add_attempts(grant, count);
+        }
+    }
+
+    fn add_attempts(&mut self, grant: GrantId, count: u64) {
+        let total = self.0.entry(grant).or_default();
+        *total = total.saturating_add(count);
+    }
+}
+
+/// The grant for an event that names none, as when its log was imported or the revocation had not arrived.
+fn ended_grant(event: &RecordEvent, state: &State) -> Option<GrantId> {
+    let kind = match event.subject_kind() {
+        GrantKind::Model => RecordKind::Prediction,
+        GrantKind::Agent | GrantKind::Delegation => RecordKind::Action,
+    };
+    let subject = event.subject()?;
+    let Some(request) = event.request() else {
+        // Without a context, the attempt can be attributed only if no other grant is left.
+        let context = Context::default();
+        let (_, verdict) = question(kind, subject, &context).in_history(state, event.at());
+        return verdict
+            .grant
+            .filter(|_| verdict.reason == CheckReason::Revoked);
+    };
+    match CoveringGrant::of(question(kind, subject, &request.context), state, event.at())? {
+        CoveringGrant::Ended(ended) => Some(ended.grant),
+        CoveringGrant::Suspended(_) => None,
+    }
 }

@@ -18,6 +18,7 @@ mod retraction;
 mod saved;
 mod sdks;
 mod traces;
+mod versions;
 
 use std::fs;
 use std::io::Write as _;

@@ -1,5 +1,6 @@
 //! Whether the records that a report counts can be relied on.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
@@ -7,7 +8,7 @@ use althing::records::{
     Completeness, Finding, RecordLog, RecordsError, ReviewOptions, VerifyLogError,
     VersionProcesses, VersionUse,
 };
-use althing::{NodeId, State, Timestamp};
+use althing::{GrantId, NodeId, State, Timestamp};
 
 /// The result of verifying an installation's records against the ledger.
 #[derive(Debug, Default)]
@@ -19,6 +20,8 @@ pub struct Integrity {
     pub completeness: Option<Completeness>,
     /// The member whose anchor the records match.
     pub member: Option<NodeId>,
+    /// By the ended grant that would have allowed them.
+    pub denied_attempts: BTreeMap<GrantId, u64>,
     pub versions: Vec<VersionUse>,
     pub processes: Vec<VersionProcesses>,
 }
@@ -60,6 +63,7 @@ impl ReportedRecords<'_> {
             findings: log.findings(&audit, Finding::of_absent_logs(&absent, state), now)?,
             completeness: Some(audit.completeness),
             member: audit.member,
+            denied_attempts: audit.denied_attempts,
             versions: audit.versions,
             processes: audit.processes,
         })

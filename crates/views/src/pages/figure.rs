@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use crate::SettledState;
 use crate::pages::uses::{TABLE, summary};
 use crate::uses::{ChartDay, DayStanding, chart_of};
+use crate::wording::names::Names;
 use crate::wording::words;
 use althing::Timestamp;
 use althing::records::{UseCounts, UsedName};
@@ -55,6 +56,7 @@ fn percent(x: u64) -> String {
 /// The figure; nothing for a system that was never approved or used.
 pub(crate) fn figure(
     state: &SettledState<'_>,
+    names: &Names<'_>,
     changes: &[Change],
     uses: Option<(&UsedName, &UseCounts)>,
     may_be_running: bool,
@@ -79,7 +81,7 @@ pub(crate) fn figure(
 
     let top = if days.is_empty() { 4 } else { LINE + BARS + 12 };
     let (labels, lines) = labels(&axis, changes, top + STRIP);
-    let total = uses.map(|(name, uses)| summary(name, uses));
+    let total = uses.map(|(name, uses)| summary(name, uses, names));
 
     html! {
         figure.uses {

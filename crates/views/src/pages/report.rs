@@ -24,7 +24,7 @@ use crate::text::{escaped, plural};
 use crate::uses::date;
 use crate::wording::members;
 use crate::wording::names::Names;
-use crate::wording::versions::revoked_version;
+use crate::wording::versions::{revoked_grant, revoked_version};
 use crate::wording::{endings, owners, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
@@ -32,7 +32,7 @@ use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, ProposalId, ProposalStatus, Subject, Timestamp};
+use althing::{Action, GrantId, ProposalId, ProposalStatus, Subject, Timestamp};
 
 /// Whole days in UTC, because uses are counted by day.
 #[derive(Debug, Clone, Copy)]
@@ -328,9 +328,7 @@ impl Report<'_> {
                     action.revokes().is_none() && *lifted == target
                 }
                 (_, Some((_, terms))) => {
-                    action.revokes().is_some()
-                        && target.covers(&terms.subject)
-                        && revoked.is_none_or(|(_, grant)| grant.terms.scope.overlaps(&terms.scope))
+                    action.revokes().is_some() && target.covers(&terms.subject)
                 }
                 _ => false,
             };
@@ -339,7 +337,10 @@ impl Report<'_> {
             });
             let end = undone.map_or(end, |(undone, _)| end.min(*undone));
 
-            let denied = self.denied(|subject| target.covers(subject), at, end);
+            let denied = match revoked_grant(self.authorizer.state(), action) {
+                Some((id, _)) => self.denied_for_want_of(id),
+                None => self.denied(|subject| target.covers(subject), at, end),
+            };
             rows.push(html! {
                 tr {
                     th scope="row" {
@@ -419,6 +420,12 @@ impl Report<'_> {
         all.filter(|(subject, _)| covers(subject))
             .map(|(_, events)| events.denied_since(from) - events.denied_since(end))
             .fold(0, u64::saturating_add)
+    }
+
+    /// The number of denied calls that an ended grant would have allowed. Other versions' denials have other causes.
+    fn denied_for_want_of(&self, grant: GrantId) -> u64 {
+        let counts = self.integrity.iter().map(|it| &it.denied_attempts);
+        counts.filter_map(|counts| counts.get(&grant)).sum()
     }
 
     fn head(&self) -> Markup {

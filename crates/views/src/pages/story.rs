@@ -322,7 +322,7 @@ impl<'a> Story<'a> {
         };
         let uses = uses.filter(|uses| uses.names.contains_key(&name));
         let uses = uses.map(|uses| (&name, uses));
-        figure(self.state, &changes, uses, may_be_running)
+        figure(self.state, self.names, &changes, uses, may_be_running)
     }
 
     /// What will happen unless someone acts, the next event first.

@@ -7,6 +7,7 @@ use crate::uses::{
     ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of_denied, denied_of, plural_uses,
     set_aside_of, sum,
 };
+use crate::wording::names::Names;
 use crate::wording::words;
 use althing::Timestamp;
 use althing::records::{UseCounts, UsedName};
@@ -37,7 +38,7 @@ pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
     } }
 }
 
-pub(crate) fn summary(name: &UsedName, uses: &UseCounts) -> String {
+pub(crate) fn summary(name: &UsedName, uses: &UseCounts, names: &Names<'_>) -> String {
     let days = uses
         .names
         .get(name)
@@ -50,7 +51,7 @@ pub(crate) fn summary(name: &UsedName, uses: &UseCounts) -> String {
     let mut exceptions = Vec::new();
     if !denied.is_empty() {
         let count: u64 = denied.values().sum();
-        let why = by_reason(&denied, "approval");
+        let why = by_reason(&denied, &uses.violations_by_grant(name), names, "approval");
         exceptions.push(format!("{count} were not allowed: {why}"));
     }
     if let count @ 1.. = set_aside.after_stop {

@@ -226,11 +226,10 @@ fn one_finds_what_has_all_the_words() {
     }
 }
 
-/// The group has seen to it once it gave another grant, and nobody asks any more after 30 days.
 #[test]
-fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
+fn what_was_used_without_being_allowed_is_shown_for_30_days() {
     use CheckReason::{Frozen, Granted, NoGrant, Revoked};
-    let status = |waited: u32, is_granted: bool, reasons: &[(CheckReason, u64)]| {
+    let status = |waited: u32, reasons: &[(CheckReason, u64)]| {
         let mut group = TestGroup::of(&[1, 1, 1]);
         let mut uses = UseCounts::default();
         let then = group.state.now;
@@ -248,38 +247,33 @@ fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
                 last_local_denial: None,
             },
         );
-        if is_granted {
-            group.pass(&[0, 1], actions::authorize("triage"));
-        }
         group.wait_days(waited);
         let state = settled(&group);
-        let found = UnauthorizedUse::worded(&state, Vocabulary::Ledger, &uses).pop();
+        let found =
+            UnauthorizedUse::worded(&state, &Names::of(&state), Vocabulary::Ledger, &uses).pop();
         found.map(|it| it.sentence)
     };
     let sentence = |words: &str| {
         let made = "urn:model:triage made";
         Some(format!("{made} {words}."))
     };
-    for (waited, is_granted, reasons, expected) in [
+    for (waited, reasons, expected) in [
         (
             0,
-            false,
             vec![(NoGrant, 1), (Granted, 9)],
             sentence("1 prediction that the group had not allowed: 1 without any grant"),
         ),
         (
             28,
-            false,
             vec![(Frozen, 35), (Revoked, 25)],
             sentence(
                 "60 predictions that the group had not allowed: 25 after its grant was revoked, 35 while it was frozen",
             ),
         ),
-        (30, false, vec![(NoGrant, 1)], None),
-        (0, true, vec![(NoGrant, 1)], None),
-        (0, false, vec![(Granted, 1)], None),
+        (30, vec![(NoGrant, 1)], None),
+        (0, vec![(Granted, 1)], None),
     ] {
-        assert_eq!(status(waited, is_granted, &reasons), expected);
+        assert_eq!(status(waited, &reasons), expected);
     }
 }
 
@@ -330,7 +324,8 @@ fn every_front_says_the_same_of_the_same_things() {
         },
     );
     let mut status = StatusView::of(&state, Some(group.id(0)), None);
-    status.unauthorized = UnauthorizedUse::worded(&state, Vocabulary::Ledger, &uses);
+    status.unauthorized =
+        UnauthorizedUse::worded(&state, &Names::of(&state), Vocabulary::Ledger, &uses);
     let sections = super::sections(&group, &status);
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [

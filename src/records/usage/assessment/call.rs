@@ -7,6 +7,7 @@ use crate::authorization::history::{EarlierGrants, is_decided_by};
 use crate::authorization::{Question, RevokedAgents};
 use crate::records::RecordKind;
 use crate::records::import::subject_keys::INVALID;
+use crate::records::usage::covering::CoveringGrant;
 use crate::records::usage::judgement::{grant_kinds, question};
 use crate::rules::grants::{CheckReason, Grant, Grants, Verdict};
 use crate::rules::kind::GrantKind;
@@ -44,6 +45,10 @@ impl Call<'_> {
     pub(super) fn verdict_at(&self, at: Timestamp) -> Verdict {
         let (_, verdict) = self.question().in_history(self.state, at);
         verdict
+    }
+
+    pub(super) fn covering_grant(&self) -> Option<CoveringGrant> {
+        CoveringGrant::of(self.question(), self.state, self.at)
     }
 
     pub(super) fn permission(&self) -> Permission {

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use super::corrections::{Correction, Source};
+use super::violations::Violation;
 use super::{OTHER_NAMES, USED_DAYS, UseCounts, UsedName, bounded_entry, day_before};
 use crate::records::Finding;
 use crate::records::usage::assessment::Outcome;
@@ -87,6 +88,11 @@ impl UseCounts {
             }
         }
 
+        for (violation, day, calls) in corrections.denied_calls() {
+            if violation.reason() != violation.stored {
+                self.restate(violation, day, calls.count);
+            }
+        }
         for name in excused {
             self.redate_denials(name, corrections.last_violation(name));
         }
@@ -131,6 +137,25 @@ impl UseCounts {
         }
     }
 
+    /// Counts some violations under the reason of their own version, instead of the stored one.
+    fn restate(&mut self, violation: &Violation, day: Timestamp, count: u64) {
+        let restate = |reasons: &mut BTreeMap<CheckReason, u64>| {
+            subtract(reasons, violation.stored, count);
+            *reasons.entry(violation.reason()).or_default() += count;
+        };
+        if let Some(uses) = counted_under(&mut self.names, &violation.name)
+            && let Some(reasons) = uses.days.get_mut(&day)
+        {
+            restate(reasons);
+        }
+        if violation.is_late
+            && let Some(backfills) = counted_under(&mut self.backfills, &violation.name)
+            && let Some(backfill) = backfills.get_mut(&day)
+        {
+            restate(&mut backfill.reasons);
+        }
+    }
+
     /// Sets the time of a name's last violation, after some of its denials have turned out to be none.
     fn redate_denials(&mut self, name: &UsedName, last_violation: Option<Timestamp>) {
         // Of records that were pruned before they were assessed, only the day is known.
@@ -160,7 +185,7 @@ fn counted_under<'a, T>(map: &'a mut BTreeMap<UsedName, T>, name: &UsedName) -> 
     })
 }
 
-fn subtract(reasons: &mut BTreeMap<CheckReason, u64>, reason: CheckReason, count: u64) {
+pub(super) fn subtract(reasons: &mut BTreeMap<CheckReason, u64>, reason: CheckReason, count: u64) {
     if let Some(known) = reasons.get_mut(&reason) {
         *known = known.saturating_sub(count);
     }

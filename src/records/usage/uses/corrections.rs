@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
+use super::violations::Violation;
 use super::{MOST_NAMES, UsedName, day_before};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::{Group, Series, Tally};
@@ -28,6 +29,9 @@ const SHORT_SPANS: usize = 32;
 
 /// The number of latest decisions that are remembered. If all of them were dropped, every record is read again.
 const KNOWN_DECISIONS: usize = 16;
+
+/// The number of distinct violations in a span from which no further context is kept, because callers choose them.
+const MOST_CONTEXTS: usize = 100;
 
 type Decisions = BTreeSet<(Timestamp, ProposalId)>;
 
@@ -52,6 +56,9 @@ struct Span {
     /// The calls that were not allowed. They need no correction, but give the time of the last one that remains.
     #[serde(with = "as_pairs")]
     violations: BTreeMap<Group, Series>,
+    /// The same calls by what they asked for, and by day. Earlier releases drop this field, and need `violations`.
+    #[serde(default, with = "as_pairs")]
+    requests: BTreeMap<Violation, BTreeMap<Timestamp, Series>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -72,6 +79,7 @@ impl Span {
             latest: Timestamp::EARLIEST,
             calls: BTreeMap::new(),
             violations: BTreeMap::new(),
+            requests: BTreeMap::new(),
         }
     }
 
@@ -86,7 +94,13 @@ impl Span {
         match assessed.outcome {
             Outcome::Allowed | Outcome::Retracted => {}
             Outcome::Unjudged if record.has(RecordMark::Unjudged) => {}
-            Outcome::NotAllowed => self.add_violations(group(), Series::of(record)),
+            Outcome::NotAllowed => {
+                self.add_violations(group(), Series::of(record));
+                if let Some(violation) = Violation::of(record, assessed.covering) {
+                    let day = day_before(record.happened_at, 0);
+                    self.add_request(violation, day, Series::of(record));
+                }
+            }
             _ => {
                 let correction = Correction {
                     group: group(),
@@ -105,6 +119,19 @@ impl Span {
         }
     }
 
+    fn add_request(&mut self, mut violation: Violation, day: Timestamp, series: Series) {
+        if self.requests.len() >= MOST_CONTEXTS && !self.requests.contains_key(&violation) {
+            violation.context = None;
+        }
+        if self.requests.len() < MOST_NAMES || self.requests.contains_key(&violation) {
+            series.add_to(self.requests.entry(violation).or_default(), day);
+        }
+    }
+
+    fn is_from_earlier_release(&self) -> bool {
+        self.requests.is_empty() && !self.violations.is_empty()
+    }
+
     fn join(&mut self, next: Self) {
         self.last = next.last;
         self.latest = self.latest.max(next.latest);
@@ -113,6 +140,11 @@ impl Span {
         }
         for (group, series) in next.violations {
             self.add_violations(group, series);
+        }
+        for (violation, days) in next.requests {
+            for (day, series) in days {
+                self.add_request(violation.clone(), day, series);
+            }
         }
     }
 }
@@ -166,7 +198,8 @@ impl Corrections {
 
         // Read everything before changing anything, so that an error leaves the corrections as they were.
         let is_outdated = |span: &Span| {
-            changed_at.is_some_and(|at| at <= span.latest) && source.records.contains(&span.first)
+            let has_changed = changed_at.is_some_and(|at| at <= span.latest);
+            (has_changed || span.is_from_earlier_release()) && source.records.contains(&span.first)
         };
         let mut fresh = Vec::new();
         for span in self.spans.iter().filter(|span| is_outdated(span)) {
@@ -223,6 +256,15 @@ impl Corrections {
 
     pub(super) fn calls(&self) -> impl Iterator<Item = (&Correction, &Series)> {
         self.spans.iter().flat_map(|span| &span.calls)
+    }
+
+    /// The calls that were not allowed, each series with its day.
+    pub(super) fn denied_calls(&self) -> impl Iterator<Item = (&Violation, Timestamp, &Series)> {
+        let requests = self.spans.iter().flat_map(|span| &span.requests);
+        requests.flat_map(|(violation, days)| {
+            days.iter()
+                .map(move |(day, calls)| (violation, *day, calls))
+        })
     }
 
     pub(super) fn last_violation(&self, name: &UsedName) -> Option<Timestamp> {

@@ -9,8 +9,9 @@ use crate::model::voters::side;
 use crate::pages;
 use crate::pages::parts::{self, said};
 use crate::uses::{ChartDay, by_reason, denied_of, set_aside_of, sum};
+use crate::wording::answers::how_it_ended;
 use crate::wording::names::Names;
-use althing::records::{UseCounts, VersionUse};
+use althing::records::{CoveringGrant, UseCounts, VersionUse};
 use althing::values::time::Seconds;
 use althing::{Decision, GrantId, Timestamp};
 
@@ -62,7 +63,7 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
             tr {
                 th scope="row" { (said(&names.system(&name.name))) }
                 td { (reasons.values().sum::<u64>() + after_stop) }
-                td { (by_reason(&denied_of(&reasons), "approval")) }
+                td { (said(&by_reason(&denied_of(&reasons), &uses.violations_by_grant(name), names, "approval"))) }
                 td { @if after_stop > 0 { (after_stop) } }
             }
         }
@@ -100,7 +101,7 @@ impl Report<'_> {
 
     fn version_row(&self, used: &VersionUse) -> Markup {
         let version = &used.version;
-        let label = self.version_label(version.grant);
+        let label = self.version_label(version.grant.or(version.covering.map(CoveringGrant::id)));
         html! {
             tr {
                 th scope="row" { (said(&self.names.system(&version.name.name))) }
@@ -111,7 +112,16 @@ impl Report<'_> {
                         None => @if label.is_none() { "not stated" },
                     }
                 }
-                td { (self.approval(version.grant)) }
+                td {
+                    @match version.covering {
+                        Some(CoveringGrant::Ended(ended)) => {
+                            "Not allowed: its approval " (how_it_ended(&ended))
+                            small { "on " (parts::time(ended.at)) }
+                        },
+                        Some(CoveringGrant::Suspended(_)) => "Not allowed: it was stopped or blocked",
+                        None => (self.approval(version.grant)),
+                    }
+                }
                 td { (used.count) }
                 td { (parts::time(used.first_at)) }
                 td { (parts::time(used.last_at)) }
