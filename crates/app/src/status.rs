@@ -12,6 +12,7 @@ mod forecast;
 mod interruption;
 mod overdue;
 mod pending;
+mod revoked;
 mod sentences;
 mod shared_use;
 mod spare;
@@ -123,6 +124,8 @@ pub struct OwnFacts<'a> {
     /// The work in use that will stop unless somebody acts.
     endings: Vec<Interruption>,
     outages: Vec<Interruption>,
+    /// The work that a revocation has ended.
+    revoked_work: Vec<Interruption>,
     unserved_address: Option<String>,
     has_second_server: bool,
     abandoned_database: Option<AbandonedDatabase>,
@@ -311,6 +314,7 @@ impl<'a> OwnFacts<'a> {
             unretired_database: points.unretired_database().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
             outages: work.outages(situation),
+            revoked_work: work.revoked(situation),
             work,
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),
@@ -329,7 +333,8 @@ impl<'a> OwnFacts<'a> {
         match situation.records() {
             Ok(records) => {
                 facts.records = Some(records);
-                facts.unauthorized = UnauthorizedUse::worded(state, &situation.names, inquiry.vocabulary, records);
+                facts.unauthorized =
+                    UnauthorizedUse::worded(state, &situation.names, inquiry.vocabulary, records);
                 facts.unjudged = UnjudgedCalls::all(state.at, records);
                 facts.around_stops = Some(records.around_stops(day_before(state.at, 29)));
                 facts.refused_batches = records.refused_batches(state.at);
@@ -362,12 +367,14 @@ impl<'a> OwnFacts<'a> {
     }
 }
 
-/// Ends the outages that have a lease or grant whose id `is_meant` accepts, and returns whether there were any.
+/// Dismisses the outages and the revoked work with a lease or grant whose id `is_meant` accepts. Returns whether there
+/// were any.
 pub fn dismiss_outages(
     situation: &Situation<'_>,
     is_meant: impl Fn(&str) -> bool,
 ) -> Result<bool, NodeError> {
     let mut outages = situation.work().outages(situation);
+    outages.extend(situation.work().revoked(situation));
     outages.retain(|outage| outage.has_id(&is_meant));
     for outage in &outages {
         outage.dismiss(situation)?;

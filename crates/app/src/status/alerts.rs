@@ -51,6 +51,8 @@ pub enum Alert<'a> {
     Outage(&'a Interruption),
     /// Other installations report this work down. It is never in JSON, and the members there get the mail.
     OutageElsewhere(&'a Interruption),
+    /// The group has revoked work that was in use here.
+    RevokedWork(&'a Interruption),
     /// Clients still send this expired token.
     RefusedToken(&'a ExpiringToken),
     /// Why the tokens can't be read.
@@ -116,6 +118,7 @@ impl Status<'_> {
 
         // The work that runs here.
         alerts.extend(own.outages.iter().map(Alert::Outage));
+        alerts.extend(own.revoked_work.iter().map(Alert::RevokedWork));
         alerts.extend(self.refused_tokens().map(Alert::RefusedToken));
         let unreadable = own.credentials.unreadable.as_deref();
         alerts.extend(unreadable.map(Alert::UnreadableTokens));
@@ -258,6 +261,7 @@ impl<'a> Alert<'a> {
             Self::DatabaseNotRetired(_) => "database_not_retired",
             Self::Reinstalled(_) => "reinstalled",
             Self::Outage(_) | Self::OutageElsewhere(_) | Self::RefusedToken(_) => "outage",
+            Self::RevokedWork(_) => "revoked_work",
             Self::UnreadableTokens(_) => "unreadable_tokens",
             Self::WorkEnding(_) => "work_ending",
             Self::ExpiringCertificate(_) => "expiring_certificate",
@@ -304,9 +308,10 @@ impl<'a> Alert<'a> {
                 holders.iter().any(|it| stop.subject.covers(it))
             }
 
-            Self::Outage(work) | Self::OutageElsewhere(work) | Self::WorkEnding(work) => {
-                work.subject == *subject
-            }
+            Self::Outage(work)
+            | Self::OutageElsewhere(work)
+            | Self::RevokedWork(work)
+            | Self::WorkEnding(work) => work.subject == *subject,
             Self::WaitingWrapper(wrapper) => wrapper.subject == *subject,
             Self::LostLease(subjects) => subjects.contains(subject),
             Self::NotSwitchedOff(stop) => stop.stopped.subject == *subject,

@@ -1,4 +1,4 @@
-//! Work that will stop or has stopped without anybody meaning it to, and what to do about that.
+//! Work that will stop or has stopped without its operator meaning it to, and what to do about that.
 
 mod for_members;
 
@@ -32,7 +32,7 @@ const LAST_CALL: Seconds = Seconds::days(3);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause {
-    /// The expiry or replacement of its grant, or of a parent.
+    /// The expiry, replacement or revocation of its grant, or of a parent.
     Grant(EndedGrant),
     /// An open vote that would replace its grant, or a parent.
     Vote(ProposalId),
@@ -252,6 +252,24 @@ impl Interruption {
             sentence += " It is allowed again, so start it.";
         }
         self.with_switch(sentence, names)
+    }
+
+    pub(super) fn revocation(&self, names: &Names<'_>) -> String {
+        let sentence = format!(
+            "{} was in use here, and the group revoked it on {}.",
+            self.version(names),
+            time(self.at)
+        );
+        if self.may_start {
+            return sentence + " It is allowed again, so start it.";
+        }
+        match self.allowed_version(names.state()) {
+            Some(terms) => format!(
+                "{sentence} It can switch to {}.",
+                names.terminal_grant(terms)
+            ),
+            None => sentence,
+        }
     }
 
     /// A list does not say since when the work is down, or what could run in its place.

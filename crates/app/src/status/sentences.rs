@@ -68,6 +68,7 @@ impl Alert<'_> {
                     names.system(wrapper.subject.as_str())
                 ));
             }
+            Self::RevokedWork(work) => return Some(work.revocation_for_members(names)),
             Self::LostLease(_) => "A process has gone silent, and may still be running.",
             Self::SilentMachine => {
                 "Another machine has not reported on a stop, and may still run that system."
@@ -116,6 +117,7 @@ impl Alert<'_> {
                 .chain([work.dismissal(state)])
                 .chain(work.sharing_advice())
                 .collect(),
+            Self::RevokedWork(work) => vec![work.dismissal(state)],
             Self::OutageElsewhere(work) | Self::WorkEnding(work) => {
                 let advice = work.remedy(state).into_iter();
                 advice.chain(work.sharing_advice()).collect()
@@ -149,6 +151,7 @@ impl Alert<'_> {
         match self {
             Self::Outage(work) => work.outage(names),
             Self::OutageElsewhere(work) => work.outage_elsewhere(names),
+            Self::RevokedWork(work) => work.revocation(names),
             Self::WorkEnding(work) => work.ending(names),
             Self::RefusedToken(token) => token.refusal(),
             Self::UnreadableTokens(problem) => {

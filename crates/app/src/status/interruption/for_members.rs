@@ -45,6 +45,18 @@ impl Interruption {
         notice
     }
 
+    pub(in crate::status) fn revocation_for_members(&self, names: &Names<'_>) -> String {
+        let next = match self.may_start {
+            true => "It is approved again, so ask its operator to start it.",
+            false => "Nothing has run in its place.",
+        };
+        format!(
+            "{} was in use here, and was revoked on {}. {next}",
+            names.labelled(self.grant),
+            moment(self.at)
+        )
+    }
+
     pub fn ending_for_members(&self, state: &SettledState<'_>, names: &Names<'_>) -> Notice {
         let name = names.grant(self.grant);
         let approval = self.approval();

@@ -189,7 +189,10 @@ impl StatusReport<'_> {
             }
             if matches!(
                 item.alert,
-                Alert::Outage(_) | Alert::OutageElsewhere(_) | Alert::WorkEnding(_)
+                Alert::Outage(_)
+                    | Alert::OutageElsewhere(_)
+                    | Alert::RevokedWork(_)
+                    | Alert::WorkEnding(_)
             ) {
                 interruptions += 1;
                 if interruptions > SHOWN_ITEMS {

@@ -286,6 +286,70 @@ fn a_dismissed_grant_raises_no_alarm_and_asks_for_no_renewal() {
 }
 
 #[test]
+fn revoked_work_needs_attention_until_it_is_dismissed_or_runs_again() {
+    for ending in ["clear", "other version", "same version"] {
+        let group = Group::granting("authorize-model chat --scope env=prod --version 2");
+        group.decide("authorize-model chat --scope env=test");
+        let old = group.decide("authorize-model chat --scope env=prod --version 1");
+        let run = |env: &str, version: u32| {
+            let context = format!("--context env={env} --context version={version}");
+            group.run(&format!("run chat {context} -- /bin/sh -c :"))
+        };
+        let wrapper = group.start(&format!(
+            "run chat --context env=prod --context version=1 -- {SERVER}"
+        ));
+        assert_eq!(wrapper.line(), "up");
+        group.decide(&format!("revoke-model chat --grant {old}"));
+        assert_eq!(wrapper.exit_code(), Some(3));
+
+        // Neither another environment nor a refusal ends it.
+        run("test", 1).exits(0);
+        run("prod", 1).exits(3);
+        let [alert] = &group.alerts("revoked_work")[..] else {
+            panic!("expected one alert");
+        };
+        assert_eq!(group.alerts("outage"), [""; 0]);
+
+        match ending {
+            "clear" => group.run(commands(alert)[0]),
+            "other version" => run("prod", 2),
+            _ => {
+                group.decide("authorize-model chat --scope env=prod --version 1");
+                assert_eq!(group.alerts("revoked_work").len(), 1);
+                run("prod", 1)
+            }
+        }
+        .exits(0);
+        let status = group.run("status --json").json();
+        assert_eq!(status["attention"], json!([]), "{ending}");
+    }
+}
+
+#[test]
+fn a_revocation_needs_attention_only_if_it_has_ended_the_calls_here() {
+    // The other grant, the versions that are called in turn, and whether revoking version 1 needs attention.
+    for (other, calls, expected) in [
+        ("--version 2", &[1][..], true),
+        ("--version 2", &[2, 1], true),
+        ("--version 2", &[1, 2], false),
+        ("--version 2", &[], false),
+        ("--duration 9d", &[1], false),
+    ] {
+        let group = Group::granting(&format!("authorize-model chat {other}"));
+        let old = group.decide("authorize-model chat --version 1");
+        for version in calls {
+            let now = system_time();
+            let line =
+                format!("record prediction --subject chat --context version={version} --now {now}");
+            group.0.run_with(&line, b"{}").exits(0);
+        }
+        group.decide(&format!("revoke-model chat --grant {old}"));
+        let found = group.alerts("revoked_work");
+        assert_eq!(found.len(), usize::from(expected), "{other} {calls:?}");
+    }
+}
+
+#[test]
 fn a_stop_or_a_block_is_no_outage() {
     for stop in ["block chat", "stop chat --freeze --reason Incident"] {
         let group = Group::granting("authorize-model chat --duration 1d");
