@@ -212,7 +212,7 @@ class Group(ExitStack):
         with tempfile.TemporaryDirectory(dir=self.directory) as directory:
             oracle = Oracle(Path(directory))
             shutil.copytree(self.host.directory / "keys", oracle.directory / "keys")
-            live_files = shutil.ignore_patterns("leases")
+            live_files = shutil.ignore_patterns("leases", "*.tmp")
             shutil.copytree(self.host.directory / "ledger", oracle.directory / "ledger", ignore=live_files)
             if passed:
                 oracle.run("vote", passed, "approve", "--as=lab")
