@@ -60,7 +60,7 @@ impl Role {
 
 /// A subject that the operator stopped on this installation.
 ///
-/// A block that was set on a full disk has no time, author or reason.
+/// A block that was set on a full disk has no author or reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]

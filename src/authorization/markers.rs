@@ -1,7 +1,7 @@
 //! Marker files: one file in the ledger directory for each local fact.
 //!
 //! The name, `local.v1.KIND.ARGUMENTS`, holds everything that affects an answer, because an empty file can still be
-//! created on a full disk. The content only explains it. One file per fact also means that writers need no lock.
+//! created on a full disk. The content only dates and explains it. One file per fact also means that writers need no lock.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
@@ -198,9 +199,9 @@ impl Marker {
             serde_json::from_str(&text).ok()
         };
         let mut note: Note = kept.or_else(stored).unwrap_or_default();
-        // The note is written a moment after the file, or never on a full disk. Without its time, the calls between a
-        // stop's ballot and its arrival would count as violations.
-        if note.at.is_none() && matches!(self, Self::Pending(_)) {
+        // The note is written a moment after the file, or never on a full disk. A denial without a time would cover the
+        // past too, and make violations of the calls that had a yes just before it.
+        if note.at.is_none() && matches!(self, Self::Block(_) | Self::Pending(_)) {
             note.at = self.file_time(dir);
         }
         note
@@ -212,13 +213,17 @@ impl Marker {
         let name = self.name();
         let path = dir.join(&name);
         match files::create_new(&path, MODE) {
-            Ok(_) => files::sync_dir(dir)?,
+            Ok(_) => {
+                date(&path, note);
+                files::sync_dir(dir)?;
+            }
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => {
-                if !self
-                    .spares()
-                    .any(|number| files::rename(&spare(dir, number), &path).is_ok())
-                {
+                let take = |spare: PathBuf| {
+                    date(&spare, note);
+                    files::rename(&spare, &path).is_ok()
+                };
+                if !self.spares().map(|number| spare(dir, number)).any(take) {
                     return Err(error);
                 }
                 files::sync_dir(dir)?;
@@ -227,7 +232,7 @@ impl Marker {
         forget_unsaved(dir, &name);
 
         if self.note(dir) != *note {
-            // Only the name affects answers, so it is fine to lose the note on a full disk.
+            // The name and the file's time decide all answers, so it is fine to lose the note on a full disk.
             let _ = files::replace(&path, MODE, &serde_json::to_vec(note)?);
         }
         Ok(())
@@ -283,6 +288,15 @@ impl Marker {
             .or_default()
             .insert(self.name(), note);
         UNSAVED_CHANGES.fetch_add(1, SeqCst);
+    }
+}
+
+/// Gives an empty file the time of its note, which it stands in for until the note is written.
+fn date(path: &Path, note: &Note) {
+    if let Some(at) = note.at {
+        let time = UNIX_EPOCH + Duration::from_micros(at.as_micros());
+        // Only the file's owner may do this, and a denial must not fail for want of its exact time.
+        let _ = files::open(path).and_then(|file| file.set_modified(time));
     }
 }
 

@@ -368,6 +368,33 @@ fn a_block_counts_from_the_next_answer_and_covers_delegations() {
     assert_eq!(ask_as(&restarted, GrantKind::Agent, &first), "ledger.io");
 }
 
+/// A block exists a moment before its note does, and on a full disk it never gets one.
+#[test]
+fn a_block_without_its_note_does_not_reach_back_to_earlier_calls() {
+    let group = group();
+    let site = Site::host(&group);
+    let blocked_at = after(group.now, 10);
+    site.local()
+        .block(&actions::model("plain"), "ada", "", blocked_at)
+        .unwrap();
+    for name in fs::read_dir(site.dir()).unwrap().map(Result::unwrap) {
+        if name.file_name().to_string_lossy().contains(".block.") {
+            fs::remove_file(name.path()).unwrap();
+            // The note can't be written while a directory has the name of its temporary file.
+            fs::create_dir(format!("{}.tmp", name.path().display())).unwrap();
+        }
+    }
+    site.local()
+        .block(&actions::model("plain"), "ada", "", blocked_at)
+        .unwrap();
+
+    let ledger = site.at(after(blocked_at, 10));
+    assert_eq!(ask(&ledger, "plain"), "blocked");
+    let authorizer = ledger.authorizer().unwrap();
+    let block = &authorizer.blocks()[0];
+    assert_eq!((block.by.as_str(), block.since), ("", Some(blocked_at)));
+}
+
 #[test]
 fn repairing_a_replica_keeps_its_blocks_and_does_not_make_it_a_host() {
     let group = group();
