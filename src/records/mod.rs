@@ -69,6 +69,8 @@ pub use store::stored::StoredRecord;
 pub use store::verifying::ReviewOptions;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
+#[doc(hidden)]
+pub use usage::assessment::lifetime::{Overrun, TIME_TO_STOP};
 pub use usage::assessment::{Assessed, Assessment, Assessor};
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
 #[doc(hidden)]

@@ -7,6 +7,7 @@ pub(crate) mod assessment;
 pub(crate) mod event;
 pub(crate) mod judgement;
 pub(crate) mod obeyed;
+mod process;
 pub(crate) mod processes;
 pub(crate) mod refusals;
 pub(crate) mod tally;

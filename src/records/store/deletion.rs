@@ -8,13 +8,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::book::{RecordBook, records_dir};
+use super::retraction::is_retracted;
 use super::search::{has_any, reader, scan};
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineReader, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
 use crate::keys::MlDsaVerifier;
 use crate::ledger::{LedgerError, LedgerView};
-use crate::records::{RecordKind, RecordsError, StoredRecord, UseCounts};
+use crate::records::usage::processes::ProcessTally;
+use crate::records::{RecordKind, RecordLog, RecordsError, StoredRecord, UseCounts};
 use crate::rules::state::State;
 use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError};
 use crate::values::digest::Digest;
@@ -47,6 +49,8 @@ pub struct RecordDeletion {
     /// `None` if the directory holds only records.
     state: Option<Arc<State>>,
     files: Vec<FileEnd>,
+    /// The processes in those files.
+    processes: ProcessTally,
     /// The number of records that would be deleted.
     pub records: u64,
     /// When the last of those records was written.
@@ -100,10 +104,12 @@ impl RecordDeletion {
             book,
             state,
             files: Vec::new(),
+            processes: ProcessTally::default(),
             records: 0,
             until: None,
         };
 
+        let retractions = RecordLog::at(ledger).retractions()?;
         let mut chain = ChainVerifier::resume(tip);
         let mut lines = LineReader::new(files.reader());
         for (last, time) in ends_before(ledger, before)? {
@@ -111,6 +117,12 @@ impl RecordDeletion {
                 && let Some(raw) = lines.next_line()?
             {
                 tree.push(&chain.read(raw.bytes)?.entry_hash);
+                if let Some(record) = StoredRecord::unhashed(raw.bytes)
+                    && let Some(event) = record.event()
+                    && !is_retracted(&record, &retractions)
+                {
+                    found.processes.count(&record, &event);
+                }
             }
             found.files.push(FileEnd {
                 hash: chain.head().hash,
@@ -138,6 +150,10 @@ impl RecordDeletion {
         let _ = counts.update_and_save(&self.ledger, state, now, false);
 
         self.book.lock()?;
+        // A process that has outlived these files belongs in the reports of later periods.
+        for sighting in self.processes.sightings() {
+            sighting.write(&mut self.book, now)?;
+        }
         // Write small chunks, so that a deletion record is never too long to be stored whole.
         for some in self.files.chunks(32) {
             self.book

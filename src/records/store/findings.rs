@@ -39,6 +39,13 @@ pub enum Finding {
         count: u64,
     },
     NotAllowed(FoundCalls),
+    /// Processes that overran the stop of `first_at`. `last_at` is the end of the longest overrun, and `delay_ms` its
+    /// length.
+    RanAfterStop {
+        #[serde(flatten)]
+        processes: FoundCalls,
+        delay_ms: u64,
+    },
     AfterStop(FoundCalls),
     StartedAfterStop(FoundCalls),
     /// An anchored log that was not read. `count` is the number of its records.
@@ -107,7 +114,7 @@ pub enum Finding {
     },
 }
 
-/// Calls or starts of one model or agent.
+/// Calls, starts or processes of one model or agent.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FoundCalls {
@@ -151,6 +158,9 @@ impl Finding {
     pub const fn calls(&self) -> Option<&FoundCalls> {
         match self {
             Self::NotAllowed(calls)
+            | Self::RanAfterStop {
+                processes: calls, ..
+            }
             | Self::AfterStop(calls)
             | Self::StartedAfterStop(calls)
             | Self::Unjudged(calls)
@@ -173,23 +183,24 @@ impl Finding {
             Self::ContradictedAnchors { .. } => 1,
             Self::Missing { .. } => 2,
             Self::NotAllowed(_) => 3,
-            Self::AfterStop(_) => 4,
-            Self::StartedAfterStop(_) => 5,
-            Self::AbsentLog { .. } => 6,
-            Self::NotCosigned { .. } => 7,
-            Self::Restored { .. } => 8,
-            Self::Retracted { .. } => 9,
-            Self::NewerThanLedger { .. } => 10,
-            Self::Unjudged(_) => 11,
-            Self::UnjudgedStarts(_) => 12,
-            Self::AnchoredLate { .. } => 13,
-            Self::Waiting { .. } => 14,
-            Self::Refused { .. } => 15,
-            Self::Skipped { .. } => 16,
-            Self::RefusedBatches { .. } => 17,
-            Self::NotAnchored { .. } => 18,
-            Self::RecordedAfterStop(_) => 19,
-            Self::Pruned { .. } => 20,
+            Self::RanAfterStop { .. } => 4,
+            Self::AfterStop(_) => 5,
+            Self::StartedAfterStop(_) => 6,
+            Self::AbsentLog { .. } => 7,
+            Self::NotCosigned { .. } => 8,
+            Self::Restored { .. } => 9,
+            Self::Retracted { .. } => 10,
+            Self::NewerThanLedger { .. } => 11,
+            Self::Unjudged(_) => 12,
+            Self::UnjudgedStarts(_) => 13,
+            Self::AnchoredLate { .. } => 14,
+            Self::Waiting { .. } => 15,
+            Self::Refused { .. } => 16,
+            Self::Skipped { .. } => 17,
+            Self::RefusedBatches { .. } => 18,
+            Self::NotAnchored { .. } => 19,
+            Self::RecordedAfterStop(_) => 20,
+            Self::Pruned { .. } => 21,
         }
     }
 
@@ -303,6 +314,7 @@ impl RecordLog {
         // Records that contradict an anchor prove nothing about their calls.
         if audit.contradicted.is_empty() {
             findings.extend(Finding::of_calls(&audit.tally));
+            findings.extend_from_slice(&audit.overruns);
             for (retraction, withdrawn) in audit.retractions.iter().zip(&audit.withdrawn) {
                 findings.push(Finding::Retracted {
                     count: retraction.count(),

@@ -151,7 +151,9 @@ impl<'a> StoredRecord<'a> {
     }
 
     /// The last ledger entry that the verdict rests on.
-    pub(crate) fn entry(&self) -> Option<u64> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn entry(&self) -> Option<u64> {
         self.entry?.parse().ok()
     }
 

@@ -30,7 +30,7 @@ use crate::records::usage::processes::{ProcessTally, VersionProcesses};
 use crate::records::usage::tally::Tally;
 use crate::records::usage::versions::{VersionTally, VersionUse};
 use crate::records::{
-    Assessor, CallCounts, RecordLog, RecordMark, RecordRestore, RecordsError, Retraction,
+    Assessor, CallCounts, Finding, RecordLog, RecordMark, RecordRestore, RecordsError, Retraction,
     StoredRecord, VerifyLogError,
 };
 use crate::rules::grants::CheckReason;
@@ -90,6 +90,8 @@ pub struct RecordAudit {
     /// The times of the calls and starts that were counted.
     pub(crate) period: RangeInclusive<Timestamp>,
     pub(crate) tally: Tally,
+    /// The findings about the processes of that period.
+    pub(crate) overruns: Vec<Finding>,
     /// What each of the `retractions` has withdrawn.
     pub(crate) withdrawn: Vec<CallCounts>,
     /// The number of calls and starts that are dated after `last_entry_at`.
@@ -278,6 +280,11 @@ fn verify_once(
 
     let counts = joined.counts;
     let calls = counts.tally.calls();
+    let period = &basis.options.period;
+    let mut processes = Vec::new();
+    if basis.options.counts_versions {
+        processes = counts.processes.versions(period, basis.state);
+    }
     Ok(RecordAudit {
         verified: VerifiedRecords {
             head: joined.chain.head(),
@@ -298,15 +305,16 @@ fn verify_once(
         completeness: Completeness::new(joined.chain.head().seq, tip.head.seq, joined.omissions),
         member: None,
         merkle: joined.merkle,
-        period: basis.options.period.clone(),
+        period: period.clone(),
         tally: counts.tally,
+        overruns: counts.processes.findings(period, basis.state),
         withdrawn: Vec::from_iter(counts.withdrawn.iter().map(Tally::calls)),
         newer_calls: counts.newer,
         last_entry_at: basis.state.now,
         matched: Vec::new(),
         contradicted: Vec::new(),
         versions: counts.versions.into_uses(),
-        processes: counts.processes.during(&basis.options.period),
+        processes,
     })
 }
 
@@ -447,7 +455,7 @@ impl CheckedChunk {
             found.counts.count(record, &mut assessor, basis);
             if let Some(event) = record.event() {
                 found.omissions.count(&event);
-                if basis.options.counts_versions && !is_retracted(record, basis.retractions) {
+                if !is_retracted(record, basis.retractions) {
                     found.counts.processes.count(record, &event);
                 }
             }

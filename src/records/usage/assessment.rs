@@ -4,6 +4,7 @@
 //! stored yes nor a stored no can be taken at its word.
 
 mod call;
+pub(crate) mod lifetime;
 mod stops;
 
 use std::ops::Range;
@@ -331,10 +332,7 @@ fn read_start(event: &RecordEvent, state: &State) -> Reading {
     };
     let call = Call {
         state,
-        kind: match request.kind {
-            GrantKind::Model => RecordKind::Prediction,
-            GrantKind::Agent | GrantKind::Delegation => RecordKind::Action,
-        },
+        kind: record_kind(request.kind),
         subject,
         context: &request.context,
         at: event.at(),
@@ -342,4 +340,12 @@ fn read_start(event: &RecordEvent, state: &State) -> Reading {
         has_named_keys: true,
     };
     read_yes(&call, Some(grant), false)
+}
+
+/// The kind of call that a process would make.
+const fn record_kind(kind: GrantKind) -> RecordKind {
+    match kind {
+        GrantKind::Model => RecordKind::Prediction,
+        GrantKind::Agent | GrantKind::Delegation => RecordKind::Action,
+    }
 }

@@ -57,6 +57,8 @@ named_enum! {
         SwitchedOff = "switched-off",
         /// An import skipped rows that it could not read. The count says how many.
         RowsSkipped = "rows-skipped",
+        /// A supervised process was still running.
+        Running = "running",
     }
 }
 
@@ -85,6 +87,12 @@ pub struct RecordEvent {
     /// If an end was not observed: when the work was last known to be running.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_seen: Option<Timestamp>,
+    /// In the later events of a process, so that they don't depend on the record of its start, which may be pruned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    started_at: Option<Timestamp>,
+    /// In the same events: the last entry of the ledger whose grants decided which keys `request` has kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    entry: Option<u64>,
 }
 
 impl RecordEvent {
@@ -123,6 +131,8 @@ impl RecordEvent {
             request: None,
             ended_grant: None,
             last_seen: None,
+            started_at: None,
+            entry: None,
         }
     }
 
@@ -192,6 +202,31 @@ impl RecordEvent {
         self
     }
 
+    /// Adds to a sighting or an end when its process started.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_start(mut self, at: Timestamp) -> Self {
+        self.started_at = Some(at);
+        self
+    }
+
+    pub(super) const fn with_entry(mut self, entry: Option<u64>) -> Self {
+        self.entry = entry;
+        self
+    }
+
+    pub(super) const fn entry(&self) -> Option<u64> {
+        self.entry
+    }
+
+    /// When the event's process started, if it says so.
+    pub(super) const fn started_at(&self) -> Option<Timestamp> {
+        match self.event {
+            EventKind::Started => Some(self.at),
+            _ => self.started_at,
+        }
+    }
+
     /// For an end: until when the work is known to have run. Earlier releases did not note that for an inferred end.
     pub(super) fn known_until(&self) -> Option<Timestamp> {
         match self.detail().is_some_and(Self::is_inferred_end) {
@@ -224,15 +259,16 @@ impl RecordEvent {
     }
 
     /// Keeps only the context values that grants name, as the record of a call does. The others may name a person, and
-    /// no erasure would reach them. `is_erasable` is the log's setting, under which only a start keeps any.
+    /// no erasure would reach them. `is_erasable` is the log's setting, under which only a process keeps any.
     pub(crate) fn without_private_context(
         mut self,
         state: Option<&State>,
         is_erasable: bool,
     ) -> Self {
-        if is_erasable && self.event != EventKind::Started {
+        if is_erasable && self.started_at().is_none() {
             self.request = None;
         }
+        self.entry = self.started_at.and(state).map(|state| state.entries);
         let named = |request: DeniedRequest| Some(request.named_by(state?, self.subject.as_ref()?));
         self.request = self.request.take().and_then(named);
         self
@@ -389,6 +425,10 @@ impl Enforcement {
     }
 
     pub(crate) fn add(&mut self, event: &RecordEvent) {
+        // Earlier releases could not read a summary that names this kind.
+        if event.event == EventKind::Running {
+            return;
+        }
         if event.event == EventKind::Stopped && event.detail() == Some(RecordEvent::CLEARED) {
             let run = event.run.unwrap_or_default();
             self.running.remove(&run);

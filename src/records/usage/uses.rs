@@ -14,13 +14,14 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::processes::ProcessTally;
 use super::refusals::{DeniedAttempts, Refusals};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
 use crate::records::store::completeness::Omissions;
 use crate::records::{
-    Enforcement, EventKind, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
+    Enforcement, EventKind, Finding, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
 };
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
@@ -39,6 +40,7 @@ const MOST_FILES: usize = 64;
 /// The most models and agents that are counted separately. All others are counted together.
 pub(super) const MOST_NAMES: usize = 1_000;
 pub(super) const OTHER_NAMES: &str = "others";
+pub(super) const UNNAMED: &str = "without a name";
 
 /// The counts are saved once this many records were added.
 const SAVE_AFTER: u64 = 5_000;
@@ -72,7 +74,7 @@ impl UsedName {
                 .event()
                 .map_or(GrantKind::Model, |start| start.subject_kind()),
         };
-        let name = record.subject.or(record.model).unwrap_or("without a name");
+        let name = record.subject.or(record.model).unwrap_or(UNNAMED);
         Self {
             kind,
             name: unquoted(name).into_owned(),
@@ -124,6 +126,9 @@ pub struct UseCounts {
     first_uses: BTreeMap<GrantId, Timestamp>,
     last_uses: BTreeMap<GrantId, Timestamp>,
     corrections: Corrections,
+    processes: ProcessTally,
+    /// Only [assessed](Self::assessed) counts have any.
+    overruns: Vec<Finding>,
 }
 
 /// Batches of spans that the server refused, and that their exporters have therefore dropped.
@@ -204,6 +209,7 @@ impl UseCounts {
             assessed = self.assess_from(first, &files, state)?;
         }
         self.drop_days_before(first_day);
+        self.processes.keep_recent(first_day, state);
 
         let must_search = !self.has_older_events && !older.is_empty();
         if must_search {
@@ -486,6 +492,9 @@ impl UseCounts {
             return;
         }
 
+        if let Some(run) = event.run() {
+            self.processes.count_as(run, event);
+        }
         if event.kind() == EventKind::Denied {
             self.refusals.add(event);
         }

@@ -179,6 +179,7 @@ impl Node {
             self.confirming.lease_count.store(leases.len(), Relaxed);
             let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
             progress.recorded.retain(|id, _| ids.contains(id));
+            progress.sighted.retain(|id, _| ids.contains(id));
             let queued = queue_events(&leases, authorizer.state(), progress);
 
             let mut kept = BTreeSet::new();

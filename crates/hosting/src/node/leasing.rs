@@ -131,11 +131,15 @@ impl EnforcementPoints<'_> {
                     last_seen.or_else(|| leases::renewed_at(self.node.dir(), lease.id));
             }
             end.at = shifted(end.at, offset).min(now);
-            end.decision = (self.node.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
-                let stops = Stop::recent(&now).into_iter();
-                let causes = stops.filter(|stop| stop.ends(&lease, end.at, &now));
-                Some(causes.min_by_key(|stop| stop.at)?.proposal)
-            });
+            // A replica has worked out from its own records which stop their calls count for.
+            if !end.is_of_calls() {
+                end.decision =
+                    (self.node.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
+                        let stops = Stop::recent(&now).into_iter();
+                        let causes = stops.filter(|stop| stop.ends(&lease, end.at, &now));
+                        Some(causes.min_by_key(|stop| stop.at)?.proposal)
+                    });
+            }
             lease.grant = known.map_or(lease.grant, |known| known.grant);
             lease.end = Some(end);
         }

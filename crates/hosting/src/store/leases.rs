@@ -81,8 +81,11 @@ pub(crate) fn store(
     known: Option<&LeaseFile>,
     at: Timestamp,
 ) -> io::Result<()> {
+    if lease.is_recorded_call() {
+        return store_calls(dir, lease).map(drop);
+    }
     let ended = path(dir, lease.id, "ended");
-    if files::exists(&ended)? && !is_later_call(lease, &ended)? {
+    if files::exists(&ended)? {
         return Ok(());
     }
 
@@ -109,22 +112,18 @@ pub(crate) fn store(
     touch(&target, at)
 }
 
-/// Stores the lease that stands for a call, unless that of a later one is stored. Returns whether it did.
-pub(crate) fn store_call(dir: &Path, lease: &Lease) -> io::Result<bool> {
-    let is_new = is_later_call(lease, &path(dir, lease.id, "ended"))?;
-    if is_new {
-        store(dir, lease, None, lease.known_until())?;
+/// Adds to the lease that stands for some recorded calls. Returns false if the stored one spans these already.
+pub(crate) fn store_calls(dir: &Path, calls: &Lease) -> io::Result<bool> {
+    let mut lease = calls.clone();
+    if let Some(LeaseFile { lease: stored, .. }) = read(&path(dir, lease.id, "ended"))? {
+        lease.add_calls(&stored);
+        let is_wider =
+            lease.started_at < stored.started_at || lease.known_until() > stored.known_until();
+        if !is_wider || !stored.is_recorded_call() {
+            return Ok(false);
+        }
     }
-    Ok(is_new)
-}
-
-fn is_later_call(lease: &Lease, ended: &Path) -> io::Result<bool> {
-    if !lease.is_recorded_call() {
-        return Ok(false);
-    }
-    Ok(read(ended)?.is_none_or(|stored| {
-        stored.lease.is_recorded_call() && stored.lease.known_until() < lease.known_until()
-    }))
+    store_merged(dir, &lease).map(|()| true)
 }
 
 fn touch(path: &Path, at: Timestamp) -> io::Result<()> {
@@ -198,7 +197,7 @@ pub(crate) fn clear(dir: &Path, stored: &Stored, now: Timestamp) -> io::Result<(
     write(&path(dir, stored.lease.id, "open"), &file, now)
 }
 
-/// Stores a lease that takes the place of several ended ones. It is durable before they are removed.
+/// Stores a lease that stands for several ended ones or calls. It is durable when this returns.
 pub(crate) fn store_merged(dir: &Path, lease: &Lease) -> io::Result<()> {
     let file = LeaseFile {
         lease: lease.clone(),

@@ -4,6 +4,7 @@
 
 mod cases;
 mod recorded;
+mod sightings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;

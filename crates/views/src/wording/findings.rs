@@ -1,9 +1,11 @@
 //! The findings about a record log, in words. `records verify`, the exports, the status and the report share them.
 
+use althing::receipts::confirmation::duration;
 use althing::records::{Finding, FoundCalls, VerifyLogError};
 use althing::{GrantKind, Timestamp};
 
 use super::completeness::AFTER_DAMAGE;
+use super::words::processes;
 use crate::layout::{log_time, time};
 use crate::text::plural;
 
@@ -59,6 +61,23 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
         Finding::NotAllowed(calls) => {
             let verb = if calls.count == 1 { "was" } else { "were" };
             format!("{} {verb} not allowed, {}.", calls_of(calls), when(calls))
+        }
+        Finding::RanAfterStop {
+            processes: found,
+            delay_ms,
+        } => {
+            let (verb, limit) = if found.count == 1 {
+                ("was", "")
+            } else {
+                ("were", "up to ")
+            };
+            format!(
+                "{} of {} {verb} seen running {limit}{} after the stop of {}.",
+                processes(found.count),
+                name_of(&found.name),
+                duration(*delay_ms),
+                log_time(found.first_at)
+            )
         }
         Finding::AfterStop(calls) => after_stop(&calls_of(calls), calls),
         Finding::StartedAfterStop(starts) => after_stop(&starts_of(starts), starts),

@@ -128,19 +128,9 @@ impl Call<'_> {
 
     /// The period around the call in which today's verdict does not change.
     pub(super) fn period(&self) -> Range<Timestamp> {
-        let mut period = self.narrowed(Timestamp::EARLIEST..Timestamp::MAX, &self.state.grants);
-
-        // Revoking an agent as a whole ends delegations without changing them.
-        let delegations = self.state.grants.of(GrantKind::Delegation, self.subject);
-        if !delegations.is_empty() {
-            let revoked = RevokedAgents::of(self.state);
-            for id in delegations {
-                if let Some((_, end)) = revoked.ending(*id, self.state) {
-                    period = self.without(period, end);
-                }
-            }
-        }
-        period
+        let always = Timestamp::EARLIEST..Timestamp::MAX;
+        changes(self.state, self.kind, self.subject)
+            .fold(always, |period, change| self.without(period, change))
     }
 
     fn narrowed(&self, period: Range<Timestamp>, grants: &Grants) -> Range<Timestamp> {
@@ -157,6 +147,28 @@ impl Call<'_> {
             period.start..period.end.min(change)
         }
     }
+}
+
+/// All instants at which today's verdict about a subject may change, in no order.
+pub(super) fn changes(
+    state: &State,
+    kind: RecordKind,
+    subject: &Subject,
+) -> impl Iterator<Item = Timestamp> {
+    // Revoking an agent as a whole ends delegations without changing them.
+    let mut ends = Vec::new();
+    let delegations = state.grants.of(GrantKind::Delegation, subject);
+    if !delegations.is_empty() {
+        let revoked = RevokedAgents::of(state);
+        let endings = delegations
+            .iter()
+            .filter_map(|id| revoked.ending(*id, state));
+        ends.extend(endings.map(|(_, end)| end));
+    }
+
+    let kinds = grant_kinds(kind).iter();
+    let of_grants = kinds.flat_map(|kind| state.grants.changes(*kind, subject));
+    of_grants.chain(ends)
 }
 
 fn keys_of(grant: &Grant) -> impl Iterator<Item = &ScopeKey> {

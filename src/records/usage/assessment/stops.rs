@@ -74,7 +74,7 @@ fn end_of(state: &State, mut id: GrantId, context: Option<&Context>) -> Option<T
 }
 
 /// The grant that replaced `id`, if it allows the same calls without a gap.
-fn successor(state: &State, id: GrantId, context: Option<&Context>) -> Option<GrantId> {
+pub(super) fn successor(state: &State, id: GrantId, context: Option<&Context>) -> Option<GrantId> {
     let grant = state.grants.get(id)?;
     let (by, at) = grant.ended?;
     let next = state.grants.get(by)?;

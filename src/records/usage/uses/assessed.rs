@@ -27,6 +27,9 @@ impl UseCounts {
         let first_day = day_before(now, USED_DAYS - 1);
         let mut assessed = self.clone().corrected(&(first_day..Timestamp::MAX));
         assessed.drop_set_aside_before(first_day);
+        assessed.overruns = self
+            .processes
+            .findings(&(first_day..=Timestamp::MAX), state);
         Ok(assessed)
     }
 
@@ -63,12 +66,15 @@ impl UseCounts {
         })
     }
 
-    /// Returns the findings about calls and starts around a stop that happened or were recorded at `since` or later.
+    /// Returns the findings about calls and processes around a stop that happened or were recorded at `since` or later.
     #[doc(hidden)]
     #[must_use]
     pub fn around_stops(&self, since: Timestamp) -> Vec<Finding> {
         let mut findings = Finding::of_calls(&self.corrections.tally(since));
         findings.retain(Finding::is_about_stop);
+        let is_recent = |overrun: &&Finding| overrun.calls().is_some_and(|it| it.last_at >= since);
+        findings.extend(self.overruns.iter().filter(is_recent).cloned());
+        Finding::sort(&mut findings);
         findings
     }
 

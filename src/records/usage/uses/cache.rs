@@ -10,6 +10,7 @@ use super::corrections::Corrections;
 use super::{Backfill, DailyUses, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
 use crate::records::store::completeness::Omissions;
 use crate::records::store::disk;
+use crate::records::usage::processes::ProcessTally;
 use crate::records::usage::refusals::Refusals;
 use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
@@ -56,6 +57,8 @@ struct Saved {
     /// Earlier releases drop this field. The records that remain are then assessed again.
     #[serde(default)]
     corrections: Corrections,
+    #[serde(default)]
+    processes: ProcessTally,
 }
 
 pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts> {
@@ -97,6 +100,8 @@ pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts>
         last_uses: saved.last_uses,
         has_older_events: saved.has_older_events,
         corrections: saved.corrections,
+        processes: saved.processes,
+        overruns: Vec::new(),
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -123,6 +128,7 @@ pub(super) fn save(
         last_uses,
         has_older_events,
         corrections,
+        processes,
         next,
         ..
     } = counts.clone();
@@ -162,6 +168,7 @@ pub(super) fn save(
         last_uses,
         has_older_events,
         corrections,
+        processes,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

@@ -13,7 +13,10 @@ const MOST_CONNECTED: usize = 100_000;
 impl UseCounts {
     /// Events may be added in any order, and more than once.
     pub(super) fn add_lasting_event(&mut self, event: &RecordEvent) {
-        if matches!(event.kind(), EventKind::Started | EventKind::Stopped) {
+        if matches!(
+            event.kind(),
+            EventKind::Started | EventKind::Running | EventKind::Stopped
+        ) {
             self.note_use(event.grant(), event.at());
         }
         if let (EventKind::Started | EventKind::Stopped | EventKind::Denied, Some(subject)) =

@@ -1,7 +1,9 @@
 //! What the report says of models that ran under `althing run`, whose calls leave no records.
 
-use althing::records::{EventKind, RecordEvent};
+use althing::records::{DeniedRequest, EventKind, RecordEvent};
 use althing::storage::LockTimeout;
+use althing::{Context, GrantKind, Seconds, Timestamp};
+use serde_json::{Value, json};
 use uuid::Uuid;
 
 use crate::harness::{LEDGER, Place, TRIAGE};
@@ -151,4 +153,168 @@ fn a_process_without_an_end_is_not_shown_as_approved_after_its_revocation() {
         let (_, usage) = report_of(&place, &day[..10]);
         assert_eq!(usage.contains("approval ended"), has_ended, "{day}");
     }
+}
+
+/// Records the start of a process in production, as a wrapper does.
+fn start_in_production(place: &Place, grant: &str) {
+    let mut context = Context::default();
+    context.set("env", "prod").unwrap();
+    let start = event(place, EventKind::Started, 1_000)
+        .with_grant(grant.parse().unwrap())
+        .with_request(DeniedRequest::new(GrantKind::Model, &context));
+    record(place, &start);
+}
+
+fn overruns(place: &Place) -> Vec<Value> {
+    let verified = place.json("records verify");
+    let mut findings = verified["findings"].as_array().unwrap().clone();
+    findings.retain(|finding| finding["kind"] == "ran_after_stop");
+    findings
+}
+
+/// An attribute of the first row in the table of processes.
+fn process_attribute(place: &Place, day: &str, name: &str) -> Option<String> {
+    let (_, usage) = report_of(place, &day[..10]);
+    let (row, _) = usage.split_once("<tr data-process=")?.1.split_once('>')?;
+    let (value, _) = row.split_once(&format!(" {name}=\""))?.1.split_once('"')?;
+    Some(value.to_owned())
+}
+
+fn decided_at(place: &Place, proposal: &str) -> Timestamp {
+    let state = althing::Ledger::open(place.path(LEDGER))
+        .unwrap()
+        .state()
+        .unwrap();
+    let vote = state.proposals.get(proposal.parse().unwrap()).unwrap();
+    vote.ended.as_ref().unwrap().at
+}
+
+#[test]
+fn a_process_that_is_seen_over_ten_seconds_after_a_stop_is_a_finding_with_its_delay() {
+    for (seconds, is_observed, delay_ms) in [
+        (10, true, None),
+        (11, true, Some(11_000)),
+        (10, false, None),
+        (172_800, false, Some(172_800_000)),
+    ] {
+        let place = Place::founded();
+        let grant = place.pass(&format!("authorize-model {TRIAGE} --scope env=prod"));
+        start_in_production(&place, &grant);
+        let started_on = place.now();
+        place.wait_days(1);
+        let stop_at = decided_at(&place, &place.pass(&format!("revoke-model {TRIAGE}")));
+        place.wait_days(3);
+
+        let seen = stop_at.saturating_add(Seconds::new(seconds).unwrap());
+        let end = if is_observed {
+            RecordEvent::new(EventKind::Stopped, seen).with_run(Uuid::from_u128(1_000))
+        } else {
+            let end = event(&place, EventKind::Stopped, 1_000);
+            end.with_detail(RecordEvent::KILLED)
+                .with_last_seen(Some(seen))
+        };
+        record(&place, &end);
+
+        let expected = delay_ms.map(|delay_ms| json!([TRIAGE, 1, stop_at, delay_ms]));
+        let found = overruns(&place).pop();
+        let found =
+            found.map(|it| json!([it["name"], it["count"], it["first_at"], it["delay_ms"]]));
+        assert_eq!(found, expected);
+        let status = place.json("status");
+        assert_eq!(status["after_stop"][0]["delay_ms"], json!(delay_ms));
+
+        let delay_on = |day: &str| process_attribute(&place, day, "data-delay-ms");
+        assert_eq!(
+            delay_on(&stop_at.to_string()),
+            delay_ms.map(|it| it.to_string())
+        );
+        assert_eq!(delay_on(&started_on), None);
+    }
+}
+
+#[test]
+fn a_second_grant_covers_a_process_only_if_it_allows_its_context() {
+    for (env, is_covered) in [("prod", true), ("dev", false)] {
+        let place = Place::founded();
+        let first = place.pass(&format!("authorize-model {TRIAGE} --scope env=prod"));
+        start_in_production(&place, &first);
+        place.wait_days(1);
+        place.pass(&format!("revoke-model {TRIAGE}"));
+        let second = place.pass(&format!("authorize-model {TRIAGE} --scope env={env}"));
+        place.wait_days(1);
+        record(&place, &event(&place, EventKind::Stopped, 1_000));
+
+        let today = place.now();
+        let expected = if is_covered { second } else { first };
+        assert_eq!(
+            process_attribute(&place, &today, "data-grants"),
+            Some(expected)
+        );
+        assert_eq!(
+            process_attribute(&place, &today, "data-delay-ms").is_none(),
+            is_covered
+        );
+        assert_eq!(
+            report_of(&place, &today[..10]).1.contains("approval ended"),
+            !is_covered
+        );
+    }
+}
+
+#[test]
+fn an_overrun_of_a_freeze_ends_with_the_lift() {
+    let place = Place::founded();
+    let grant = place.pass(&format!("authorize-model {TRIAGE} --scope env=prod"));
+    start_in_production(&place, &grant);
+    let frozen_at = decided_at(&place, &place.pass(&format!("emergency-freeze {TRIAGE}")));
+    place.wait_days(1);
+    let lifted_at = decided_at(&place, &place.pass(&format!("lift-freeze {TRIAGE}")));
+    place.wait_days(1);
+    assert_eq!(
+        overruns(&place),
+        [] as [Value; 0],
+        "nobody has seen it since its start"
+    );
+
+    record(&place, &event(&place, EventKind::Running, 1_000));
+    let found = overruns(&place).pop().unwrap();
+    assert_eq!(
+        json!([found["first_at"], found["last_at"]]),
+        json!([frozen_at, lifted_at])
+    );
+}
+
+#[test]
+fn a_process_stays_in_the_reports_when_its_start_is_pruned() {
+    let place = Place::founded();
+    let grant = place.pass(&format!("authorize-model {TRIAGE} --scope env=prod"));
+    record(&place, &event(&place, EventKind::Started, 2_000));
+    record(&place, &event(&place, EventKind::Stopped, 2_000));
+    start_in_production(&place, &grant);
+
+    for _ in 0..2 {
+        place.wait_days(40);
+        let today = place.now();
+        place.ok(&format!(
+            "records prune --before {} --no-input",
+            &today[..10]
+        ));
+        assert_eq!(place.json("records verify")["starts"]["allowed"], 0);
+        assert_eq!(
+            process_attribute(&place, &today, "data-grants"),
+            Some(grant.clone())
+        );
+        assert!(
+            report_of(&place, &today[..10])
+                .0
+                .contains(r#"data-ran="0" data-may-have-run="1""#)
+        );
+    }
+
+    record(&place, &event(&place, EventKind::Stopped, 1_000));
+    assert!(
+        report_of(&place, &place.now()[..10])
+            .0
+            .contains(r#"data-ran="1" data-may-have-run="0""#)
+    );
 }

@@ -1,4 +1,4 @@
-//! Puts the starts and ends of leases, and the signed confirmations, into the records.
+//! Puts the starts, sightings and ends of leases, and the signed confirmations, into the records.
 
 use std::io;
 
@@ -9,20 +9,26 @@ use crate::node::{Node, NodeError};
 use crate::protocol::leases::Stored;
 use althing::{Records, State};
 
-/// Queues the starts and ends that are new, and returns the ids of their leases.
+/// Queues the events that are new, and returns the ids of the leases that had not ended before.
 pub(super) fn queue_events(
     leases: &[Stored],
     state: &State,
     progress: &mut ConfirmationProgress,
 ) -> Vec<Uuid> {
     let mut queued = Vec::new();
-    for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
+    for stored in leases.iter().filter(|stored| stored.lease.is_recorded) {
+        let lease = &stored.lease;
         let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
         if had_ended.is_none() {
-            progress.unrecorded.extend(lease.start_event(Some(state)));
+            progress.unrecorded.extend(lease.start_event(state));
+        }
+        let last_recorded = progress.sighted.get(&lease.id).unwrap_or(&lease.started_at);
+        if let Some(sighting) = stored.sighting(*last_recorded, state) {
+            progress.sighted.insert(lease.id, sighting.at());
+            progress.unrecorded.push(sighting);
         }
         if had_ended != Some(true) {
-            progress.unrecorded.extend(lease.stop_event());
+            progress.unrecorded.extend(lease.stop_event(state));
             queued.push(lease.id);
         }
     }

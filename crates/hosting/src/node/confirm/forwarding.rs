@@ -94,7 +94,7 @@ impl ConfirmationProgress {
     /// lease that it may hold as open, and those that go into its records.
     pub(super) fn may_withhold(&self, lease: &Lease) -> bool {
         let is_unknown = self.cut_off_at.is_some_and(|at| at < lease.started_at);
-        is_unknown && !(lease.is_recorded && lease.stop_event().is_some())
+        is_unknown && !(lease.is_recorded && lease.notable_end().is_some())
     }
 
     fn note_forwarded(&mut self, leases: &[Stored]) {

@@ -65,6 +65,9 @@ pub(super) struct ConfirmationProgress {
     pub(super) reported: BTreeSet<ProposalId>,
     /// The leases whose start is recorded, and whether their end is too.
     pub(super) recorded: BTreeMap<Uuid, bool>,
+    /// When each process was last recorded as running.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) sighted: BTreeMap<Uuid, Timestamp>,
     /// On a replica with a token: the ended leases that it has sent to its server.
     pub(super) forwarded: BTreeSet<Uuid>,
     /// The lost leases that it has sent. Sending one again would reopen it if the server's operator has cleared it.
@@ -125,6 +128,7 @@ impl Node {
                 searched: None,
                 reported: BTreeSet::new(),
                 recorded: BTreeMap::new(),
+                sighted: BTreeMap::new(),
                 forwarded: BTreeSet::new(),
                 forwarded_lost: BTreeSet::new(),
                 forwarded_expired: BTreeMap::new(),

@@ -1,16 +1,16 @@
-//! Turns the records of calls after a stop into ended leases, which the round then counts like any other.
+//! Turns the records of calls around a stop into ended leases, which the round then counts like any other.
 
 use std::io;
 use std::path::Path;
 
 use super::ConfirmationProgress;
-use crate::protocol::leases::{CallsAfterStops, Searched, Stop};
+use crate::protocol::leases::{CallsAroundStops, Searched, Stop};
 use crate::store::{leases, record_tail};
 use althing::authorization::Authorizer;
 use althing::records::spooled_requests;
 
 /// Searches the new records, for a new stop those since its date, and the spool in this user's state directory. Returns
-/// whether it has stored a lease.
+/// whether it has found new calls after a stop.
 pub(super) fn add_recorded_calls(
     dir: &Path,
     state_directory: Option<&Path>,
@@ -30,7 +30,7 @@ pub(super) fn add_recorded_calls(
         .unwrap_or_else(first)
         .resumed(&stops);
 
-    let mut calls = CallsAfterStops::new(&stops, authorizer);
+    let mut calls = CallsAroundStops::new(&stops, authorizer);
     searched.until = record_tail::read_after(dir, searched.until, |record| calls.add(record));
     if let (Some(spool), Some(since)) = (state_directory, stops.iter().map(|it| it.at).min()) {
         for (at, target) in spooled_requests(spool, dir, since) {
@@ -38,14 +38,14 @@ pub(super) fn add_recorded_calls(
         }
     }
 
-    let mut has_stored = false;
+    let mut has_later_calls = false;
     for lease in calls.into_leases() {
-        if leases::store_call(dir, &lease)? {
-            has_stored = true;
+        if leases::store_calls(dir, &lease)? {
+            has_later_calls |= !lease.is_earlier_call();
             // It may have taken the place of one that a server already has.
             progress.forwarded.remove(&lease.id);
         }
     }
     progress.searched = Some(searched);
-    Ok(has_stored)
+    Ok(has_later_calls)
 }

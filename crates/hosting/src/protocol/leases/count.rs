@@ -170,7 +170,7 @@ impl Stop {
     }
 
     /// Returns whether the lease's question is denied at `at`, by the host's clock. Another grant may still allow it.
-    fn is_denied(&self, lease: &Lease, authorizer: &Authorizer, at: Timestamp) -> bool {
+    pub(super) fn is_denied(&self, lease: &Lease, authorizer: &Authorizer, at: Timestamp) -> bool {
         if lease.point == Point::Mcp && self.has_lost_grant(lease, authorizer, at) {
             return true;
         }
@@ -197,7 +197,7 @@ impl Stop {
     }
 
     /// The times from which a recorded stop may have ceased to deny: its own end, and later lifts and grants.
-    fn possible_ends(&self, state: &State) -> Vec<Timestamp> {
+    pub(super) fn possible_ends(&self, state: &State) -> Vec<Timestamp> {
         let passed = state
             .proposals
             .iter()
@@ -236,7 +236,7 @@ impl Stop {
     }
 
     /// As [`has_allowed`](Self::has_allowed), given the [possible ends](Self::possible_ends).
-    fn allows_at_any(
+    pub(super) fn allows_at_any(
         &self,
         ends: &[Timestamp],
         lease: &Lease,
@@ -279,6 +279,13 @@ impl Stop {
 
     /// Returns whether this stop required the lease to end.
     pub(crate) fn applies_to(&self, lease: &Lease, start: Start, authorizer: &Authorizer) -> bool {
+        if lease.is_recorded_call()
+            && let Some(stop) = lease.end.as_ref().and_then(|end| end.decision)
+        {
+            // The lift may have arrived only after the calls were found.
+            return stop == self.proposal && !self.has_allowed(lease, authorizer, lease.started_at);
+        }
+
         // A failover can renumber the entries, so the time counts too.
         let was_running = (!self.predates(lease) || lease.started_at < start.at)
             && lease
@@ -363,9 +370,22 @@ impl Stop {
         };
 
         let mut is_declared = false;
+        let others = leases
+            .iter()
+            .map(|it| &it.lease)
+            .filter(|it| !it.is_earlier_call());
+        let known_subjects = BTreeSet::from_iter(others.map(|lease| &lease.subject));
         for Stored { lease, is_lost, .. } in leases {
+            // These calls may be those of a point that is counted anyway.
+            if lease.is_earlier_call() && known_subjects.contains(&lease.subject) {
+                continue;
+            }
             // If the subject was allowed again in between, a later stop may have ended the lease.
             let was_allowed_by = |local: Timestamp| {
+                // A record's time is not converted, so that the count agrees with its assessment.
+                if lease.is_recorded_call() {
+                    return self.allows_at_any(&ends, lease, authorizer, local.max(self.at));
+                }
                 let until = self.host_time(local, start);
                 !self.is_named_by(lease) && self.allows_at_any(&ends, lease, authorizer, until)
             };

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::LeaseNotes;
 use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
-use althing::records::{DeniedRequest, EventKind, RecordEvent, named_context};
+use althing::records::{RecordEvent, named_context};
 use althing::{Context, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The silence after which a point is lost. It is also the margin between a lease's term and its expiry, which covers
@@ -20,8 +20,10 @@ pub(crate) const LOST_AFTER: Duration = Duration::from_secs(20);
 pub(crate) const CLEARED: &str = RecordEvent::CLEARED;
 pub(crate) const KILLED: &str = RecordEvent::KILLED;
 pub(super) const PROCESS_ENDED: &str = RecordEvent::PROCESS_ENDED;
-/// The cause in a lease that stands for a call's record.
+/// The cause in a lease that stands for the records of calls after a stop.
 pub(super) const RECORDED: &str = "recorded call";
+/// The same for calls just before a stop.
+pub(super) const RECORDED_EARLIER: &str = "earlier call";
 
 /// The kind of enforcement point that holds a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,6 +106,11 @@ impl LeaseEnd {
     pub(crate) fn is_inferred(&self) -> bool {
         RecordEvent::is_inferred_end(&self.cause)
     }
+
+    /// Returns whether its lease stands for recorded calls.
+    pub(crate) fn is_of_calls(&self) -> bool {
+        [RECORDED, RECORDED_EARLIER].contains(&self.cause.as_str())
+    }
 }
 
 const fn unknown() -> Timestamp {
@@ -158,9 +165,24 @@ impl Lease {
         answer.is_ok_and(|answer| answer.is_allowed() && answer.verdict().grant == self.grant)
     }
 
-    /// Returns whether it stands for the latest of some recorded calls, so that a later one takes its place.
+    /// Returns whether it stands for some recorded calls, from the first to the last.
     pub(crate) fn is_recorded_call(&self) -> bool {
-        self.end.as_ref().is_some_and(|end| end.cause == RECORDED)
+        self.end.as_ref().is_some_and(LeaseEnd::is_of_calls)
+    }
+
+    /// Returns whether those calls came before their stop.
+    pub(crate) fn is_earlier_call(&self) -> bool {
+        self.end
+            .as_ref()
+            .is_some_and(|end| end.cause == RECORDED_EARLIER)
+    }
+
+    /// Widens a lease for recorded calls, so that it spans those of `other` too.
+    pub(crate) fn add_calls(&mut self, other: &Self) {
+        self.started_at = self.started_at.min(other.started_at);
+        if let Some(end) = &mut self.end {
+            end.at = end.at.max(other.known_until());
+        }
     }
 
     /// The last time at which its work is known to have been running.
@@ -199,46 +221,6 @@ impl Lease {
             decision: None,
         });
         self
-    }
-
-    /// The record of its start. Only processes get one, because calls and streams are recorded as uses.
-    #[must_use]
-    pub fn start_event(&self, state: Option<&State>) -> Option<RecordEvent> {
-        if self.point != Point::Run {
-            return None;
-        }
-        // By a slow clock, a process that resumes at once would seem to start before the lift that allowed it.
-        let earliest = state.map(|state| state.proposals.last_decision_by(self.entry));
-        let at = self.started_at.max(earliest.unwrap_or(Timestamp::EARLIEST));
-
-        let request = DeniedRequest::new(self.kind, &Self::context_from(&self.context));
-        Some(
-            self.event(EventKind::Started, at, "run")
-                .with_request(request),
-        )
-    }
-
-    /// The record of its end, if it is a process or was denied.
-    #[must_use]
-    pub fn stop_event(&self) -> Option<RecordEvent> {
-        let is_notable = |end: &&LeaseEnd| end.denied || self.point == Point::Run;
-        let end = self.end.as_ref().filter(is_notable)?;
-        let event = self
-            .event(EventKind::Stopped, end.at, &end.cause)
-            .with_last_seen(end.is_inferred().then(|| self.known_until()));
-        Some(
-            end.decision
-                .into_iter()
-                .fold(event, RecordEvent::with_decision),
-        )
-    }
-
-    fn event(&self, kind: EventKind, at: Timestamp, detail: &str) -> RecordEvent {
-        let event = RecordEvent::new(kind, at)
-            .with_run(self.id)
-            .with_subject(self.subject.clone())
-            .with_detail(detail);
-        self.grant.into_iter().fold(event, RecordEvent::with_grant)
     }
 }
 

@@ -1,8 +1,10 @@
-//! Calls that ran after a stop, and of which only their records tell.
+//! Calls around a stop, of which only their records tell.
 //!
-//! A model can run without a lease, as while its server restarts, or with quick calls at a member that is cut off. Each
-//! such call counts as a lease that began and ended at the time of its record, so that the confirmation covers it.
+//! A model can run without a lease, as with quick calls, or while its server restarts. So a grant's calls after a stop
+//! count as one ended lease that runs from the first to the last of them, and those of the minute before as another.
+//! Each such lease names its stop, and counts for no other.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::percent_decode_str;
@@ -10,12 +12,15 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::count::Stop;
-use super::lease::{Lease, Point, RECORDED};
+use super::lease::{Lease, Point, RECORDED, RECORDED_EARLIER};
 use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::records::{Assessment, Assessor, RecordKind, RecordMark, StoredRecord};
 use althing::rules::grants::CheckReason;
-use althing::{Digest, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
+use althing::{Digest, GrantId, GrantKind, ProposalId, Subject, Timestamp};
+
+/// For how long before a stop a call shows that its grant was in use, in microseconds.
+const IN_USE: i64 = 60_000_000;
 
 /// A place in the records. Their times never decrease, and unlike their numbers, they are not reused after a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,7 +51,7 @@ impl Searched {
     pub(crate) fn resumed(&self, stops: &[Stop]) -> Self {
         let mut resumed = Self::up_to(self.until, stops);
         for (_, at) in resumed.stops.difference(&self.stops) {
-            resumed.until = resumed.until.min(RecordPlace::before(*at));
+            resumed.until = resumed.until.min(RecordPlace::before(search_start(*at)));
         }
         resumed
     }
@@ -65,36 +70,159 @@ impl Searched {
     }
 }
 
-/// Collects the latest call after each stop, for each subject and grant.
-pub(crate) struct CallsAfterStops<'a> {
-    stops: &'a [Stop],
-    authorizer: &'a Authorizer,
-    assessor: Assessor<'a>,
-    latest: BTreeMap<Uuid, (&'a Stop, Lease)>,
+/// A recorded call.
+struct Call {
+    /// Its question and its time.
+    lease: Lease,
+    /// The grant and the verdict in its record.
+    grant: Option<GrantId>,
+    reason: Option<CheckReason>,
 }
 
-impl<'a> CallsAfterStops<'a> {
+/// What decides whether a call can matter to a stop. It is much quicker to read than the call.
+#[derive(Clone, Copy)]
+struct Timing {
+    at: Timestamp,
+    /// The last entry that its answer rested on, if that is known.
+    entry: Option<u64>,
+    /// Whether today's ledger allows it.
+    is_allowed: bool,
+}
+
+impl Timing {
+    /// Returns whether the caller's installation had not heard of a recorded stop.
+    fn is_unaware_of(self, stop: &Stop) -> bool {
+        matches!((self.entry, stop.entry), (Some(known), Some(decided)) if known < decided)
+    }
+
+    /// The ledger does not deny a call after a pending stop's ballot, so that call ran before the stop had arrived.
+    fn precedes(self, stop: &Stop) -> bool {
+        self.at < stop.at || (self.is_allowed && stop.entry.is_none())
+    }
+
+    fn may_concern(self, stop: &Stop) -> bool {
+        self.at >= search_start(stop.at)
+            && (self.precedes(stop) || !self.is_allowed || self.is_unaware_of(stop))
+    }
+}
+
+/// A stop, with the calls that it concerns.
+struct StopCalls<'a> {
+    stop: &'a Stop,
+    possible_ends: OnceCell<Vec<Timestamp>>,
+    /// By subject, grant and verdict. Contexts are left out, because each call may have its own, and a backlog would
+    /// fill the table of leases.
+    series: BTreeMap<(Subject, Option<GrantId>, &'static str), Lease>,
+}
+
+impl StopCalls<'_> {
+    fn add(&mut self, call: &Call, timing: Timing, authorizer: &Authorizer) {
+        let Some(cause) = self.cause_of(&call.lease, timing, authorizer) else {
+            return;
+        };
+        let mut lease = call.lease.clone().ended(timing.at, cause, false);
+        if let Some(end) = &mut lease.end {
+            end.decision = Some(self.stop.proposal);
+        }
+
+        // A spooled call gets the verdict that its record is going to have, so that the two count as one.
+        let verdict = match cause {
+            RECORDED => call.reason.unwrap_or(self.stop.reason).name(),
+            _ => cause,
+        };
+        let grant = call
+            .grant
+            .filter(|_| call.reason == Some(CheckReason::Granted));
+        self.series
+            .entry((lease.subject.clone(), grant, verdict))
+            .and_modify(|known| known.add_calls(&lease))
+            .or_insert(lease);
+    }
+
+    /// Whether the call counts before the stop, after it, or not at all.
+    fn cause_of(
+        &self,
+        call: &Lease,
+        timing: Timing,
+        authorizer: &Authorizer,
+    ) -> Option<&'static str> {
+        let stop = self.stop;
+        let state = authorizer.state();
+        if !timing.may_concern(stop)
+            || !stop.covers(&call.subject, state)
+            || !stop.is_denied(call, authorizer, stop.at)
+        {
+            return None;
+        }
+
+        let (_, before) = call.ask(|question| question.in_history(state, shifted(stop.at, -1)));
+        if timing.precedes(stop) {
+            return before.is_allowed().then_some(RECORDED_EARLIER);
+        }
+        // A call that needs another explanation than this stop or an earlier freeze is no matter of the stop.
+        if !matches!(before.reason, CheckReason::Granted | CheckReason::Frozen) {
+            return None;
+        }
+        // A service that has not heard of a freeze runs on past the lift, and so has outlasted it.
+        if timing.is_unaware_of(stop) {
+            return Some(RECORDED);
+        }
+        let ends = self.possible_ends.get_or_init(|| stop.possible_ends(state));
+        (!stop.allows_at_any(ends, call, authorizer, timing.at)).then_some(RECORDED)
+    }
+
+    fn into_leases(self) -> impl Iterator<Item = Lease> {
+        let proposal = self.stop.proposal;
+        self.series
+            .into_iter()
+            .map(move |((subject, grant, verdict), mut lease)| {
+                let key = serde_json::json!([proposal, subject, grant, verdict]);
+                let hash = Digest::of(key.to_string().as_bytes());
+                lease.id =
+                    Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
+                lease
+            })
+    }
+}
+
+/// Collects the calls around each stop.
+pub(crate) struct CallsAroundStops<'a> {
+    stops: Vec<StopCalls<'a>>,
+    authorizer: &'a Authorizer,
+    assessor: Assessor<'a>,
+}
+
+impl<'a> CallsAroundStops<'a> {
     pub(crate) fn new(stops: &'a [Stop], authorizer: &'a Authorizer) -> Self {
+        let without_calls = |stop| StopCalls {
+            stop,
+            possible_ends: OnceCell::new(),
+            series: BTreeMap::new(),
+        };
         Self {
-            stops,
+            stops: stops.iter().map(without_calls).collect(),
             authorizer,
             // Retractions are for imports, which are left out anyway.
             assessor: Assessor::new(authorizer.state(), &[]),
-            latest: BTreeMap::new(),
         }
     }
 
     pub(crate) fn add(&mut self, record: &StoredRecord<'_>) {
-        if !self.was_disallowed(record) {
+        let Some(timing) = self.timing_of(record) else {
+            return;
+        };
+        if !self.stops.iter().any(|it| timing.may_concern(it.stop)) {
             return;
         }
         let (Some(subject), Some(kind)) = (record.subject(), grant_kind(record.kind)) else {
             return;
         };
-        // The caller's clock may be ahead.
-        let at = record.happened_at.min(record.line.timestamp);
-        let lease = lease_of(kind, subject, Lease::pairs(&record.context()), at);
-        self.add_call(lease, record.grant(), record.reason);
+        let call = Call {
+            lease: lease_of(kind, subject, Lease::pairs(&record.context()), timing.at),
+            grant: record.grant(),
+            reason: record.reason,
+        };
+        self.add_call(&call, timing);
     }
 
     /// Adds a call whose record has been waiting in the Python package's spool since `at`, just after its end. Its
@@ -104,65 +232,54 @@ impl<'a> CallsAfterStops<'a> {
             return;
         };
         let (_, verdict) = lease.ask(|it| it.in_history(self.authorizer.state(), at));
-        if !verdict.is_allowed() {
-            self.add_call(lease, None, None);
-        }
-    }
-
-    /// Without a `reason`, the call gets the one that its record is going to have, so that the two count as one.
-    fn add_call(&mut self, mut lease: Lease, grant: Option<GrantId>, reason: Option<CheckReason>) {
-        let state = self.authorizer.state();
-        let stops = self.stops.iter();
-        let causes = stops.filter(|stop| has_disallowed(stop, &lease, state));
-        let Some(stop) = causes.max_by_key(|stop| stop.at) else {
+        if verdict.is_allowed() {
             return;
+        }
+        let call = Call {
+            lease,
+            grant: None,
+            reason: None,
         };
+        let timing = Timing {
+            at,
+            entry: None,
+            is_allowed: false,
+        };
+        self.add_call(&call, timing);
+    }
 
-        // Contexts are left out of the id, because each call may have its own, and a backlog would fill the table.
-        let grant = grant.filter(|_| reason == Some(CheckReason::Granted));
-        let reason = reason.unwrap_or(stop.reason).to_string();
-        let key = serde_json::json!([stop.proposal, lease.subject, grant, reason]);
-        let hash = Digest::of(key.to_string().as_bytes());
-        lease.id = Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
-
-        let known = self.latest.get(&lease.id);
-        if known.is_none_or(|(_, known)| known.started_at < lease.started_at) {
-            self.latest.insert(lease.id, (stop, lease));
+    fn add_call(&mut self, call: &Call, timing: Timing) {
+        for stop in &mut self.stops {
+            stop.add(call, timing, self.authorizer);
         }
     }
 
-    /// The ended leases for the calls at which their stops were still in force.
-    pub(crate) fn into_leases(self) -> Vec<Lease> {
-        let mut leases = Vec::new();
-        for (stop, lease) in self.latest.into_values() {
-            if stop.applies_to(&lease, stop.start(Some(0)), self.authorizer) {
-                leases.push(lease);
-            }
-        }
-        leases
+    pub(crate) fn into_leases(self) -> impl Iterator<Item = Lease> {
+        self.stops.into_iter().flat_map(StopCalls::into_leases)
     }
 
     /// An imported log may be about any machine, and a verdict of the installation's own shows nothing about a stop.
-    fn was_disallowed(&mut self, record: &StoredRecord<'_>) -> bool {
+    fn timing_of(&mut self, record: &StoredRecord<'_>) -> Option<Timing> {
         let is_local = record.has(RecordMark::Unavailable) || record.has(RecordMark::Blocked);
         if !record.kind.is_judged() || is_local || record.mapping().is_some() {
-            return false;
+            return None;
         }
-        let assessment = self.assessor.assess(record).map(|found| found.assessment);
-        matches!(
-            assessment,
-            Some(Assessment::AfterStop | Assessment::NotAllowed)
-        )
+        let is_allowed = match self.assessor.assess(record)?.assessment {
+            Assessment::Allowed => true,
+            Assessment::AfterStop | Assessment::NotAllowed => false,
+            _ => return None,
+        };
+        Some(Timing {
+            // The caller's clock may be ahead.
+            at: record.happened_at.min(record.line.timestamp),
+            entry: record.entry(),
+            is_allowed,
+        })
     }
 }
 
-/// Returns whether the call came after the stop, and needs no other explanation than that stop or an earlier freeze.
-fn has_disallowed(stop: &Stop, call: &Lease, state: &State) -> bool {
-    if call.started_at < stop.at || !stop.covers(&call.subject, state) {
-        return false;
-    }
-    let (_, before) = call.ask(|question| question.in_history(state, shifted(stop.at, -1)));
-    matches!(before.reason, CheckReason::Granted | CheckReason::Frozen)
+fn search_start(stop_at: Timestamp) -> Timestamp {
+    shifted(stop_at, -IN_USE)
 }
 
 const fn grant_kind(kind: RecordKind) -> Option<GrantKind> {
@@ -202,7 +319,7 @@ fn lease_of(
     context: BTreeMap<String, String>,
     at: Timestamp,
 ) -> Lease {
-    let lease = Lease {
+    Lease {
         id: Uuid::nil(),
         // Earlier releases could not read another kind of point, and none is shown once its lease has ended.
         point: Point::Python,
@@ -219,6 +336,5 @@ fn lease_of(
         renewed_with: None,
         term_ms: None,
         end: None,
-    };
-    lease.ended(at, RECORDED, false)
+    }
 }

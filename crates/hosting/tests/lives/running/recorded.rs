@@ -86,15 +86,116 @@ fn a_call_counts_for_the_freeze_during_which_it_ran_and_for_no_other() {
 }
 
 #[test]
-fn imports_earlier_calls_and_other_models_change_no_report() {
+fn a_cut_that_outlasts_a_freeze_hides_none_of_its_calls() {
+    for machine in [GPU, FLEET] {
+        for has_second_freeze in [false, true] {
+            let mut group = Group::after(&[(Partition, machine), (Freeze, 0)]);
+            group.record_call(machine);
+            group.world.wait(10);
+            // The last moment of the freeze, which a comparison of clocks would move past the lift.
+            let last = Timestamp::from_micros(group.world.time_plus(1).as_micros() - 1).unwrap();
+            group.live(&[(Freeze, 0)]);
+            group.record(machine, calls_of("x"), last);
+            if has_second_freeze {
+                group.live(&[(Wait, 0), (Freeze, 0)]);
+            }
+
+            group.live(&[(Wait, 0), (Partition, machine), (Wait, 0)]);
+            let stops = group.confirmed(0);
+            let report = &stops.last().unwrap().members.0[OWNERS[machine]];
+            assert_eq!((report.running, report.last_stopped_at), (1, Some(last)));
+        }
+    }
+}
+
+#[test]
+fn a_service_that_is_called_during_a_freeze_and_after_a_lift_that_it_missed_has_outlasted_it() {
+    for machine in [GPU, FLEET] {
+        for knows_freeze in [false, true] {
+            for is_called_during in [false, true] {
+                let mut group = Group::after(&match knows_freeze {
+                    true => [(Freeze, 0), (Partition, machine)],
+                    false => [(Partition, machine), (Freeze, 0)],
+                });
+                let service = group.lease(machine);
+                if is_called_during {
+                    group.record_call(machine);
+                }
+                group.live(&[(Freeze, 0)]);
+                let last = group.record_call(machine);
+                if is_called_during {
+                    group.processes.push(Process {
+                        machine,
+                        lease: service,
+                        ended_at: Some(last),
+                    });
+                }
+                group.round();
+
+                group.live(&[(Wait, 0), (Partition, machine), (Wait, 0)]);
+                let expected = match is_called_during {
+                    true => Outcome::Outlasted,
+                    false => Outcome::NothingRunning,
+                };
+                assert_eq!(
+                    group.outcome(OWNERS[machine]),
+                    expected,
+                    "{machine} {knows_freeze}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_grant_that_was_called_in_the_minute_before_a_stop_counts_as_one_point() {
+    for stop in [Freeze, Revoke] {
+        for machine in [1, FLEET] {
+            let mut group = Group::after(&[]);
+            group.record_call(machine);
+            let last = group.record_call(machine);
+            group.world.wait(50);
+            group.live(&[(stop, 0), (Wait, 0)]);
+            assert_eq!(group.report(1), (1, Some(last)));
+            assert_eq!(group.outcome(1), Outcome::Stopped);
+        }
+    }
+}
+
+#[test]
+fn the_calls_of_a_point_with_a_lease_add_no_second_point() {
+    let mut group = Group::after(&[(Start, 1)]);
+    group.record_call(1);
+    group.live(&[(Revoke, 0)]);
+    assert_eq!(group.report(1), (1, group.processes[0].ended_at));
+}
+
+#[test]
+fn a_revocation_is_not_credited_with_the_calls_that_a_freeze_cut_off() {
+    let mut group = Group::after(&[]);
+    group.record_call(1);
+    group.live(&[(Freeze, 0)]);
+    // Otherwise the next event would lift the freeze.
+    group.stops[0].until = Some(Timestamp::MAX);
+    group.live(&[(Revoke, 0)]);
+
+    let stops = group.confirmed(0);
+    let outcomes = Vec::from_iter(stops.iter().map(|stop| stop.members.0[1].outcome));
+    assert_eq!(outcomes, [Outcome::NothingRunning, Outcome::Stopped]);
+}
+
+#[test]
+fn imports_old_calls_and_other_models_change_no_report() {
     let mut group = Group::after(&[]);
     let before = group.now();
+    group.world.wait(60);
     group.live(&[(Revoke, 0)]);
 
     let mapping = Mapping::parse("version = 1", |_| None).unwrap();
     group.record(1, calls_of("x").mapping(mapping), group.now());
     group.record(1, calls_of("x"), before);
     group.record(1, calls_of("never-approved"), group.now());
+    group.record(1, calls_of("y"), group.now());
     group.round();
     assert_eq!(group.report(1), (0, None));
 }

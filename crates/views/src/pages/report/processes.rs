@@ -5,9 +5,9 @@ use maud::{Markup, html};
 use super::Report;
 use crate::pages::parts::{self, said};
 use crate::wording::words::processes;
-use althing::plan::renewal::{ends_at, with_renewals};
-use althing::records::VersionProcesses;
-use althing::{GrantId, Timestamp};
+use althing::GrantId;
+use althing::receipts::confirmation::duration;
+use althing::records::{Overrun, VersionProcesses};
 
 const HEADINGS: [&str; 6] = [
     "System",
@@ -52,7 +52,7 @@ impl Report<'_> {
                 h3 { "Processes" }
                 (parts::table("Processes", &HEADINGS, &rows))
                 p.quiet {
-                    code { "althing run" } " records the start and the end of a process, but not its calls. "
+                    code { "althing run" } " records the start and the end of a process, and once a day that it is running, but not its calls. "
                     "A process may have run if it was last seen before the period, but is not known to have ended by then. "
                     "Without a recorded end, it may still be running. With one, its wrapper was killed or lost contact."
                 }
@@ -62,17 +62,19 @@ impl Report<'_> {
 
     fn process_row(&self, version: &VersionProcesses) -> Markup {
         let label = self.version_label(version.grant);
+        let grants = Vec::from_iter(version.approvals.iter().map(GrantId::to_string));
+        let delay_ms = version.overrun.map(Overrun::delay_ms);
         html! {
-            tr {
+            tr data-process=(version.name.name) data-grants=(grants.join(" ")) data-delay-ms=[delay_ms] {
                 th scope="row" { (said(&self.names.system(&version.name.name))) }
                 td { (said(label.as_deref().unwrap_or("not stated"))) }
+                td { (self.approvals(version)) }
                 td {
-                    @match version.grant {
-                        Some(first) => (self.approvals(first, version.ended_by)),
-                        None => (self.approval(None)),
+                    (counted(std::iter::once(version)))
+                    @if let Some(delay_ms) = delay_ms {
+                        small { strong { "Seen running " (duration(delay_ms)) " after a stop." } }
                     }
                 }
-                td { (counted(std::iter::once(version))) }
                 td { (parts::time(version.first_start)) }
                 td {
                     (parts::time(version.last_seen))
@@ -86,33 +88,11 @@ impl Report<'_> {
         }
     }
 
-    fn approvals(&self, first: GrantId, ended_by: Timestamp) -> Markup {
-        let grants = self.grants_in_period(first, ended_by);
-        let end = grants
-            .last()
-            .map(|last| ends_at(self.authorizer.state(), *last));
-        let end = end.filter(|at| *at <= ended_by.min(self.period.last));
+    fn approvals(&self, version: &VersionProcesses) -> Markup {
         html! {
-            @for grant in &grants { (self.approval(Some(*grant))) }
-            @if let Some(at) = end { small { strong { "The approval ended on " (parts::day(at)) "." } } }
+            @for grant in &version.approvals { (self.approval(Some(*grant))) }
+            @if version.approvals.is_empty() { (self.approval(None)) }
+            @if let Some(at) = version.approval_ended_at { small { "The approval ended on " (parts::day(at)) "." } }
         }
-    }
-
-    /// The grants that were in force during the period, for a process that started under `first`. A renewal does not
-    /// restart it, so no record names that.
-    fn grants_in_period(&self, first: GrantId, ended_by: Timestamp) -> Vec<GrantId> {
-        let state = self.authorizer.state();
-        let mut grants = vec![first];
-        for renewal in with_renewals(state, first).skip(1) {
-            let granted_at = state.grants.get(renewal).map(|it| it.granted_at);
-            if granted_at > Some(ended_by.min(self.period.last)) {
-                break;
-            }
-            if granted_at <= Some(self.period.first) {
-                grants.clear();
-            }
-            grants.push(renewal);
-        }
-        grants
     }
 }
