@@ -8,6 +8,7 @@ pub(crate) mod covering;
 pub(crate) mod event;
 pub(crate) mod judgement;
 pub(crate) mod obeyed;
+mod process;
 pub(crate) mod processes;
 pub(crate) mod refusals;
 pub(crate) mod tally;
