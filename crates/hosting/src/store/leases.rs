@@ -112,18 +112,25 @@ pub(crate) fn store(
     touch(&target, at)
 }
 
-/// Adds to the lease that stands for some recorded calls. Returns false if the stored one spans these already.
+/// Adds to the lease that stands for some recorded calls. Returns false if the stored one spans these already, or is
+/// retracted.
 pub(crate) fn store_calls(dir: &Path, calls: &Lease) -> io::Result<bool> {
     let mut lease = calls.clone();
     if let Some(LeaseFile { lease: stored, .. }) = read(&path(dir, lease.id, "ended"))? {
         lease.add_calls(&stored);
         let is_wider =
             lease.started_at < stored.started_at || lease.known_until() > stored.known_until();
-        if !is_wider || !stored.is_recorded_call() {
+        let is_news = is_wider || lease.is_retracted();
+        if !is_news || !stored.is_recorded_call() || stored.is_retracted() {
             return Ok(false);
         }
     }
     store_merged(dir, &lease).map(|()| true)
+}
+
+/// Retracts a lease for imported calls, if it is still stored. It is not removed, so that a server hears of this too.
+pub(crate) fn retract_calls(dir: &Path, id: Uuid) -> io::Result<()> {
+    amend(dir, id, |file| file.lease.retract())
 }
 
 fn touch(path: &Path, at: Timestamp) -> io::Result<()> {

@@ -7,7 +7,7 @@ use super::ConfirmationProgress;
 use crate::protocol::leases::{CallsAroundStops, Searched, Stop};
 use crate::store::{leases, record_tail};
 use althing::authorization::Authorizer;
-use althing::records::spooled_requests;
+use althing::records::{RecordLog, spooled_requests};
 
 /// Searches the new records, for a new stop those since its date, and the spool in this user's state directory. Returns
 /// whether it has found new calls after a stop.
@@ -30,7 +30,14 @@ pub(super) fn add_recorded_calls(
         .unwrap_or_else(first)
         .resumed(&stops);
 
-    let mut calls = CallsAroundStops::new(&stops, authorizer);
+    // `status` reports damaged records, which must not keep a stop from being confirmed.
+    let retractions = RecordLog::at(dir).retractions().unwrap_or_default();
+    for id in searched.follow_retractions(&retractions) {
+        leases::retract_calls(dir, id)?;
+        progress.forwarded.remove(&id);
+    }
+
+    let mut calls = CallsAroundStops::new(&stops, authorizer, &retractions);
     searched.until = record_tail::read_after(dir, searched.until, |record| calls.add(record));
     if let (Some(spool), Some(since)) = (state_directory, stops.iter().map(|it| it.at).min()) {
         for (at, target) in spooled_requests(spool, dir, since) {
@@ -39,7 +46,8 @@ pub(super) fn add_recorded_calls(
     }
 
     let mut has_later_calls = false;
-    for lease in calls.into_leases() {
+    for lease in calls.into_leases(progress.seed, &searched) {
+        searched.note(&lease);
         if leases::store_calls(dir, &lease)? {
             has_later_calls |= !lease.is_earlier_call();
             // It may have taken the place of one that a server already has.

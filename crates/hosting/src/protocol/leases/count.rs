@@ -283,7 +283,9 @@ impl Stop {
             && let Some(stop) = lease.end.as_ref().and_then(|end| end.decision)
         {
             // The lift may have arrived only after the calls were found.
-            return stop == self.proposal && !self.has_allowed(lease, authorizer, lease.started_at);
+            return stop == self.proposal
+                && !lease.is_retracted()
+                && !self.has_allowed(lease, authorizer, lease.started_at);
         }
 
         // A failover can renumber the entries, so the time counts too.
@@ -375,7 +377,14 @@ impl Stop {
             .map(|it| &it.lease)
             .filter(|it| !it.is_earlier_call());
         let known_subjects = BTreeSet::from_iter(others.map(|lease| &lease.subject));
+        let seen = leases.iter().filter(|it| !it.lease.is_imported_call());
+        let seen_subjects = BTreeSet::from_iter(seen.map(|it| &it.lease.subject));
         for Stored { lease, is_lost, .. } in leases {
+            // A log can show that work went on, but not that it has stopped. Counted alone, it would make a system
+            // that nothing here enforces look switched off.
+            if lease.is_imported_call() && !seen_subjects.contains(&lease.subject) {
+                continue;
+            }
             // These calls may be those of a point that is counted anyway.
             if lease.is_earlier_call() && known_subjects.contains(&lease.subject) {
                 continue;

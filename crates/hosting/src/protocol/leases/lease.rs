@@ -24,6 +24,10 @@ pub(super) const PROCESS_ENDED: &str = RecordEvent::PROCESS_ENDED;
 pub(super) const RECORDED: &str = "recorded call";
 /// The same for calls just before a stop.
 pub(super) const RECORDED_EARLIER: &str = "earlier call";
+/// The same for calls after a stop in an imported log.
+pub(super) const IMPORTED: &str = "imported call";
+/// What takes the place of such a lease after a retraction. No stop counts it.
+pub(super) const RETRACTED: &str = "retracted call";
 
 /// The kind of enforcement point that holds a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,7 +113,7 @@ impl LeaseEnd {
 
     /// Returns whether its lease stands for recorded calls.
     pub(crate) fn is_of_calls(&self) -> bool {
-        [RECORDED, RECORDED_EARLIER].contains(&self.cause.as_str())
+        [RECORDED, RECORDED_EARLIER, IMPORTED, RETRACTED].contains(&self.cause.as_str())
     }
 }
 
@@ -172,9 +176,26 @@ impl Lease {
 
     /// Returns whether those calls came before their stop.
     pub(crate) fn is_earlier_call(&self) -> bool {
-        self.end
-            .as_ref()
-            .is_some_and(|end| end.cause == RECORDED_EARLIER)
+        self.has_cause(RECORDED_EARLIER)
+    }
+
+    pub(crate) fn is_imported_call(&self) -> bool {
+        self.has_cause(IMPORTED)
+    }
+
+    pub(crate) fn is_retracted(&self) -> bool {
+        self.has_cause(RETRACTED)
+    }
+
+    fn has_cause(&self, cause: &str) -> bool {
+        self.end.as_ref().is_some_and(|end| end.cause == cause)
+    }
+
+    /// Makes a lease for imported calls count for no stop.
+    pub(crate) fn retract(&mut self) {
+        if let Some(end) = &mut self.end {
+            end.cause = RETRACTED.to_owned();
+        }
     }
 
     /// Widens a lease for recorded calls, so that it spans those of `other` too.

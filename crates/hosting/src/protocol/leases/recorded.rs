@@ -3,6 +3,9 @@
 //! A model can run without a lease, as with quick calls, or while its server restarts. So a grant's calls after a stop
 //! count as one ended lease that runs from the first to the last of them, and those of the minute before as another.
 //! Each such lease names its stop, and counts for no other.
+//!
+//! A lease can only widen, because a server may get its versions in any order. So imported calls have leases of their
+//! own, which a retraction voids. The calls that remain then get new ones.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::count::Stop;
-use super::lease::{Lease, Point, RECORDED, RECORDED_EARLIER};
+use super::lease::{IMPORTED, Lease, Point, RECORDED, RECORDED_EARLIER};
 use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
-use althing::records::{Assessment, Assessor, RecordKind, RecordMark, StoredRecord};
+use althing::records::{Assessment, Assessor, RecordKind, RecordMark, Retraction, StoredRecord};
 use althing::rules::grants::CheckReason;
 use althing::{Digest, GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
@@ -44,6 +47,12 @@ pub(crate) struct Searched {
     /// Each with its date, which changes when it enters the ledger.
     stops: BTreeSet<(ProposalId, Timestamp)>,
     pub(crate) until: RecordPlace,
+    /// The time of the last retraction that the search knew.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    retracted_at: Option<Timestamp>,
+    /// The leases for this installation's imported calls since then, each with its stop.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    imported: BTreeMap<Uuid, ProposalId>,
 }
 
 impl Searched {
@@ -53,7 +62,37 @@ impl Searched {
         for (_, at) in resumed.stops.difference(&self.stops) {
             resumed.until = resumed.until.min(RecordPlace::before(search_start(*at)));
         }
+        resumed.retracted_at = self.retracted_at;
+        resumed.imported = self.imported.clone();
+        let is_recent = |id| stops.iter().any(|stop| stop.proposal == id);
+        resumed.imported.retain(|_, stop| is_recent(*stop));
         resumed
+    }
+
+    /// After a new retraction, returns the leases to void, and goes back to the dates of their stops.
+    pub(crate) fn follow_retractions(&mut self, retractions: &[Retraction]) -> Vec<Uuid> {
+        let latest = retractions.iter().map(Retraction::at).max();
+        if latest <= self.retracted_at {
+            return Vec::new();
+        }
+        self.retracted_at = latest;
+
+        let voided = std::mem::take(&mut self.imported);
+        for (stop, at) in &self.stops {
+            if voided.values().any(|own| own == stop) {
+                self.until = self.until.min(RecordPlace::before(search_start(*at)));
+            }
+        }
+        voided.into_keys().collect()
+    }
+
+    /// Notes a lease that the search has found, in case it has to be voided.
+    pub(crate) fn note(&mut self, lease: &Lease) {
+        if lease.is_imported_call()
+            && let Some(stop) = lease.end.as_ref().and_then(|end| end.decision)
+        {
+            self.imported.insert(lease.id, stop);
+        }
     }
 
     /// The start for an installation that has never searched. The reports that an earlier release has made stand,
@@ -66,7 +105,12 @@ impl Searched {
 
     fn up_to(until: RecordPlace, stops: &[Stop]) -> Self {
         let stops = stops.iter().map(|stop| (stop.proposal, stop.at)).collect();
-        Self { stops, until }
+        Self {
+            stops,
+            until,
+            retracted_at: None,
+            imported: BTreeMap::new(),
+        }
     }
 }
 
@@ -77,6 +121,7 @@ struct Call {
     /// The grant and the verdict in its record.
     grant: Option<GrantId>,
     reason: Option<CheckReason>,
+    is_imported: bool,
 }
 
 /// What decides whether a call can matter to a stop. It is much quicker to read than the call.
@@ -106,6 +151,13 @@ impl Timing {
     }
 }
 
+/// What sets the ids of leases for imported calls apart from voided ones, and from those of other machines.
+#[derive(Clone, Copy)]
+struct Imports {
+    installation: Uuid,
+    retracted_at: Option<Timestamp>,
+}
+
 /// A stop, with the calls that it concerns.
 struct StopCalls<'a> {
     stop: &'a Stop,
@@ -117,8 +169,11 @@ struct StopCalls<'a> {
 
 impl StopCalls<'_> {
     fn add(&mut self, call: &Call, timing: Timing, authorizer: &Authorizer) {
-        let Some(cause) = self.cause_of(&call.lease, timing, authorizer) else {
-            return;
+        let cause = match self.cause_of(&call.lease, timing, authorizer) {
+            Some(RECORDED) if call.is_imported => IMPORTED,
+            Some(cause) if !call.is_imported => cause,
+            // An imported log may be about any machine, so it does not show that something was running here.
+            _ => return,
         };
         let mut lease = call.lease.clone().ended(timing.at, cause, false);
         if let Some(end) = &mut lease.end {
@@ -171,12 +226,15 @@ impl StopCalls<'_> {
         (!stop.allows_at_any(ends, call, authorizer, timing.at)).then_some(RECORDED)
     }
 
-    fn into_leases(self) -> impl Iterator<Item = Lease> {
+    fn into_leases(self, imports: Imports) -> impl Iterator<Item = Lease> {
         let proposal = self.stop.proposal;
         self.series
             .into_iter()
             .map(move |((subject, grant, verdict), mut lease)| {
-                let key = serde_json::json!([proposal, subject, grant, verdict]);
+                let mut key = serde_json::json!([proposal, subject, grant, verdict]);
+                if lease.is_imported_call() {
+                    key = serde_json::json!([key, imports.installation, imports.retracted_at]);
+                }
                 let hash = Digest::of(key.to_string().as_bytes());
                 lease.id =
                     Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
@@ -193,7 +251,11 @@ pub(crate) struct CallsAroundStops<'a> {
 }
 
 impl<'a> CallsAroundStops<'a> {
-    pub(crate) fn new(stops: &'a [Stop], authorizer: &'a Authorizer) -> Self {
+    pub(crate) fn new(
+        stops: &'a [Stop],
+        authorizer: &'a Authorizer,
+        retractions: &'a [Retraction],
+    ) -> Self {
         let without_calls = |stop| StopCalls {
             stop,
             possible_ends: OnceCell::new(),
@@ -202,8 +264,7 @@ impl<'a> CallsAroundStops<'a> {
         Self {
             stops: stops.iter().map(without_calls).collect(),
             authorizer,
-            // Retractions are for imports, which are left out anyway.
-            assessor: Assessor::new(authorizer.state(), &[]),
+            assessor: Assessor::new(authorizer.state(), retractions),
         }
     }
 
@@ -221,6 +282,7 @@ impl<'a> CallsAroundStops<'a> {
             lease: lease_of(kind, subject, Lease::pairs(&record.context()), timing.at),
             grant: record.grant(),
             reason: record.reason,
+            is_imported: record.mapping().is_some(),
         };
         self.add_call(&call, timing);
     }
@@ -239,6 +301,7 @@ impl<'a> CallsAroundStops<'a> {
             lease,
             grant: None,
             reason: None,
+            is_imported: false,
         };
         let timing = Timing {
             at,
@@ -254,14 +317,20 @@ impl<'a> CallsAroundStops<'a> {
         }
     }
 
-    pub(crate) fn into_leases(self) -> impl Iterator<Item = Lease> {
-        self.stops.into_iter().flat_map(StopCalls::into_leases)
+    /// `installation` is any id that only this installation has.
+    pub(crate) fn into_leases(self, installation: Uuid, searched: &Searched) -> Vec<Lease> {
+        let imports = Imports {
+            installation,
+            retracted_at: searched.retracted_at,
+        };
+        let stops = self.stops.into_iter();
+        stops.flat_map(|it| it.into_leases(imports)).collect()
     }
 
-    /// An imported log may be about any machine, and a verdict of the installation's own shows nothing about a stop.
+    /// A verdict of the installation's own shows nothing about a stop.
     fn timing_of(&mut self, record: &StoredRecord<'_>) -> Option<Timing> {
         let is_local = record.has(RecordMark::Unavailable) || record.has(RecordMark::Blocked);
-        if !record.kind.is_judged() || is_local || record.mapping().is_some() {
+        if !record.kind.is_judged() || is_local {
             return None;
         }
         let is_allowed = match self.assessor.assess(record)?.assessment {

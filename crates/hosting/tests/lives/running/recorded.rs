@@ -1,6 +1,8 @@
 //! Calls without a lease, which a confirmation knows of only through their records.
 
-use althing::records::{LogForm, LogOptions, Mapping, RecordKind, Records};
+use althing::records::{LogForm, LogOptions, Mapping, RecordKind, RecordLog, Records};
+use althing::storage::LockTimeout;
+use althing_hosting::internal::ledger_dir;
 use serde_json::json;
 
 use super::*;
@@ -10,12 +12,14 @@ fn calls_of(name: &str) -> LogOptions {
 }
 
 impl Group {
-    fn record(&self, machine: usize, options: LogOptions, at: Timestamp) {
+    /// Returns the number of the record.
+    fn record(&self, machine: usize, options: LogOptions, at: Timestamp) -> u64 {
         let node = self.world.node(machine).unwrap();
         let records = Records::open(node.ledger()).unwrap();
         let line = json!({"timestamp": at, "output": 1}).to_string();
         let report = records.append_with(options, line).unwrap();
         assert_eq!(report.counts().recorded, 1);
+        report.last_record().unwrap().seq
     }
 
     /// Lets time pass, and records a call of `x`. Returns its time.
@@ -185,7 +189,39 @@ fn a_revocation_is_not_credited_with_the_calls_that_a_freeze_cut_off() {
 }
 
 #[test]
-fn imports_old_calls_and_other_models_change_no_report() {
+fn an_imported_call_lengthens_the_time_to_stop_until_it_is_retracted() {
+    for machine in [1, FLEET] {
+        let mut group = Group::after(&[(Revoke, 0)]);
+        let posted = group.record_call(machine);
+        let mut imports = Vec::new();
+        for _ in 0..2 {
+            group.world.wait(10);
+            let mapping = Mapping::parse("version = 1", |_| None).unwrap();
+            let at = group.now();
+            imports.push((
+                group.record(machine, calls_of("x").mapping(mapping), at),
+                at,
+            ));
+            group.live(&[(Wait, 0)]);
+            assert_eq!(group.report(1), (2, Some(at)));
+        }
+
+        let [(first, first_at), (second, _)] = imports[..] else {
+            panic!("expected two imports");
+        };
+        for (record, expected) in [(second, (2, Some(first_at))), (first, (1, Some(posted)))] {
+            let log = RecordLog::at(ledger_dir(&group.world.node(machine).unwrap()));
+            let wait = LockTimeout::default();
+            let retraction = log.plan_retraction(record..=record, "wrong", wait, group.now());
+            log.retract(&retraction.unwrap(), wait).unwrap();
+            group.live(&[(Wait, 0), (Wait, 0)]);
+            assert_eq!(group.report(1), expected);
+        }
+    }
+}
+
+#[test]
+fn imports_alone_old_calls_and_other_models_change_no_report() {
     let mut group = Group::after(&[]);
     let before = group.now();
     group.world.wait(60);
