@@ -138,7 +138,7 @@ class Sharing(unittest.TestCase):
 
         self.clinic.run("record", "prediction", str(log), "--again", "--subject", *VERSION_1.arguments())
         self.clinic.serve("--share-use")
-        wait_until(lambda: self.host.screen("status", "chat").count("in use at clinic") == 2, "both versions in use")
+        wait_until(lambda: re.search(IN_USE, self.host.screen("status", "--as=lab")), "the old version in use")
         self.assertNotIn("called in the last day", self.host.screen("status", "chat"))
 
     def test_the_voters_are_mailed_again_if_the_clinic_rolls_back_during_the_vote(self):
