@@ -263,16 +263,12 @@ pub fn delegations(state: &State, parent: GrantId, now: Timestamp) -> Vec<GrantI
         .collect()
 }
 
-/// A grant, and then its renewals with the same scope.
-pub fn with_renewals(state: &State, id: GrantId) -> impl Iterator<Item = GrantId> {
-    let scope = |id| state.grants.get(id).map(|grant| &grant.terms.scope);
-    successors(state, id).take_while(move |next| scope(*next) == scope(id))
-}
-
 /// The last of a grant's renewals with the same scope, or the grant itself.
 #[must_use]
 pub fn last_renewal(state: &State, id: GrantId) -> GrantId {
-    with_renewals(state, id).last().unwrap_or(id)
+    let scope = |id| state.grants.get(id).map(|grant| &grant.terms.scope);
+    let renewals = successors(state, id).take_while(|next| scope(*next) == scope(id));
+    renewals.last().unwrap_or(id)
 }
 
 /// The renewal that now stands in place of a grant, if there is one.

@@ -117,22 +117,17 @@ fn a_service_that_is_called_during_a_freeze_and_after_a_lift_that_it_missed_has_
                     true => [(Freeze, 0), (Partition, machine)],
                     false => [(Partition, machine), (Freeze, 0)],
                 });
-                let service = group.lease(machine);
                 if is_called_during {
                     group.record_call(machine);
                 }
                 group.live(&[(Freeze, 0)]);
-                let last = group.record_call(machine);
-                if is_called_during {
-                    group.processes.push(Process {
-                        machine,
-                        lease: service,
-                        ended_at: Some(last),
-                    });
-                }
+                group.record_call(machine);
                 group.round();
 
-                group.live(&[(Wait, 0), (Partition, machine), (Wait, 0)]);
+                // `live` would compare the report with the processes, of which there are none.
+                for (event, machine) in [(Wait, 0), (Partition, machine), (Wait, 0)] {
+                    group.happen(event, machine);
+                }
                 let expected = match is_called_during {
                     true => Outcome::Outlasted,
                     false => Outcome::NothingRunning,
