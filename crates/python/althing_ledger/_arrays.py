@@ -6,6 +6,7 @@ from typing import Any
 
 from ._content import is_sparse
 from ._conversion import has_repeated_keys
+from ._interruptions import ignoring
 
 
 def hash_arrays(value: Any) -> Any:
@@ -13,10 +14,9 @@ def hash_arrays(value: Any) -> Any:
 
     It looks into lists, tuples and mappings. Data frames stay as they are, because their labels matter.
     """
-    try:
+    with ignoring(Exception):  # Foreign conversions may raise anything. The value is then hashed as without `input_as`.
         return _replace_arrays(value)
-    except Exception:  # Foreign conversions may raise anything. The value is then hashed as it is without `input_as`.
-        return value
+    return value
 
 
 def _replace_arrays(value: Any) -> Any:
@@ -29,10 +29,9 @@ def _replace_arrays(value: Any) -> Any:
 
     if hasattr(type(value), "columns") or hasattr(type(value), "iloc"):
         return value
-    try:
+    array = None
+    with ignoring(Exception):  # NumPy can't represent every tensor, and that must not affect the arrays next to it.
         array = as_numpy(value)
-    except Exception:  # NumPy can't represent every tensor, and that must not affect the arrays next to it.
-        return value
     if array is None or array.ndim == 0 or not is_numeric(array):
         return value
     return signature(array) | mask_signature(value)

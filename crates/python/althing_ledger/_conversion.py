@@ -18,6 +18,7 @@ from uuid import UUID
 
 from ._content import describe_content, is_instance
 from ._fast_json import PLAIN_TYPES, dumps, shortcut
+from ._interruptions import ignoring, reraise_if_callers
 
 ADDRESS = re.compile(r" 0x[0-9a-fA-F]{6,}>")
 """The end of a default `repr`, and of those that imitate it."""
@@ -61,10 +62,11 @@ class Converter:
         """The types that have left a memory address in place of their content."""
 
     def to_json(self, value: object) -> str:
-        """Writes any value, without ever failing."""
+        """Writes any value. Only the caller's own exceptions pass through."""
         try:
             return dumps(self.convert(value))
         except Exception as error:  # Foreign conversions may raise anything, and a circular list never ends.
+            reraise_if_callers(error)
             self.gaps.add(f"arguments whose conversion raised {type(error).__name__}")
             return json.dumps(self._incomplete_repr(value))
 
@@ -81,7 +83,8 @@ class Converter:
 
         try:
             content = describe_content(value)
-        except Exception:  # A pipe, a closed file or a damaged image is for the function to deal with.
+        except Exception as error:  # A pipe, a closed file or a damaged image is for the function to deal with.
+            reraise_if_callers(error)
             return self._as_repr(value)
         if content is not None:
             return content
@@ -132,10 +135,9 @@ def _key(key: object) -> Any:
 
 
 def described(value: object) -> str:
-    try:
+    with ignoring(Exception):
         return repr(value)
-    except Exception:
-        return f"<{type(value).__name__}>"
+    return f"<{type(value).__name__}>"
 
 
 def type_name(value: object) -> str:

@@ -9,11 +9,12 @@ from collections.abc import Callable
 from typing import Any
 
 from ._conversion import Converter
+from ._interruptions import reraise_if_callers
 from ._warnings import warn_once
 
 
 class Input:
-    """A snapshot of a call's arguments. Taking it never raises."""
+    """A snapshot of a call's arguments. Taking it raises only the caller's own exceptions."""
 
     def __init__(self, subject: str, arguments: Any, input_as: Callable[[Any], object] | None = None) -> None:
         self._subject = subject
@@ -33,6 +34,7 @@ class Input:
         try:
             return input_as(value)
         except Exception as error:  # Don't send what `input_as` was meant to leave out.
+            reraise_if_callers(error)
             self._note_gap(f"an argument for which input_as raised {type(error).__name__}")
             return {"input_as_error": type(error).__name__}
 

@@ -1,7 +1,8 @@
-"""Tells the caller's own exceptions from the failures of a request.
+"""Tells the caller's own exceptions from the failures of a request or of a conversion.
 
 A signal handler or `gevent.Timeout` can raise an exception at any point. That is often a `TimeoutError`, which is also
-what a silent server causes. Taking it for an outage would cancel the caller's time limit.
+what a silent server causes. Taking it for an outage, or for a value that can't be converted, would cancel the caller's
+time limit. The latter would also record the hash of a stand-in for the value.
 """
 
 import errno
@@ -13,9 +14,12 @@ from types import FrameType
 
 
 def reraise_if_callers(error: BaseException) -> None:
-    """Call this first wherever a request's errors are handled. Sockets have to be used under `socket_timeout`."""
+    """Call this first wherever errors are handled. Sockets have to be used under `socket_timeout`."""
     if _is_from_signal_handler(error) or (isinstance(error, TimeoutError) and error.errno is None):
         raise error
+    # Some libraries wrap whatever interrupts them, as Pydantic does.
+    if error.__cause__ and _is_from_signal_handler(error.__cause__):
+        raise error.__cause__ from None
 
 
 @contextmanager

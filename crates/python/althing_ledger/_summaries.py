@@ -6,7 +6,6 @@ The caller has asked not to store the arrays, so only values that are known to h
 import sys
 from collections import deque
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from hashlib import sha256
@@ -16,6 +15,7 @@ from typing import Any
 from ._arrays import as_numpy, is_numeric, mask_signature, signature
 from ._content import describe_content, is_instance
 from ._conversion import Converter, Partial, has_complete_repr, type_name
+from ._interruptions import ignoring, reraise_if_callers
 
 MAX_DEPTH = 32
 
@@ -48,7 +48,8 @@ class _Summarizer:
         self._parents.append(id(value))
         try:
             return self._summarize_by_type(value)
-        except Exception:  # Foreign conversions may raise anything, which must not affect the values next to this one.
+        except Exception as error:  # Foreign conversions may raise anything, which must not affect other values.
+            reraise_if_callers(error)
             return _placeholder(value)
         finally:
             self._parents.pop()
@@ -145,12 +146,12 @@ def _labels_signature(value: Any) -> dict[str, str]:
 
 def _placeholder(value: Any) -> dict[str, Any]:
     described: dict[str, Any] = {"not_summarized": type_name(value)}
-    with suppress(Exception):
+    with ignoring(Exception):
         described["shape"] = [int(length) for length in value.shape]
 
     snapshot = _Snapshot(value)
     if not snapshot.is_complete:
-        with suppress(Exception):  # Some tensors show their content only to NumPy.
+        with ignoring(Exception):  # Some tensors show their content only to NumPy.
             snapshot = _Snapshot(value.__array__())
     if snapshot.is_complete:
         return described | {"sha256": snapshot.sha256}

@@ -3,11 +3,11 @@
 import json
 import logging
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
 from ._conversion import Converter, described
+from ._interruptions import ignoring
 from ._warnings import warn_once
 
 log = logging.getLogger("althing_ledger")
@@ -25,7 +25,7 @@ def as_name(value: Any) -> object:
     """The id of a person or request as people type it, so that they can find and erase its records."""
     if value is None or isinstance(value, (str, int, float, Mapping)):
         return value
-    with suppress(Exception):  # Foreign conversions may raise anything.
+    with ignoring(Exception):  # Foreign conversions may raise anything.
         if isinstance(value, (bytes, bytearray)):
             return value.decode()
         items = value.to_numpy() if hasattr(value, "to_numpy") else value
@@ -50,7 +50,7 @@ def member(name: str, text: str) -> str:
 
 
 def to_json(value: object) -> str:
-    """Writes any value, without ever failing."""
+    """Writes any value. Only the caller's own exceptions pass through."""
     converter = Converter()
     text = converter.to_json(value)
     for name in sorted(converter.opaque_types):
