@@ -106,7 +106,7 @@ def run(program, source, work):
         replica.run(f"join {server.url}")
         replica.run("status")
         # The call loses its server after the yes, so its record is spooled. Even on a busy machine, it takes no lease.
-        set_up = "import os; althing._slow_calls.SLOW = 3600"
+        set_up = "import os; getattr(althing, '_watchlist', althing._slow_calls).SLOW = 3600"
         lose_server = f"os.environ.update(ALTHING_URL='http://127.0.0.1:{free_port()}')"
         guard = f"althing.audited('{MODEL}', request=lambda: 'spooled', environment='prod')"
         host.python(source, f"{set_up}\n{guard}(lambda: {lose_server} or 0.5)()", ALTHING_URL=server.url)

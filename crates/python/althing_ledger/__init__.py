@@ -15,6 +15,7 @@ from uuid import uuid4
 
 from ._arrays import hash_arrays
 from ._artifacts import FILES_HINT, artifact, has_hashed_files, with_layout
+from ._call_records import CallRecord
 from ._context import resolve_functions
 from ._follow_ups import record_follow_up
 from ._inputs import Input
@@ -22,7 +23,7 @@ from ._interruptions import reraise_if_callers
 from ._lifecycle import init_ledger, use_ledger
 from ._pool import in_thread
 from ._question import Question
-from ._retry import deliver_later, send_or_keep
+from ._retry import deliver_later
 from ._server import NotAllowed, TokenRejected, Unreachable
 from ._slow_calls import RunningCall
 from ._spool import Refused, deliver, log
@@ -81,6 +82,7 @@ class Call:
         self._question = Question(subject, kind, with_layout(context))
         self._has_hashed_files = has_hashed_files(context)
         self._running: RunningCall
+        self._record: CallRecord
         self._record_as: Callable[[Any], object] | None = None
         self._is_pending = False
         # Written now, because the function may change its arguments.
@@ -117,7 +119,8 @@ class Call:
     @contextmanager
     def _entering(self) -> Iterator[None]:
         """If the caller is interrupted or cancelled here, no exit follows, and the lease must not stay."""
-        self._running = RunningCall(self._question)
+        self._record = CallRecord(self, str(self.request))
+        self._running = RunningCall(self._question, self._record)
         try:
             yield
         except BaseException:
@@ -134,6 +137,7 @@ class Call:
             if self._question.is_denied_for_files and not self._has_hashed_files:
                 raise NotAllowed(f"{denial} {FILES_HINT}") from None
             raise
+        self._record.begin(self._target(), f"{self._question.start.fields}, {self._members}")
         self._running.begin()
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
@@ -146,7 +150,6 @@ class Call:
             self._finish(error)
 
     def _finish(self, error: BaseException | None) -> None:
-        self._is_pending = False
         try:
             self._running.release()
         finally:
@@ -154,13 +157,21 @@ class Call:
 
     def _record_outcome(self, error: BaseException | None) -> None:
         if error is not None:
-            self._record(members(error=type(error).__name__), error)
-        else:
-            converting_since = time.thread_time()
+            self._record_failure(error)
+            return
+        converting_since = time.thread_time()
+        try:
             outcome = members(output=self._convert(self.result))
-            self._conversion_seconds += time.thread_time() - converting_since
-            warn_if_slow(self._question.subject, self._conversion_seconds, self._running.seconds)
-            self._record(outcome, None)
+        except BaseException as interruption:  # The caller gets this instead of the result.
+            self._record_failure(interruption)
+            raise
+        self._conversion_seconds += time.thread_time() - converting_since
+        self._send(outcome, None)
+        warn_if_slow(self._question.subject, self._conversion_seconds, self._running.seconds)
+
+    def _record_failure(self, error: BaseException) -> None:
+        failure = type(error).__name__
+        self._send(members(error=failure), failure)
 
     def _end_early(self, error: BaseException) -> Job:
         return hand_over(lambda: self._finish(error), str(self.request))
@@ -169,6 +180,7 @@ class Call:
         try:
             return self._record_as(value) if self._record_as else value
         except Exception as error:  # Keep the result, but don't record what `record_as` was meant to leave out.
+            reraise_if_callers(error)
             log.exception("record_as failed")
             return {"record_as_error": type(error).__name__}
 
@@ -176,18 +188,14 @@ class Call:
         """Takes a function's result. A stream or coroutine is recorded when it ends."""
         if inspect.iscoroutine(result):  # Decorators hide `async def`, as on the methods of `AsyncOpenAI`.
             self._is_pending = True
+            self._record.close()  # The model has not run yet.
             return self._awaiting(result)
         if not is_stream(result):
             self.result = result
             return result
         self._is_pending = True
         watch = Watch(self._question)
-        return guarded(result, watch, Transcript(str(self.request), self._convert, self._record_stream, watch.hold))
-
-    def _record_stream(self, outcome: str, error: BaseException | None) -> None:
-        # If an interrupt kept the stream from its caller, the call has been recorded with that error.
-        if self._is_pending:
-            self._record(outcome, error)
+        return guarded(result, watch, Transcript(str(self.request), self._convert, self._send, watch.hold))
 
     async def _awaiting(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         """Checks again, because the model runs only now, which can be long after the call."""
@@ -196,10 +204,9 @@ class Call:
             async with self:
                 return self._returning(await coroutine)
 
-    def _record(self, outcome: str, error: BaseException | None) -> None:
+    def _target(self) -> str:
         what = "prediction" if self._kind == "model" else "action"
-        start = self._question.start
-        target = f"/v1/records/{what}?{self._question.query}{start.parameters}"
+        target = f"/v1/records/{what}?{self._question.query}{self._question.start.parameters}"
         if self._has_input:  # Naming a field that is missing would mark the record.
             target += "&input=input"
         if not self._is_input_complete:
@@ -207,14 +214,17 @@ class Call:
             target += "&input=unread_content"
         if isinstance(self.request, str):  # Otherwise, the server takes an id with spaces for a prompt.
             target += "&request=request"
-        line = f"{{{start.fields}, {self._members}, {outcome}}}"
+        return target
+
+    def _send(self, outcome: str, failure: str | None) -> None:
+        """`failure` names the exception that ended the call, which a problem with its record must not replace."""
         try:
-            self._hashes[0] = send_or_keep(target, line, raising=self._raising)
+            self._hashes[0] = self._record.send(outcome, self._raising) or self._hashes[0]
         except Exception as problem:  # Whatever it is, the result must not be lost.
             reraise_if_callers(problem)
-            if error is None:
+            if failure is None:
                 raise NotRecorded(problem, self.result) from problem
-            log_failure(f"A call that ended with {type(error).__name__} was not recorded", problem)
+            log_failure(f"A call that ended with {failure} was not recorded", problem)
 
     async def __aenter__(self) -> Call:
         with self._entering():
@@ -274,7 +284,7 @@ def audited(
     raises `Unreachable` at once. A record that the server does not take is kept on disk, and "raise" then also raises
     `NotRecorded`. Streams are cut with `NotAllowed` when the model is revoked, or 30 seconds after the last answer.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
-    `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is much faster for large arrays.
+    `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is far faster for large arrays.
     If the content of an argument can't be hashed, a warning is logged once and the record is marked `missing-field`.
     """
     if on_failure not in ("wait", "raise"):
@@ -325,7 +335,8 @@ def audited(
         # Web frameworks inspect a function to decide whether it streams, so a generator must stay one.
         @functools.wraps(function)
         def generate(*args: P.args, **kwargs: P.kwargs) -> Any:
-            return (yield from run(*args, **kwargs))
+            with closing(run(*args, **kwargs)) as stream:
+                return (yield from stream)
 
         @functools.wraps(function)
         async def generate_async(*args: P.args, **kwargs: P.kwargs) -> Any:

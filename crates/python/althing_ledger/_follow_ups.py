@@ -6,6 +6,7 @@ from ._interruptions import ignoring
 from ._retry import send_or_keep
 from ._server import Unreachable
 from ._spool import deliver_unless_busy, has_deliverable
+from ._transcripts import Transcript
 from ._worker import CLOSE_TIMEOUT, hand_over, is_recording
 
 DELIVERY_SECONDS = 0.25
@@ -13,6 +14,9 @@ DELIVERY_SECONDS = 0.25
 
 
 def record_follow_up(request: str, line: str) -> None:
+    # To its caller, such a stream has ended.
+    if Transcript.run_after_failed_stream(request, lambda: _send_in_order(line)):
+        return
     if is_recording(request):
         job = hand_over(lambda: _send_in_order(line), request)
         job.wait(CLOSE_TIMEOUT)

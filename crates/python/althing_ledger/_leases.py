@@ -33,6 +33,8 @@ RENEWAL = 5.0
 TOLERANCE = 30.0
 """Seconds that a stream runs on after the server's last yes, so that a restart of the server does not cut it."""
 
+PROCESS_ENDED = "process ended"
+
 MAX_BATCH = 100
 """The most leases that the server takes in one request."""
 
@@ -53,7 +55,7 @@ class _Lease:
         self.holds: set[_Share] = set()
         self.is_closed = False
         """Whether new work has to take another lease."""
-        self.cause = ""
+        self.is_cut = False
         self.is_new = True
         self.denials = 0
         """How many renewals in a row have said that the work is no longer allowed."""
@@ -78,20 +80,21 @@ class _Lease:
     def reserve_end(self) -> None:
         if "term_ms" not in self._fields:
             # Without a time, the server dates the end on arrival, which is never too early.
-            line = _line([self.report({"cause": "process ended", "denied": False})])
+            line = _line([self.report({"cause": PROCESS_ENDED, "denied": False})])
             with ignoring(OSError, RuntimeError):
                 self._reservation = Reservation(LEASES, line, "leases")
 
     def report(self, end: dict[str, object] | None = None) -> dict[str, object]:
         return self._fields | {"grant": self._question.grant, "end": end}
 
-    def end(self) -> None:
+    def end(self, cause: str = "finished") -> None:
         if self.server != address():  # The process has left that ledger during a call, which nothing could cut.
             if self._reservation:
                 self._reservation.confirm()
             return
 
-        line = _line([self.report({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})])
+        end = {"at": timestamp(), "cause": "stream cut" if self.is_cut else cause, "denied": self.is_cut}
+        line = _line([self.report(end)])
         try:
             send_or_keep(LEASES, line, queue="leases")
         except OSError as error:
@@ -150,6 +153,12 @@ class _OpenLeases:
                 self._latest.pop(key, None)
             lease.end()
 
+    def end_those_without_a_term(self) -> None:
+        for lease, (_, _, _, term) in self._unended.copy().items():
+            if math.isinf(term) and self._unended.pop(lease, None) is not None:
+                lease.is_closed = True
+                lease.end(PROCESS_ENDED)
+
     def send_due(self) -> float | None:
         """The worker's routine: announces new leases at once, and renews all of them together."""
         leases = [lease for lease in self._unended.copy() if lease.server == address()]
@@ -170,6 +179,13 @@ _open = PerProcess(_OpenLeases)
 def send_new_leases() -> None:
     """A job after which every lease that was taken before it has been sent, unless the server hangs."""
     _open.get().send_due()
+
+
+def end_leases_without_a_term() -> None:
+    """A job for the process's exit, after which these leases would stay lost."""
+    for leases in _open.all():
+        if leases.pid == os.getpid():
+            leases.end_those_without_a_term()
 
 
 def _unread_times(leases: list[_Lease]) -> Iterator[float]:
@@ -233,7 +249,7 @@ class Hold:
     def cut(self) -> None:
         """Notes that the work is being stopped."""
         if self._lease:
-            self._lease.cause = "stream cut"
+            self._lease.is_cut = True
 
     def release(self) -> None:
         """Call this once the work has ended. The last hold reports that to the server."""

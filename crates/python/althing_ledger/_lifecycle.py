@@ -10,6 +10,7 @@ from ._pool import wait_for_threads
 from ._private import NotStarted
 from ._retry import EXIT_TIMEOUT, deliver_before_leaving, deliver_meanwhile
 from ._server import Rejected, address, inherit_ledger, leave_private_server, select_ledger
+from ._slow_calls import end_running_calls
 from ._transcripts import Transcript
 from ._worker import wait_for_jobs
 
@@ -70,5 +71,7 @@ def _finish_calls() -> None:
 @atexit.register
 def _at_exit() -> None:
     _finish_calls()
+    end_running_calls()
+    wait_for_jobs(EXIT_TIMEOUT)
     deliver_before_leaving()
     leave_private_server()

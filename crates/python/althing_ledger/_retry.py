@@ -23,6 +23,10 @@ INTERVAL = 5.0
 MIN_INTERVAL = 0.05
 """The least seconds between two attempts. Every call asks for one while another process works through a backlog."""
 
+MAX_PAUSE = 1.0
+PAUSE_FACTOR = 50
+"""How many times its own CPU time passes after an attempt, up to `MAX_PAUSE`. Each tests every reservation."""
+
 EXIT_TIMEOUT = 10.0
 """The most seconds that delivery adds to a process's exit. What is left waits for the next process."""
 
@@ -142,6 +146,7 @@ def _run_timer(timers: dict[Path, Wakeups], spool: Path, wake: Wakeups) -> None:
     while True:
         with suppress(queue_module.Empty):
             wake.get(timeout=INTERVAL)
+        started = time.thread_time()
         try:
             if spool_directory() == spool:  # Otherwise, the process has chosen another ledger.
                 deliver_unless_busy()
@@ -149,13 +154,14 @@ def _run_timer(timers: dict[Path, Wakeups], spool: Path, wake: Wakeups) -> None:
             if not has_warned:
                 log.warning("Records remain in the spool, and are retried every %g seconds: %s", INTERVAL, problem)
             has_warned = True
+        # Before the timer can end, or the next call would start another at once.
+        time.sleep(min(MAX_PAUSE, max(MIN_INTERVAL, PAUSE_FACTOR * (time.thread_time() - started))))
 
         if not _is_needed(spool):
             del timers[spool]
             # A record that is added now either is seen here or starts a new timer.
             if not _is_needed(spool) or timers.setdefault(spool, wake) is not wake:
                 return
-        time.sleep(MIN_INTERVAL)
 
 
 def _is_needed(spool: Path) -> bool:

@@ -15,6 +15,7 @@ import logging
 import math
 import os
 import time
+import weakref
 from contextlib import ExitStack, suppress
 from hashlib import sha256
 from pathlib import Path
@@ -41,17 +42,41 @@ class Refused(Exception):
 class Reservation:
     """A record that is delivered only if this process ends before it has sent a better one."""
 
-    def __init__(self, target: str, line: str, queue: str = "waiting") -> None:
+    def __init__(self, target: str, line: str, queue: str = "waiting", spool: Path | None = None) -> None:
+        self._path = _new_path(queue, spool)
+        self._is_cancelled = False
         # Not synced: it has to outlast only the process, and is written on an event loop.
-        self._file, self._path = _write(target, line, queue, is_synced=False)
+        self._file = _write(self._path, target, line, is_synced=False)
+        _reservations.add(self)
+
+    def replace(self, target: str, line: str) -> None:
+        """Changes the record in one step, so that a kill leaves either the old one or the new one."""
+        previous = self._file
+        self._file = _write(self._path, target, line, is_synced=False)
+        previous.close()
+        if self._is_cancelled:  # by another thread meanwhile
+            self.cancel()
 
     def cancel(self) -> None:
-        with self._file:
-            self._path.unlink(missing_ok=True)
+        self._is_cancelled = True
+        self._path.unlink(missing_ok=True)
+        self._file.close()
 
     def confirm(self) -> None:
         """Lets the record be delivered, although this process goes on."""
         self._file.close()
+
+
+_reservations: weakref.WeakSet[Reservation] = weakref.WeakSet()
+
+
+def _close_inherited() -> None:
+    """A child that outlives its killed parent must not keep the parent's records locked. The parent's locks stay."""
+    for reservation in list(_reservations):
+        reservation.confirm()
+
+
+os.register_at_fork(after_in_child=_close_inherited)
 
 
 def send(target: str, line: str) -> str | None:
@@ -143,31 +168,34 @@ def _check_reserve(directory: Path, size: int) -> None:
         raise OSError(errno.ENOSPC, "the rest of the disk is reserved for stops", str(directory))
 
 
-def _write(target: str, line: str, queue: str, is_synced: bool) -> tuple[TextIO, Path]:
-    """Adds a waiting record, which is not delivered until its file is closed."""
-    directory = _directory(queue)
-    directory.mkdir(0o700, parents=True, exist_ok=True)  # Inputs and persons are in there in clear.
-    if target != LEASES:  # A lease is the evidence of a stop.
-        _check_reserve(directory, len(line))
+def _new_path(queue: str, spool: Path | None) -> Path:
+    return (spool or spool_directory()) / queue / f"{time.time_ns()}-{uuid4().hex}"
 
-    name = f"{time.time_ns()}-{uuid4().hex}"
+
+def _write(path: Path, target: str, line: str, is_synced: bool) -> TextIO:
+    """Writes a waiting record, which is not delivered until its file is closed."""
+    path.parent.mkdir(0o700, parents=True, exist_ok=True)  # Inputs and persons are in there in clear.
+    if target != LEASES:  # A lease is the evidence of a stop.
+        _check_reserve(path.parent, len(line))
+
+    draft = path.with_name(f".{uuid4().hex}")
     with ExitStack() as on_failure:
-        file = on_failure.enter_context(open(directory / f".{name}", "x"))
-        on_failure.callback((directory / f".{name}").unlink, missing_ok=True)  # On a full disk, these would pile up.
+        file = on_failure.enter_context(open(draft, "x"))
+        on_failure.callback(draft.unlink, missing_ok=True)  # On a full disk, these would pile up.
         fcntl.flock(file, fcntl.LOCK_EX)
         file.write(f"{target}\n{line}")
         file.flush()
         if is_synced:
             os.fsync(file.fileno())
-        os.rename(directory / f".{name}", directory / name)
+        os.rename(draft, path)
         on_failure.pop_all()
-    return file, directory / name
+    return file
 
 
-def keep(target: str, line: str, queue: str) -> None:
-    """Adds a waiting record, durably."""
-    file, path = _write(target, line, queue, is_synced=True)
-    with file:
+def keep(target: str, line: str, queue: str, spool: Path | None = None) -> None:
+    """Adds a waiting record, durably. `spool` is that of the current ledger by default."""
+    path = _new_path(queue, spool)
+    with _write(path, target, line, is_synced=True) as file:
         fcntl.flock(file, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
     entries = os.open(path.parent, os.O_RDONLY)
     try:
@@ -177,11 +205,11 @@ def keep(target: str, line: str, queue: str) -> None:
 
 
 def _is_reserved(record: Path) -> bool:
-    """Also true of a reservation that was cancelled after the directory was listed."""
+    """Also true of a reservation that was cancelled or replaced after the directory was listed."""
     try:
         with open(record) as file:
             fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-            return not record.exists()
+            return not os.path.samestat(os.fstat(file.fileno()), record.stat())
     except (BlockingIOError, FileNotFoundError):
         return True
 

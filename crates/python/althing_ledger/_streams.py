@@ -2,16 +2,18 @@
 
 import inspect
 import time
+from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
 from . import _freshness
+from ._interruptions import ignoring
 from ._leases import TOLERANCE, Hold
 from ._pool import in_thread
 from ._question import Question
 from ._server import NotAllowed, Rejected, Undecided, Unreachable
-from ._transcripts import Transcript
+from ._transcripts import ENDS, Transcript
 
 INTERVAL = 0.25
 """Seconds between two checks of a running stream."""
@@ -74,7 +76,33 @@ class _Proxy:
 
     def __init__(self, source: Any, watch: Watch, transcript: Transcript) -> None:
         self._source, self._watch, self._transcript = source, watch, transcript
+        self._undelivered: deque[Any] = deque()
+        """Chunks that the source has yielded, but whose reader was interrupted before it got them."""
         watch.hold.note_unread()
+
+    def _has_ended_with(self, error: BaseException) -> bool:
+        """Only a generator is sure to end when it raises. Other iterators may go on, as after a timeout."""
+        if isinstance(error, ENDS) or self._transcript.denial is not None:
+            return True
+        if inspect.isgenerator(self._source):
+            return self._source.gi_frame is None
+        return inspect.isasyncgen(self._source) and self._source.ag_frame is None
+
+    def _take_undelivered(self) -> list[Any]:
+        """Returns at most one chunk. It is in a list, because `None` is a chunk too."""
+        with suppress(IndexError):
+            return [self._undelivered.popleft()]
+        return []
+
+    def _keep_open(self, error: BaseException, undelivered: list[Any]) -> None:
+        self._undelivered.extendleft(undelivered)
+        self._transcript.note_failure(error)
+        self._watch.hold.note_unread()
+
+    def _deliver(self, chunk: Any) -> Any:
+        self._watch.hold.note_unread()
+        self._transcript.add(chunk)
+        return chunk
 
     def __getattr__(self, name: str) -> Any:
         return getattr(object.__getattribute__(self, "_source"), name)
@@ -93,6 +121,9 @@ class _Stream(_Proxy):
         return self
 
     def __next__(self) -> Any:
+        if not self._transcript.is_open():  # Whatever the source may still yield would be in no record.
+            self._transcript.require_not_cut()
+            raise StopIteration
         return self._step(next, self._source)
 
     def send(self, value: object) -> Any:
@@ -103,25 +134,28 @@ class _Stream(_Proxy):
 
     def _step(self, advance: Callable[..., Any], *arguments: object) -> Any:
         self._watch.hold.note_reading()
+        taken = self._take_undelivered() if advance is next else []
         try:
             # Before, so that a paused model does not resume; after, because a chunk can take long.
             self._check()
-            chunk = advance(*arguments)
+            taken = taken or [advance(*arguments)]
             self._check()
+            return self._deliver(taken[0])
         except BaseException as error:
-            self._transcript.finish(error)
+            if self._has_ended_with(error):
+                self._transcript.finish(error)
+            else:
+                self._keep_open(error, taken)
             raise
-        self._watch.hold.note_unread()
-        self._transcript.add(chunk)
-        return chunk
 
     def _check(self) -> None:
         try:
             self._transcript.require_not_cut()
             if self._watch.is_due():
                 self._watch.check()
-        except NotAllowed:
-            with suppress(Exception):
+        except NotAllowed as denial:
+            self._transcript.denial = str(denial)
+            with ignoring(Exception):
                 self._source.close()
             raise
 
@@ -147,6 +181,9 @@ class _AsyncStream(_Proxy):
         return self
 
     async def __anext__(self) -> Any:
+        if not self._transcript.is_open():
+            self._transcript.require_not_cut()
+            raise StopAsyncIteration
         return await self._astep(anext, self._source)
 
     async def asend(self, value: object) -> Any:
@@ -157,24 +194,27 @@ class _AsyncStream(_Proxy):
 
     async def _astep(self, advance: Callable[..., Awaitable[Any]], *arguments: object) -> Any:
         self._watch.hold.note_reading()
+        taken = self._take_undelivered() if advance is anext else []
         try:
             await self._acheck()
-            chunk = await advance(*arguments)
+            taken = taken or [await advance(*arguments)]
             await self._acheck()
+            return self._deliver(taken[0])
         except BaseException as error:
-            await self._transcript.finish_async(error)
+            if self._has_ended_with(error):
+                await self._transcript.finish_async(error)
+            else:
+                self._keep_open(error, taken)
             raise
-        self._watch.hold.note_unread()
-        self._transcript.add(chunk)
-        return chunk
 
     async def _acheck(self) -> None:
         try:
             self._transcript.require_not_cut()
             if self._watch.is_due():
                 await in_thread(self._watch.check)
-        except NotAllowed:
-            with suppress(Exception):
+        except NotAllowed as denial:
+            self._transcript.denial = str(denial)
+            with ignoring(Exception):
                 await close_async(self._source)
             raise
 

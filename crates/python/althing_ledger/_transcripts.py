@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 import weakref
+from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from hashlib import sha256
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._leases import Hold
 from ._pool import in_thread
@@ -17,11 +20,23 @@ from ._worker import BRIEF_TIMEOUT, CLOSE_TIMEOUT, Job, hand_over, is_early_end
 
 CUT = "the stream was cut, because this process has left its ledger"
 
-Record = Callable[[str, BaseException | None], None]
+Record = Callable[[str, str | None], None]
+"""Takes the outcome, and the name of the exception that ended the stream."""
+
+ENDS = (StopIteration, StopAsyncIteration, GeneratorExit)
+"""The exceptions that end a stream without being a failure."""
 
 # Whoever removes a stream from this table records it. The references are weak, because a `record_as` or a traceback can
 # lead back to the stream, which would then never be finalized.
 _open: dict[weakref.ref[Transcript], bool] = {}
+
+
+class _Delivered(NamedTuple):
+    """Replaced as a whole, so that an interrupt can't leave the hash and the text at different chunks."""
+
+    chunks: int
+    length: int
+    digest: Any
 
 
 class Transcript:
@@ -33,9 +48,13 @@ class Transcript:
         self._record = record
         self._hold = hold
         self._parts: list[str] = []
-        self._length = 0
-        self._hash = sha256(b"[")
-        self._is_cut = False
+        self._delivered = _Delivered(0, 0, sha256(b"["))
+        self._adding = threading.Lock()  # Several threads may read one stream.
+        self._failure: str | None = None
+        """The name of the exception that the last read raised. The exception itself would keep the stream alive."""
+        self.denial: str | None = None
+        """Why the stream was cut."""
+        self._afterwards: deque[Callable[[], None]] = deque()
         self._reader_pid = os.getpid()
         self._key = weakref.ref(self)
         _open[self._key] = True
@@ -45,20 +64,45 @@ class Transcript:
         """Hands over the records of all open streams, which deliver nothing from now on."""
         for key in _open.copy():
             if transcript := key():
-                transcript._is_cut = True
+                transcript.denial = CUT
                 transcript._end_early(NotAllowed(CUT))
 
+    @staticmethod
+    def run_after_failed_stream(request: str, work: Callable[[], None]) -> bool:
+        """Postpones work until the request's stream is recorded, if that has failed but could still be read on."""
+        for key in _open.copy():
+            transcript = key()
+            if transcript and transcript._request == request and transcript._failure:
+                transcript._afterwards.append(work)
+                if not transcript.is_open():  # It has ended meanwhile.
+                    hand_over(transcript._run_postponed, request)
+                return True
+        return False
+
+    def is_open(self) -> bool:
+        return self._key in _open
+
     def require_not_cut(self) -> None:
-        if self._is_cut:
-            raise NotAllowed(CUT)
+        if self.denial is not None:
+            raise NotAllowed(self.denial)
 
     def add(self, chunk: object) -> None:
         self._reader_pid = os.getpid()
-        part = (", " if self._length else "") + to_json(self._convert(chunk))
-        self._length += len(part)
-        self._hash.update(part.encode())
-        if self._length <= LONGEST:
-            self._parts.append(part)
+        text = to_json(self._convert(chunk))
+        with self._adding:
+            before = self._delivered
+            part = f", {text}" if before.chunks else text
+            length = before.length + len(part)
+            digest = before.digest.copy()
+            digest.update(part.encode())
+            if length <= LONGEST:
+                self._parts[before.chunks :] = [part]
+            self._failure = None
+            self._delivered = _Delivered(before.chunks + 1, length, digest)
+
+    def note_failure(self, error: BaseException) -> None:
+        """Notes a failed read. It is part of the record unless another chunk follows."""
+        self._failure = type(error).__name__
 
     def finish(self, error: BaseException) -> None:
         """Records a stream whose source has ended or failed."""
@@ -102,15 +146,27 @@ class Transcript:
         return hand_over(lambda: self._send(error), self._request)
 
     def _send(self, error: BaseException | None) -> None:
-        self._hash.update(b"]")
-        if self._length <= LONGEST:
-            outcome = f'"output": [{"".join(self._parts)}]'
+        delivered = self._delivered
+        if delivered.length <= LONGEST:
+            outcome = f'"output": [{"".join(self._parts[: delivered.chunks])}]'
         else:
-            outcome = members(output_sha256=self._hash.hexdigest())
+            digest = delivered.digest.copy()
+            digest.update(b"]")
+            outcome = members(output_sha256=digest.hexdigest())
+        failure = self._failure
+        if error is not None and not isinstance(error, ENDS):
+            failure = type(error).__name__
+        if failure:
+            outcome = f"{outcome}, {members(error=failure)}"
         try:
             self._hold.release()
         finally:
-            if error is None or isinstance(error, (StopIteration, StopAsyncIteration, GeneratorExit)):
-                self._record(outcome, None)
-            else:
-                self._record(f"{outcome}, {members(error=type(error).__name__)}", error)
+            try:
+                self._record(outcome, failure)
+            finally:
+                self._run_postponed()
+
+    def _run_postponed(self) -> None:
+        with suppress(IndexError):
+            while True:
+                self._afterwards.popleft()()

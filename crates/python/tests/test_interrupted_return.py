@@ -4,6 +4,7 @@ import gc
 
 import pytest
 from conftest import MODEL
+from support.waiting import wait_until
 
 import althing_ledger as althing
 from althing_ledger import _leases
@@ -25,3 +26,16 @@ def test_the_call_is_recorded_once_although_its_stream_is_abandoned(ledger, monk
 
     [record] = ledger.records("--request", "interrupted-return")
     assert "KeyboardInterrupt" in str(record["output"])
+
+
+def test_the_call_is_recorded_once_although_its_stream_is_finalized_first(ledger, shared_model, monkeypatch):
+    def drop_and_interrupt(*arguments, guard=althing.guarded):
+        guard(*arguments)
+        wait_until(lambda: ledger.records("--request", "dropped-return"), "the stream's record")
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(althing, "guarded", drop_and_interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        althing.audited(shared_model, request=lambda: "dropped-return")(lambda: iter([1, 2]))()
+    assert althing.deliver() == 0
+    assert len(ledger.records("--request", "dropped-return")) == 1

@@ -11,13 +11,13 @@ from conftest import AGENT
 from support.waiting import TIMEOUT_SECONDS, wait_until
 
 import althing_ledger as althing
-from althing_ledger import _leases, _server, _slow_calls, _spool, _worker
+from althing_ledger import _leases, _server, _slow_calls, _spool, _watchlist, _worker
 
 
 @pytest.fixture(autouse=True)
 def nothing_blocks(undisturbed, monkeypatch):
     monkeypatch.setattr(_slow_calls, "_blocking", set())
-    monkeypatch.setattr(_slow_calls, "_watchlists", _slow_calls.PerProcess(_slow_calls._Watchlist))
+    monkeypatch.setattr(_watchlist, "watchlists", _watchlist.PerProcess(_watchlist.Watchlist))
     monkeypatch.setattr(_slow_calls, "SENDING_TIMEOUT", TIMEOUT_SECONDS)
 
 
@@ -67,7 +67,7 @@ def test_a_slow_call_holds_a_lease_without_a_term_until_it_ends(ledger, shared_m
 
 
 def test_a_quick_call_sends_no_lease(ledger, shared_model, sent, monkeypatch):
-    monkeypatch.setattr(_slow_calls, "SLOW", TIMEOUT_SECONDS)
+    monkeypatch.setattr(_watchlist, "SLOW", TIMEOUT_SECONDS)
     plain(shared_model, lambda: None)
     coroutine(shared_model, lambda: None)
     _worker.hand_over(_leases.send_new_leases).wait(TIMEOUT_SECONDS)
@@ -95,11 +95,11 @@ def test_a_stop_is_confirmed_only_once_the_call_has_returned_its_result(ledger, 
 def test_after_a_call_that_held_the_gil_calls_send_their_lease_first_until_one_is_quick(
     ledger, shared_model, sent, monkeypatch
 ):
-    monkeypatch.setattr(_slow_calls._Watchlist, "_lease_slow_calls", lambda _: None)  # As if it could never run.
+    monkeypatch.setattr(_watchlist.Watchlist, "_notify_slow", lambda _: None)  # As if it could never run.
     midway = althing.audited(shared_model)(lambda: [time.sleep(0.4), datetime.now(timezone.utc), time.sleep(0.4)][1])()
     assert sent[-1]["started_at"] < midway.strftime(_server.TIME_FORMAT) < sent[-1]["end"]["at"]
 
-    monkeypatch.setattr(_slow_calls, "SLOW", TIMEOUT_SECONDS)
+    monkeypatch.setattr(_watchlist, "SLOW", TIMEOUT_SECONDS)
     _worker.hand_over(_leases.send_new_leases).wait(TIMEOUT_SECONDS)
     sent.clear()
     assert althing.audited(shared_model)(lambda: [lease["end"] for lease in sent][:1])() == [None]

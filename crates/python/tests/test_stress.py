@@ -29,7 +29,7 @@ def events(directory, kind):
 
 
 def open_leases(ledger, model):
-    """A call that a signal interrupts may lose its record or the end of its lease, as a killed one does."""
+    """A call that a signal interrupts may lose the end of its lease, as a killed one does."""
     return [lease for lease in ledger.leases(model) if lease["context"]["team"] != "exposed"]
 
 
@@ -97,6 +97,6 @@ def test_a_service_never_hangs_and_records_every_call_once(ledger, model, tmp_pa
     exposed = {name for (name,) in events(tmp_path, "exposed")}
     counts = Counter(ledger.requests(model) + ledger.requests(other_model))
     assert [name for name, count in counts.items() if count > 1] == []
-    assert ran - exposed - set(counts) == set()
+    assert ran - set(counts) == set()
     assert work_without_a_lease(tmp_path) - exposed == set()
-    print(f"seed {SEED}: {len(ran)} calls ran, and {len(ran - set(counts))} interrupted ones lost their record")
+    print(f"seed {SEED}: {len(ran)} calls ran, of which {len(ran & exposed)} were exposed to a signal")
