@@ -22,7 +22,7 @@ from ._retry import send_or_keep
 from ._server import address
 from ._spool import Reservation, keep, spool_directory
 from ._warnings import warn_once
-from ._worker import hand_over, run_routine
+from ._worker import CLOSE_TIMEOUT, hand_over, run_routine
 
 UNKNOWN = '"error": "OutcomeUnknown"'
 """The outcome of a call whose end the package did not see."""
@@ -47,6 +47,7 @@ class CallRecord:
         self._fallback = UNKNOWN
         self._outcomes: list[str] = []  # Only the first counts.
         self._reservation: Reservation | None = None
+        self._is_reserving = False
         self._is_closed = False
         self._dropped_at: float | None = None
 
@@ -64,11 +65,14 @@ class CallRecord:
     def become_slow(self) -> None:
         """Reserves the record."""
         run_routine(_sweeper.send_dropped)
-        if self._outcomes:
-            return
-        self._reserve()
-        if self._outcomes or self._is_closed:  # The call has ended meanwhile, and may have found nothing to replace.
-            self._cancel_reservation()
+        self._is_reserving = True  # Before the outcomes are read, so that this or `send` sees the other.
+        try:
+            if not self._outcomes:
+                self._reserve()
+            if self._is_closed:  # It was closed meanwhile, when there was nothing to cancel.
+                self._cancel_reservation()
+        finally:
+            self._is_reserving = False
 
     def reserve_now(self, fallback: str = UNKNOWN) -> None:
         """Does not wait for the worker. `fallback` is the outcome to record if no other follows."""
@@ -102,6 +106,9 @@ class CallRecord:
         return record_hash
 
     def _update_reservation(self, line: str) -> None:
+        deadline = time.monotonic() + CLOSE_TIMEOUT
+        while self._is_reserving and time.monotonic() < deadline:
+            time.sleep(0.001)
         if self._reservation:
             try:
                 self._reservation.replace(self._target, line)

@@ -13,6 +13,7 @@ from support.ports import free_port, wait_for_port
 from support.program import ALTHING, Runner, places
 
 import althing_ledger as althing
+from althing_ledger._call_records import unsent_records
 
 MODEL, AGENT = "did:example:sepsis-warning", "did:example:booker"
 PROGRAMS = Path(__file__).parent / "programs"
@@ -94,6 +95,8 @@ def ledger(founded: Ledger, monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     monkeypatch.setattr("althing_ledger._waiting._failing_since", {})
     founded.start()
     yield founded
+    for record in unsent_records():  # They would be sent during a later test.
+        record.close()
     founded.kill()
 
 

@@ -1,4 +1,4 @@
-"""Every call that returned is recorded or counted, through kills, outages and cuts. ALTHING_SEEDS=100 tries more."""
+"""Every call that ran is recorded or counted, through kills, outages and cuts. ALTHING_SEEDS=100 tries more."""
 
 import json
 import os
@@ -6,9 +6,11 @@ import random
 import signal
 import subprocess
 import sys
+from contextlib import suppress
 
 import pytest
 from conftest import MODEL, Ledger
+from support.waiting import wait_until
 
 WORKER = f"""
 import sys
@@ -28,12 +30,12 @@ FAULTS = ["kill the worker", "kill it in a call", "end the worker", "kill the se
 
 
 class Service:
-    """A worker and its server. It knows which calls have returned only from the worker's own output."""
+    """A worker and its server. It knows which calls have run only from the worker's own output."""
 
     def __init__(self, ledger):
         self.ledger = ledger
         self.log = ledger.directory / "ledger/records/ledger/00000000000000000001.jsonl"
-        self.returned = set()
+        self.ended = set()
         self.calls = 0
         self.most_waiting = 0
         self.worker = None
@@ -53,7 +55,15 @@ class Service:
 
     def end_call(self):
         self.tell("", "returned")
-        self.returned.add(f"case-{self.calls}")
+        self.ended.add(f"case-{self.calls}")
+
+    def is_call_reserved(self):
+        with suppress(FileNotFoundError):  # A record was delivered meanwhile.
+            return f"case-{self.calls}" in self.spooled()
+
+    def spooled(self):
+        files = self.ledger.directory.glob("state/spool/*/waiting/[0-9]*")
+        return [json.loads(file.read_text().splitlines()[1])["request"] for file in files]
 
     def end_worker(self, is_killed):
         if self.worker:
@@ -69,6 +79,8 @@ class Service:
     def suffer(self, fault):
         if fault == "kill it in a call":
             self.begin_call()
+            wait_until(self.is_call_reserved, "the call's reservation")
+            self.ended.add(f"case-{self.calls}")
         if fault in ("kill the worker", "kill it in a call", "end the worker"):
             self.end_worker(is_killed=fault != "end the worker")
             return
@@ -90,11 +102,10 @@ class Service:
         self.end_worker(is_killed=True)
         self.ledger.kill(signal.SIGTERM)
         recorded = [record["request"] for record in self.ledger.records()]
-        files = self.ledger.directory.glob("state/spool/*/waiting/[0-9]*")
-        waiting = [json.loads(file.read_text().splitlines()[1])["request"] for file in files]
+        waiting = self.spooled()
         self.most_waiting = max(self.most_waiting, len(waiting))
 
-        assert {*recorded, *waiting} == self.returned
+        assert {*recorded, *waiting} == self.ended
         assert len(recorded) == len(set(recorded))
         account = self.account()
         assert account["anchored"] + account["not_anchored"] == len(recorded)
@@ -102,7 +113,7 @@ class Service:
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("ALTHING_SEEDS", "2"))))
-def test_every_call_that_returned_is_recorded_or_counted(tmp_path, monkeypatch, request, seed):
+def test_every_call_that_ran_is_recorded_or_counted(tmp_path, monkeypatch, request, seed):
     choices = random.Random(seed)
     ledger = Ledger(tmp_path)
     # The server and the commands have to find one member's keys, as on a real machine.
@@ -132,8 +143,9 @@ def test_every_call_that_returned_is_recorded_or_counted(tmp_path, monkeypatch, 
     service.end_call()
     service.end_worker(is_killed=False)
     service.check()
-    assert service.account()["anchored"] == len(service.returned)
+    assert service.account()["anchored"] == len(service.ended)
     lines = service.log.read_text().splitlines(keepends=True)
-    kept = choices.randrange(len(lines))
+    # A delivery can share a batch with a call, and half a batch is missing as a whole.
+    kept = choices.choice([number for number, line in enumerate(lines) if json.loads(line)["batch"][0] == 1])
     service.log.write_text("".join(lines[:kept]))
-    assert service.account()["missing"] == len(service.returned) - kept
+    assert service.account()["missing"] == len(service.ended) - kept

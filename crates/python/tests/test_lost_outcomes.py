@@ -14,6 +14,8 @@ from support.waiting import TIMEOUT_SECONDS, wait_until
 
 import althing_ledger as althing
 
+pytestmark = pytest.mark.usefixtures("undisturbed")
+
 UNKNOWN = {"error": "OutcomeUnknown"}
 
 PRELUDE = """
@@ -141,7 +143,7 @@ predict("a")
     assert outcomes(ledger, request_id) == [[1]]
 
 
-def test_a_running_call_is_neither_counted_nor_delivered(ledger, own_model, request_id, undisturbed, tmp_path):
+def test_a_running_call_is_neither_counted_nor_delivered(ledger, own_model, request_id, tmp_path):
     def is_reserved():
         with suppress(FileNotFoundError):
             return any(request_id in file.read_text() for file in tmp_path.glob("spool/*/waiting/[0-9]*"))
