@@ -18,13 +18,12 @@ from importlib.util import find_spec
 from typing import Any
 from urllib.parse import unquote
 
+from ._call_records import CallRecord
 from ._leases import Hold
 from ._model_names import deployments_in, erases_model, named_models, parsed
 from ._pool import in_thread
 from ._question import Question, UnknownSubject
-from ._retry import send_or_keep
 from ._server import NotAllowed, Unreachable
-from ._spool import Reservation
 from ._streams import Watch, close_async
 from ._values import members
 from ._waiting import until_decided_async
@@ -78,18 +77,31 @@ class _Use:
 
     model: str
     is_recorded: bool = False
-    reservation: Reservation | None = None
+    record: CallRecord | None = None
     holds: list[Hold] = field(default_factory=list)
 
-    def reserve(self, target: str, line: str) -> None:
-        with suppress(OSError, RuntimeError):  # Recording does not need a state directory while the server is up.
-            self.reservation = self.reservation or Reservation(target, line)
+    def begin_record(self, details: dict[str, Any]) -> CallRecord:
+        """From now on, the attempt is recorded even if LiteLLM never logs it, or the proxy is killed."""
+        if not self.record:
+            question = details[_ALLOWED][self.model][0]
+            about = {"request": details.get("litellm_call_id"), "model": self.model}
+            # The provider may use these too, as a fallback or a tool.
+            if others := [name for name in details[_ALLOWED] if not _is_same(name, self.model)]:
+                about["other_models"] = others
+            target = f"/v1/records/prediction?{question.query}{question.start.parameters}"
+            self.record = CallRecord(self, str(about["request"]))
+            self.record.begin(target, f"{question.start.fields}, {members(**about)}")
+        return self.record
 
-    def send(self, target: str, line: str) -> None:
+    def withdraw(self) -> None:
+        """LiteLLM can pass one attempt through its hooks several times, and only the last pass counts."""
+        if self.record and not self.is_recorded:
+            self.record.close()
+            self.record = None
+
+    def send(self, record: CallRecord, outcome: str) -> None:
         _release(self.holds)
-        send_or_keep(target, line)
-        if self.reservation:
-            self.reservation.cancel()
+        record.send(outcome)
 
 
 def _release(holds: list[Hold]) -> None:
@@ -196,6 +208,8 @@ def _calls_of_attempt(call: Any, model: object) -> list[Any]:
 
 def _note(calls: list[Any], allowed: dict[str, list[Question]], use: _Use | None) -> None:
     for call in calls:
+        if previous := call.model_call_details.get(_CHOSEN):
+            previous.withdraw()
         call.model_call_details.update({_ALLOWED: allowed, _CHOSEN: use})
 
 
@@ -213,26 +227,22 @@ async def _close(stream: object) -> None:
             await close_async(layer)
 
 
-def _unrecorded(details: dict[str, Any], logged: dict[str, Any]) -> tuple[str, str] | None:
-    """The target and the line of an attempt's record, unless it has one. A denied attempt chose no model."""
-    use = details.get(_CHOSEN)
-    if not use or use.is_recorded:
-        return None
+def _unrecorded(details: dict[str, Any]) -> _Use | None:
+    """The attempt, unless it has its record. A denied attempt chose no model."""
+    use: _Use | None = details.get(_CHOSEN)
+    return use if use and not use.is_recorded else None
+
+
+def _outcome(logged: dict[str, Any]) -> str:
     fields = ("call_type", "status", "prompt_tokens", "completion_tokens", "response_cost")
-    usage = {name: logged.get(name) for name in fields}
-    # The provider may have used these too, as a fallback or a tool.
-    if others := [name for name in details[_ALLOWED] if not _is_same(name, use.model)]:
-        usage["other_models"] = others
-    question = details[_ALLOWED][use.model][0]
-    line = members(request=details.get("litellm_call_id"), model=use.model, **usage)
-    return f"/v1/records/prediction?{question.query}{question.start.parameters}", f"{{{question.start.fields}, {line}}}"
+    return members(**{name: logged.get(name) for name in fields})
 
 
 async def _record(details: dict[str, Any], logged: dict[str, Any]) -> None:
     """Records an attempt, once."""
-    if record := _unrecorded(details, logged):
-        details[_CHOSEN].is_recorded = True
-        await in_thread(details[_CHOSEN].send, *record)
+    if use := _unrecorded(details):
+        use.is_recorded = True
+        await in_thread(use.send, use.begin_record(details), _outcome(logged))
 
 
 async def _record_unless_logged(call: Any, logged: dict[str, Any]) -> None:
@@ -371,6 +381,11 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             _note(calls, allowed, _Use(model) if model else None)
             # Only this method sees the request that is sent. The hook that it calls cannot refuse one.
             call.pre_call = partial(self._before_sending, calls)
+            call.should_run_callback = partial(self._should_run_callback, call)
+
+    def _should_run_callback(self, call: Any, callback: object, *args: object, **kwargs: object) -> bool:
+        """A client's `no-log` still turns off the operator's other callbacks, which may log its prompt."""
+        return callback is self or bool(type(call).should_run_callback(call, callback, *args, **kwargs))
 
     def _before_sending(self, calls: list[Any], *args: object, **kwargs: Any) -> object:
         """Catches what LiteLLM changes after its last hook: aliases, defaults and prompt templates."""
@@ -391,9 +406,10 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         matches = [known for known in allowed if f"/{_without_providers(known)}/" in url]
         matches += [known for known in allowed if _is_same(known, str(name))]
         use = _Use(matches[0]) if matches else chosen
+        _note(calls, allowed, use)
         if use:
             use.holds = [Hold(question, "litellm") for questions in allowed.values() for question in questions]
-        _note(calls, allowed, use)
+            use.begin_record(details)
         return type(call).pre_call(call, *args, **kwargs)
 
     async def async_post_call_streaming_iterator_hook(
@@ -410,9 +426,9 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
 
     def _record_stream(self, call: Any, logged: dict[str, Any]) -> None:
         details = call.model_call_details
-        if record := _unrecorded(details, logged):
+        if use := _unrecorded(details):
             # After SIGTERM, LiteLLM exits as soon as its streams have ended, and runs no exit handler.
-            details[_CHOSEN].reserve(*record)
+            use.begin_record(details).reserve_now(_outcome(logged))
             # In its own task, because a client that disconnects cancels this one.
             recording = asyncio.create_task(_record_unless_logged(call, logged))
             self._recordings.add(recording)
@@ -440,6 +456,14 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             holds = [watch.hold for _, watch in watches] + (use.holds if use else [])
             # Not awaited, because a client that disconnects cancels this task.
             hand_over(partial(_release, holds))
+
+    async def async_post_call_failure_deployment_hook(
+        self, request_data: Mapping[str, Any], *_: object, **__: object
+    ) -> None:
+        """LiteLLM logs only a request's first failure, but each retry and fallback reaches a provider too."""
+        call = request_data.get("litellm_logging_obj")
+        if call and not call.should_run_logging(event_type="async_failure"):
+            await _record(call.model_call_details, {"call_type": call.call_type, "status": "failure"})
 
     async def async_log_success_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime

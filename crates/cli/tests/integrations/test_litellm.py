@@ -6,6 +6,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
+from pathlib import Path
 
 import httpx
 import pytest
@@ -17,6 +18,7 @@ from websockets.sync.client import connect
 
 IMAGE = [{"role": "user", "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}]}]
 CHAT = "chat/completions"
+DELIVER = "import althing_ledger; assert althing_ledger.deliver() == 0"
 MARENGO = "async_invoke/twelvelabs.marengo-embed-2-7-v1:0"
 
 # The path, the request, and the status once `risky` is revoked.
@@ -326,9 +328,53 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
         client.proxy.terminate()
         response.read()
     client.proxy.wait()
-    deliver = "import althing_ledger; assert althing_ledger.deliver() == 0"
-    subprocess.run([sys.executable, "-c", deliver], env=client.proxy_env, check=True)
+    subprocess.run([sys.executable, "-c", DELIVER], env=client.proxy_env, check=True)
     assert sorted(uses()) == sorted([*models, "brief-last"])
+
+
+def test_every_attempt_is_recorded_whatever_the_client_asks_and_if_the_proxy_is_killed(
+    clinic, provider, start, tmp_path
+):
+    for model in ("risky", "brief", "did:example:safe", "broken"):
+        clinic.propose("authorize-model", model, "--scope", "environment=prod")
+    client = start_proxy(clinic, provider, start, tmp_path)
+    silent = {"no-log": True}
+    chat = {"model": "risky", **ASK}
+    routes = ("direct chat", "text embeddings", "completions", "responses", "messages", "fallback target")
+    calls = {route: (ROUTES[route][0], ROUTES[route][1] | silent) for route in routes}
+    calls |= {
+        "stream": (CHAT, chat | silent | {"model": "any/brief", "stream": True}),
+        "failure": (CHAT, chat | silent | {"model": "failing"}),
+        "retries": (CHAT, chat | {"model": "failing", "num_retries": 1}),
+        "failing fallback": (CHAT, chat | {"model": "failing", "fallbacks": ["any/broken"]}),
+        "no-log in extra_body": (CHAT, chat | {"extra_body": silent}),
+        "no-log in metadata": (CHAT, chat | {"metadata": silent}),
+        "disabled callbacks": (CHAT, chat | {"litellm_disabled_callbacks": ["althing_ledger.litellm.callback"]}),
+        "own callbacks": (CHAT, chat | {"success_callback": [], "failure_callback": [], "callbacks": []}),
+        "internal call": (CHAT, chat | {"_is_litellm_internal_call": True}),
+    }
+    client.headers["x-litellm-disable-callbacks"] = "althing_ledger.litellm.callback,_Callback"
+
+    def recorded():
+        return sum(record["kind"] == "prediction" for record in clinic.lines("records", "find"))
+
+    for name, (path, body) in calls.items():
+        client.post(path, json=body)
+        wait_until(lambda: recorded() >= len(provider.requests), f"the records of: {name}")
+        assert recorded() == len(provider.requests), name
+    assert len(provider.requests) >= len(calls)
+
+    def is_reserved():
+        with suppress(FileNotFoundError):
+            files = Path(client.proxy_env["ALTHING_STATE"]).glob("spool/*/waiting/[0-9]*")
+            return any("OutcomeUnknown" in file.read_text() for file in files)
+
+    with client.stream("POST", CHAT, json=chat | {"stream": True}):
+        wait_until(is_reserved, "the record's reservation")
+        client.proxy.kill()
+        client.proxy.wait()
+    subprocess.run([sys.executable, "-c", DELIVER], env=client.proxy_env, check=True)
+    assert recorded() == len(provider.requests)
 
 
 def test_unchecked_background_work_can_always_be_cancelled_and_a_poll_is_no_use(clinic, provider, start, tmp_path):
