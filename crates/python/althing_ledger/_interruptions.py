@@ -2,7 +2,7 @@
 
 A signal handler or `gevent.Timeout` can raise an exception at any point. That is often a `TimeoutError`, which is also
 what a silent server causes. Taking it for an outage, or for a value that can't be converted, would cancel the caller's
-time limit. The latter would also record the hash of a stand-in for the value.
+time limit. The latter would also record the hash of the value's `repr`.
 """
 
 import errno
