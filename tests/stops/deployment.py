@@ -2,6 +2,7 @@
 
 import socket
 import subprocess
+import threading
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
@@ -30,6 +31,9 @@ class Deployment:
         self._directory = directory
         self._logs = logs
         self._founders_keys = directory / "founders"
+        self._searching = threading.Lock()
+        self._owners: dict[str, str] = {}
+        """The machine of each open file that a search has seen."""
 
         has_proxies = plan.has("slow-server") or any(fault.is_cut or fault.reply for fault in plan.faults)
         self.network = Network(has_proxies, self._owner_of)
@@ -59,10 +63,14 @@ class Deployment:
         return f"{scheme}://{LOOPBACK}:{address.private if is_local else address.public}"
 
     def _owner_of(self, socket_name: str) -> str | None:
-        for installation in list(self.installations.values()):
-            if any(socket_name in processes.open_files(pid).values() for pid in installation.pids()):
-                return installation.name
-        return None
+        """One search serves all connections that wait. With one each, clients that retry could stall every proxy."""
+        with self._searching:
+            for installation in list(self.installations.values()):
+                if socket_name in self._owners:
+                    break
+                for pid in installation.pids():
+                    self._owners |= dict.fromkeys(processes.open_files(pid).values(), installation.name)
+            return self._owners.get(socket_name)
 
     def add(self, machine: Machine) -> Installation:
         installation = Installation(machine, self._directory / machine.name, self._logs, self._programs, self.history)

@@ -101,8 +101,8 @@ class Network:
         healed.set()
 
     def _source_of(self, connection: Connection) -> str | None:
-        if connection.source is None:
-            connection.source = self._owner_of(_socket_name(connection.client_port, connection.address.public))
+        if connection.source is None and (name := _socket_name(connection.client_port, connection.address.public)):
+            connection.source = self._owner_of(name)
         return connection.source
 
     def _cuts_of(self, connection: Connection) -> list[Fault]:
@@ -192,8 +192,8 @@ def _shut(connection: socket.socket) -> None:
         connection.shutdown(socket.SHUT_RDWR)
 
 
-def _socket_name(local_port: int, remote_port: int) -> str:
-    """The name that the socket between two loopback ports has among a process's open files.
+def _socket_name(local_port: int, remote_port: int) -> str | None:
+    """The name that the socket between two loopback ports has among a process's open files, unless it is closed.
 
     This asks the kernel for that one socket, as sock_diag(7) describes. Reading /proc/net/tcp takes far longer.
     """
@@ -206,4 +206,5 @@ def _socket_name(local_port: int, remote_port: int) -> str:
         reply = kernel.recv(4096)
 
     is_found = struct.unpack_from("=H", reply, 4)[0] == SOCK_DIAG_BY_FAMILY
-    return f"socket:[{struct.unpack_from('=I', reply, INODE_OFFSET)[0] if is_found else 0}]"
+    inode = struct.unpack_from("=I", reply, INODE_OFFSET)[0] if is_found else 0
+    return f"socket:[{inode}]" if inode else None
