@@ -11,6 +11,16 @@ Assessment = Literal["allowed", "after_stop", "not_allowed", "unjudged", "retrac
 Told = Literal["yes", "no", "nothing"]
 """`nothing` also stands for an answer that the workload can't see, or could tell from another only by its wording."""
 
+Ending = Literal["usual", "stream-timeout", "async-stream-timeout", "time-limit", "killed", "exit"]
+"""How a call ends. A stream is read on after its timeout, and a time limit runs out while arguments are converted."""
+
+
+@dataclass(frozen=True)
+class Content:
+    input_sha256: str | None
+    chunks: tuple[str, ...] = ()
+    """What a stream has delivered."""
+
 
 @dataclass(frozen=True)
 class Call(Event):
@@ -30,6 +40,9 @@ class Call(Event):
     """When the workload learned that the call was recorded, if it did."""
     is_watched: bool = False
     """Whether the entrance is an enforcement point, which confirmations cover."""
+    content: Content | None = None
+    """What its record has to hold, if the workload knows."""
+    ending: Ending = "usual"
 
     def __str__(self) -> str:
         work = "does not run"
@@ -72,6 +85,11 @@ class Shown(Event):
     call: str | None
     """The id of its call, unless it names none."""
     assessment: Assessment
+    dated: float
+    """The record's time, read as if the host's clock had given it. Althing compares it with decisions in that way."""
+    is_local: bool = False
+    """Whether its verdict comes from a block or an outage, and so says nothing about a stop."""
+    content: Content | None = None
 
     def __str__(self) -> str:
         return f"      record {self.number} of {self.member} shows {self.call} as {self.assessment}"
@@ -94,9 +112,35 @@ class Confirmation(Event):
 
     member: str
     proposal: str
+    is_idle: bool = False
+    """Whether it says that there was nothing to end."""
 
     def __str__(self) -> str:
-        return f"{self.member} confirms that all work under {self.proposal[:8]} has ended by now"
+        what = "there was no work" if self.is_idle else "all work has ended by now"
+        return f"{self.member} confirms {self.proposal[:8]}: {what}"
+
+
+@dataclass(frozen=True)
+class Unconfirmed(Event):
+    """At `at`, a member had not confirmed a stop, or said that its work may still be running."""
+
+    member: str
+    proposal: str
+
+    def __str__(self) -> str:
+        return f"{self.member} has not confirmed {self.proposal[:8]}"
+
+
+@dataclass(frozen=True)
+class RevokedStatus(Event):
+    """What a member's status said of a subject that the group had revoked."""
+
+    member: str
+    subject: str
+    has_item: bool
+
+    def __str__(self) -> str:
+        return f"the status of {self.member} has {'an' if self.has_item else 'no'} item for the revoked {self.subject}"
 
 
 @dataclass(frozen=True)
@@ -110,3 +154,77 @@ class Count(Event):
 
     def __str__(self) -> str:
         return f"{self.output} of {self.member}: {self.name} = {self.value}"
+
+
+@dataclass(frozen=True)
+class Process(Event):
+    """An `althing run` was launched at `at`."""
+
+    member: str
+    subject: str
+    version: int
+    began: float | None
+    """The model's first sign of life, if it started."""
+    seen: float
+    """Until when its installation certainly saw it running."""
+    over_by: float
+    """When the model and its wrapper were certainly gone."""
+
+    def __str__(self) -> str:
+        life = "does not start" if self.began is None else f"is seen for {self.seen - self.at:.1f} s"
+        return f"    a process of {self.subject} {self.version} at {self.member} {life}"
+
+
+@dataclass(frozen=True)
+class Cover(Event):
+    """From `at` until `ended`, this grant and no other allowed the subject."""
+
+    ended: float
+    subject: str
+    grant: str
+
+    def __str__(self) -> str:
+        return f"only {self.grant[:8]} allows {self.subject} for {self.ended - self.at:.1f} s"
+
+
+@dataclass(frozen=True)
+class Row:
+    """A row of the report's table of processes."""
+
+    subject: str
+    ran: int
+    """This leaves out the processes that only may have run."""
+    grants: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Report(Event):
+    """What the report on a member's copy said of the processes in a period."""
+
+    member: str
+    title: str
+    since: float
+    until: float
+    rows: tuple[Row, ...]
+
+    def __str__(self) -> str:
+        return f"the report of {self.member} on {self.title} has {list(self.rows)}"
+
+
+@dataclass(frozen=True)
+class Overrun:
+    subject: str
+    delay: float
+    processes: int = 1
+
+
+@dataclass(frozen=True)
+class Overruns(Event):
+    """All that one output said of a member's processes that ran after a stop."""
+
+    member: str
+    output: str
+    found: tuple[Overrun, ...]
+
+    def __str__(self) -> str:
+        return f"{self.output} of {self.member} finds {list(self.found)}"

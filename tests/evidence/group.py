@@ -1,15 +1,21 @@
-"""Passes the group's decisions, each for a model and for an agent, and remembers what they were meant to allow."""
+"""Passes the group's decisions, most for a model and for an agent, and remembers what they were meant to allow."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from deployment import Deployment
+from facts import Decision
 from layout import HOST
 from processes import SetupError, wait_for
+from times import Clocks
 
 MODEL = "urn:model:scorer"
 AGENT = "urn:agent:booker"
 SUBJECTS = (MODEL, AGENT)
+EVERYTHING = "*"
+
+WORKER = "urn:model:worker"
+"""The model whose calls end badly. A lease that they leave behind must not hide the other confirmations."""
 
 
 def tool(version: int) -> str:
@@ -19,8 +25,13 @@ def tool(version: int) -> str:
 
 @dataclass(frozen=True)
 class Intent:
-    subject: str
+    subjects: tuple[str, ...]
     version: int | None
+
+
+def _subjects_of(target: str) -> tuple[str, ...]:
+    """No other subject is in use while everything is frozen."""
+    return SUBJECTS if target == EVERYTHING else (target,)
 
 
 class Group:
@@ -40,18 +51,35 @@ class Group:
     def _grant(self, signers: Sequence[str], subject: str, terms: list[str], replaces: bool) -> None:
         if replaces:
             terms = [*terms, f"--replaces={subject}"]
-        self.grants.add(self._pass(signers, subject, terms))
+        self.grants.add(self._pass(signers, Intent((subject,), self.version), terms))
 
-    def lift(self, signers: Sequence[str]) -> None:
-        for subject in SUBJECTS:
-            self._pass(signers, subject, ["lift-freeze", subject])
+    def approve(self, signers: Sequence[str], model: str) -> str:
+        """Approves a model that has only one version, and returns the grant."""
+        grant = self._pass(signers, Intent((model,), 1), ["authorize-model", model])
+        self.grants.add(grant)
+        return grant
 
-    def _pass(self, signers: Sequence[str], subject: str, terms: list[str]) -> str:
+    def revoke(self, signers: Sequence[str], model: str) -> str:
+        return self._pass(signers, Intent((model,), None), ["revoke-model", model])
+
+    def revoke_spare_grant(self, signers: Sequence[str], model: str, grant: str) -> str:
+        """Another grant allows the same, so this changes no answer."""
+        return self._pass(signers, Intent((), None), ["revoke-model", model, "--grant", grant])
+
+    def freeze(self, signers: Sequence[str], model: str) -> str:
+        return self._pass(signers, Intent((model,), None), ["emergency-freeze", model])
+
+    def lift(self, signers: Sequence[str], targets: Sequence[str]) -> None:
+        for target in targets:
+            version = self.version if target in (*SUBJECTS, EVERYTHING) else 1
+            self._pass(signers, Intent(_subjects_of(target), version), ["lift-freeze", target])
+
+    def _pass(self, signers: Sequence[str], intent: Intent, terms: list[str]) -> str:
         proposer, voter = signers
         title = f"Decision {len(self.intents)}"
         proposal: str = self._deployment[proposer].must("propose", *terms, "--title", title, "--approve")["proposal_id"]
         self._vote(voter, proposal)
-        self.intents[proposal] = Intent(subject, self.version)
+        self.intents[proposal] = intent
         return proposal
 
     def _vote(self, voter: str, proposal: str) -> None:
@@ -70,18 +98,26 @@ class Group:
 
         wait_for(f"the ballot of {voter} to reach the host", has_passed, 0.4)
 
-    def sign_stops(self, signer: str, revokes: bool, is_deciding: bool) -> None:
-        for subject in SUBJECTS:
-            words = ["stop", subject, "--revoke" if revokes else "--freeze", "--reason", "Unsafe"]
+    def sign_stops(self, signer: str, targets: Sequence[str], revokes: bool, is_deciding: bool) -> None:
+        for target in targets:
+            words = ["stop", target, "--revoke" if revokes else "--freeze", "--reason", "Unsafe"]
             reply = self._deployment[signer].run(*words).json
             if not reply.get("stops") or reply["stopped"] != is_deciding:
                 raise SetupError(f"`althing {' '.join(words)}` on {signer} gave {reply.get('error') or reply}")
-            self.intents[reply["stops"][0]["proposal"]] = Intent(subject, None)
+            self.intents[reply["stops"][0]["proposal"]] = Intent(_subjects_of(target), None)
 
     def entry_times(self, member: str = HOST) -> dict[str, str]:
         """When each proposal that has passed in the member's ledger did so, by the host's clock."""
         proposals = self._deployment[member].run("proposal", "list").json.get("proposals", [])
         return {each["proposal_id"]: each["ended_at"] for each in proposals if each["status"] == "passed"}
+
+    def decisions(self, clocks: Clocks) -> list[Decision]:
+        entered = self.entry_times()
+        return [
+            Decision(clocks.true_time(entered[proposal], HOST), proposal, subject, intent.version)
+            for proposal, intent in self.intents.items()
+            for subject in intent.subjects
+        ]
 
     def wait_until_known(self, members: Sequence[str]) -> None:
         """Afterwards, these installations deny only what the ledger denies."""

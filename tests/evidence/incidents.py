@@ -1,4 +1,4 @@
-"""Plays an incident: a stop and the return from it, with its trouble. Everything is healed when it ends."""
+"""Plays an incident: a stop and the return from it, with its trouble, or blocks. Nothing is left in force."""
 
 import time
 from collections.abc import Iterable
@@ -8,10 +8,10 @@ from deployment import Deployment
 from facts import LocalDenial
 from history import Note
 from layout import HOST
-from scenario import Incident
+from scenario import Blocks, Incident
 from traffic import Traffic
 
-from group import Group
+from group import AGENT, EVERYTHING, MODEL, SUBJECTS, Group
 from plan import Fault
 
 HOLD = 2.5
@@ -19,6 +19,13 @@ HOLD = 2.5
 
 DELAY = 0.3
 """Seconds for which a slow server's replies are on their way."""
+
+BLOCKED = (MODEL, MODEL, MODEL, AGENT) * 2
+"""A call has to be recorded in the instant of a block, so one block proves little."""
+
+
+def _targets(incident: Incident) -> tuple[str, ...]:
+    return (EVERYTHING,) if incident.change == "freeze-everything" else SUBJECTS
 
 
 class Incidents:
@@ -33,8 +40,22 @@ class Incidents:
         self._has_unsent_stop = False
         """Whether a stop has passed that a member which is cut off could still receive as pending."""
 
-    def play(self, incident: Incident) -> None:
+    def play(self, incident: Incident | Blocks) -> None:
         self._note(f"INCIDENT {incident}")
+        if isinstance(incident, Blocks):
+            self._play_blocks(incident.member)
+        else:
+            self._play_change(incident)
+
+    def _play_blocks(self, member: str) -> None:
+        self._may_deny([member])
+        for subject in BLOCKED:
+            with self._traffic.rush(member, subject):
+                self._deployment[member].must("block", subject, "--reason", "Unsafe")
+            self._deployment[member].must("unblock", subject)
+        self._catch_up([member])
+
+    def _play_change(self, incident: Incident) -> None:
         signers = [member for member in self._members if member != incident.victim]
 
         if incident.span != "return":
@@ -46,11 +67,16 @@ class Incidents:
                 self._catch_up(signers)
             else:
                 self._end_trouble(incident, is_begun=incident.span == "stop")
+        if incident.is_repeated:
+            self._group.lift(signers, _targets(incident))
+            self._stop(incident, signers)
+            time.sleep(HOLD)
+            self._catch_up(signers)
         if incident.span == "return":
             self._begin_trouble(incident)
 
-        if incident.change == "freeze":
-            self._group.lift(signers)
+        if incident.change in ("freeze", "freeze-everything"):
+            self._group.lift(signers, _targets(incident))
         else:
             self._group.release(signers, replaces=incident.change == "release")
         time.sleep(HOLD)
@@ -66,12 +92,12 @@ class Incidents:
             first = incident.victim
             last = next(member for member in signers if member != HOST)
 
-        self._group.sign_stops(first, revokes, is_deciding=False)
+        self._group.sign_stops(first, _targets(incident), revokes, is_deciding=False)
         if incident.trouble == "late-pending":
             self._cut("cut-with-reset", incident.victim)
         self._may_deny(set(self._members) - self._cut_off)
         self._has_unsent_stop = True
-        self._group.sign_stops(last, revokes, is_deciding=True)
+        self._group.sign_stops(last, _targets(incident), revokes, is_deciding=True)
 
         if incident.trouble == "late-pending":
             time.sleep(HOLD)

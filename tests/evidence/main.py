@@ -17,9 +17,9 @@ from play import play
 from scenario import LANE_KINDS, Scenario, draw
 from seeds import Checker, Settings, run_seeds
 from tables import brief, summary
+from violation import Violation
 
 import rules
-from rules import Violation
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -8,9 +8,10 @@ import io
 import json
 import re
 from collections import Counter
+from contextlib import suppress
 from typing import Any, get_args
 
-from facts import Assessment
+from facts import Assessment, Content, Overrun, Row
 
 Figures = dict[str, int]
 Record = dict[str, Any]
@@ -38,6 +39,15 @@ def assessment_of(record: Record) -> Assessment:
     return _of_reason(record.get("judgement", {}).get("reason", "granted"))
 
 
+def content_of(record: Record) -> Content:
+    """A stream's output is the list of its chunks."""
+    with suppress(ValueError):
+        output = json.loads(record.get("output", ""))
+        if isinstance(output, list):
+            return Content(record.get("input"), tuple(output))
+    return Content(record.get("input"))
+
+
 def _of_reason(reason: str) -> Assessment:
     if reason == "granted":
         return "allowed"
@@ -56,16 +66,12 @@ def _of_calls(counts: Counter[Assessment]) -> Figures:
 def of_records(records: list[Record]) -> Figures:
     """For `records find` and `records export`."""
     calls = [record for record in records if record["kind"] in CALL_KINDS]
-    figures = _of_calls(Counter(map(assessment_of, calls)))
-    figures |= _tally("starts", Counter(assessment_of(record) for record in records if is_start(record)))
-    for subject in {call["subject"] for call in calls}:
-        own = [call for call in calls if call["subject"] == subject]
-        figures[violations_of(subject)] = [assessment_of(call) for call in own].count("not_allowed")
-    return figures
+    starts = [record for record in records if is_start(record)]
+    return _of_calls(Counter(map(assessment_of, calls))) | _tally("starts", Counter(map(assessment_of, starts)))
 
 
 def violations_of(subject: str) -> str:
-    return f"calls not_allowed of {subject}"
+    return f"listed violations of {subject}"
 
 
 def of_records_csv(text: str) -> Figures:
@@ -115,9 +121,8 @@ def of_released_fields(verify: Record) -> Figures:
     return {"calls after_stop": verify["recalled"], "calls unjudged": verify["unjudged"]}
 
 
-def of_status(status: Record, unresolved: set[str], assesses: bool) -> Figures:
-    """A status drops a subject's violations after a new grant. It has to list the `unresolved` subjects."""
-    figures = _of_completeness(status) | {violations_of(subject): 0 for subject in unresolved}
+def of_status(status: Record, subjects: set[str], assesses: bool) -> Figures:
+    figures = _of_completeness(status) | {violations_of(subject): 0 for subject in subjects}
     figures |= {violations_of(each["name"]): each["uses"] for each in status["unauthorized"]}
     figures["listed violations"] = sum(each["uses"] for each in status["unauthorized"])
     figures["calls unjudged"] = sum(each["calls"] for each in status["unjudged"])
@@ -141,3 +146,29 @@ def of_report(html: str) -> Figures:
     values = dict(re.findall(r'data-([a-z-]+)="(\d+)"', totals))
     names = {"uses": "uses", "not-allowed": "calls not_allowed", "after-stop": "calls after_stop"}
     return {name: int(values[attribute]) for attribute, name in names.items()}
+
+
+def _process_rows(html: str) -> list[dict[str, str]]:
+    """The data attributes of each row in the report's table of processes, and of the elements in that row."""
+    rows = re.findall(r"<tr [^>]*data-process=.*?</tr>", html, re.DOTALL)
+    return [dict(re.findall(r'data-([a-z-]+)="([^"]*)"', row)) for row in rows]
+
+
+def rows_of_report(html: str) -> tuple[Row, ...]:
+    rows = _process_rows(html)
+    return tuple(Row(row["process"], int(row.get("ran", 0)), tuple(row.get("grants", "").split())) for row in rows)
+
+
+def overruns_of_report(html: str) -> tuple[Overrun, ...]:
+    rows = [row for row in _process_rows(html) if "delay-ms" in row]
+    return tuple(Overrun(row["process"], int(row["delay-ms"]) / 1000) for row in rows)
+
+
+def overruns_of_verify(verify: Record) -> tuple[Overrun, ...]:
+    findings = [each for each in verify.get("findings", []) if each["kind"] == "ran_after_stop"]
+    return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["count"]) for each in findings)
+
+
+def overruns_of_status(status: Record) -> tuple[Overrun, ...]:
+    listed = [each for each in status.get("after_stop", []) if each.get("processes")]
+    return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["processes"]) for each in listed)

@@ -1,30 +1,44 @@
-"""Runs one seed: set-up, the workloads, the incidents and the audit."""
+"""Runs one seed: set-up, the workloads, the incidents and their audit, and then the lasting processes and theirs."""
 
 import time
+from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 
 from audit import Audit
 from deployment import Deployment
+from endings import play_endings
 from history import Event, History
 from incidents import Incidents
+from process_audit import ProcessAudit
 from scenario import Scenario
+from services import play_services
+from times import Clocks
 from traffic import Traffic
 
 import rules
-from group import Group
+from group import WORKER, Group
 
-SETTLE = 12
-"""Seconds in which a late lease may still correct a confirmation, and a server may still update its totals."""
+PAUSES = (1, 2, 4, 8, 16, 32)
+"""Seconds between readings of what may still be corrected. A late record has a minute to correct a confirmation."""
 
 
 def play(recording_service: Path, scenario: Scenario, deployment: Deployment, database_template: Path) -> None:
     deployment.build(database_template)
-    for member, skew in scenario.skews:
-        deployment[member].clock.set(skew)
+    clocks = Clocks(scenario, deployment)
+    clocks.set()
     group = Group(deployment)
+    group.approve(scenario.members[:2], WORKER)
     group.release(scenario.members[:2], replaces=False)
     group.wait_until_known(scenario.members)
 
+    _play_calls(recording_service, scenario, deployment, clocks, group)
+    _play_processes(scenario, deployment, clocks, group)
+
+
+def _play_calls(
+    recording_service: Path, scenario: Scenario, deployment: Deployment, clocks: Clocks, group: Group
+) -> None:
     traffic = Traffic(scenario, deployment, group, recording_service)
     try:
         traffic.start()
@@ -34,28 +48,39 @@ def play(recording_service: Path, scenario: Scenario, deployment: Deployment, da
         traffic.finish()
     finally:
         traffic.end()
-        deployment.history += traffic.calls()
+        deployment.history += [*traffic.calls(), *traffic.processes()]
+    closing = play_endings(deployment, group, scenario.worker, recording_service)
 
-    audit = Audit(scenario, deployment, group, traffic)
+    audit = Audit(deployment, clocks, group, [*traffic.workloads, *closing])
     deployment.history += audit.decisions
     for member in scenario.members:
         deployment.history += audit.read_copy(member)
-    deployment.history += _last_words(audit, scenario.members, deployment.history)
+
+    def read_installations() -> Iterable[Event]:
+        for member in scenario.members:
+            yield from audit.read_installation(member)
+        yield from audit.read_confirmations()
+
+    _add_last_words(deployment.history, read_installations)
 
 
-def _last_words(audit: Audit, members: list[str], history: History) -> list[Event]:
-    """Reads the running installations until they break no rule that the history alone keeps, or their time is up."""
-    deadline = time.monotonic() + SETTLE
-    known = _breaches(history)
-    while True:
-        words: list[Event] = []
-        for member in members:
-            words += audit.read_installation(member)
-        words += audit.read_confirmations()
-        if _breaches(history + words) == known or time.monotonic() > deadline:
-            return words
-        time.sleep(2)
+def _play_processes(scenario: Scenario, deployment: Deployment, clocks: Clocks, group: Group) -> None:
+    """This comes last, because it sets the clocks forward by about a month."""
+    first_day, midnight = clocks.jump_to_end_of_month(scenario.services.midnight)
+    play_services(scenario.services, deployment, clocks, group, midnight)
+
+    audit = ProcessAudit(deployment, clocks, first_day, midnight)
+    _add_last_words(deployment.history, partial(audit.read, scenario.members))
+    deployment.history.append(audit.read_after_pruning(scenario.services.staying))
 
 
-def _breaches(history: History) -> int:
-    return len(rules.judge(history))
+def _add_last_words(history: History, read: Callable[[], Iterable[Event]]) -> None:
+    """Repeats a reading until it breaks no rule that the history alone keeps, or its time is up."""
+    known = len(rules.judge(history))
+    words = list(read())
+    for pause in PAUSES:
+        if len(rules.judge(history + words)) == known:
+            break
+        time.sleep(pause)
+        words = list(read())
+    history += words

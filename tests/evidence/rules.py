@@ -1,32 +1,12 @@
 """The five rules of the records in docs/reference/promise.md, as a pure function of a history."""
 
-import math
 from collections.abc import Iterator
-from dataclasses import dataclass
 
-from facts import Call, Confirmation, Count, Decision, LocalDenial, Shown, StatedLoss
+import confirmation_rules
+import process_rules
+from facts import Call, Count, Decision, LocalDenial, Shown, StatedLoss
 from history import History, events
-
-MARGIN = 1
-"""Seconds around a decision in which either verdict passes, because each machine has only its own clock."""
-
-SKEW = 0.3
-"""Seconds by which a machine's clock may be off."""
-
-QUICK = 0.25
-"""A Python call that is over within these seconds takes no lease, so a confirmation knows only when it began."""
-
-
-@dataclass(frozen=True)
-class Violation:
-    rule: int
-    kind: str
-    entrance: str
-    """Empty if it concerns no single call."""
-    detail: str
-
-    def __str__(self) -> str:
-        return f"rule {self.rule}, {self.kind}: {self.detail}"
+from violation import MARGIN, Violation
 
 
 def judge(history: History) -> list[Violation]:
@@ -45,13 +25,16 @@ def judge(history: History) -> list[Violation]:
         for record in own:
             found += _false_accusation(call, record, decisions, denials)
             found += _false_alibi(call, record, decisions)
+            found += _false_content(call, record)
         found += _miscount(call, own, losses)
+        if call.ending == "time-limit" and call.began is not None:
+            found.append(Violation(4, "a caller's time limit is swallowed", call.entrance, call.id))
     for strays in records.values():
         for record in strays:
             found.append(Violation(4, "a record of no call", "", f"record {record.number} of {record.member}"))
 
-    for confirmation in events(history, Confirmation):
-        found += _early_end(confirmation, calls, decisions)
+    found += confirmation_rules.judge(history)
+    found += process_rules.judge(history)
     found += _disagreements(events(history, Count))
     return sorted(found, key=lambda violation: violation.rule)
 
@@ -96,23 +79,11 @@ def _false_alibi(call: Call, record: Shown, decisions: list[Decision]) -> Iterat
         yield Violation(2, "a stopped call is shown as allowed", call.entrance, call.id)
 
 
-def _early_end(confirmation: Confirmation, calls: list[Call], decisions: list[Decision]) -> Iterator[Violation]:
-    """Rule 3."""
-    stop = next(decision for decision in decisions if decision.proposal == confirmation.proposal)
-    allowed_again = math.inf
-    for decision in decisions:
-        if decision.subject == stop.subject and decision.version is not None and decision.at > stop.at:
-            allowed_again = min(allowed_again, decision.at)
-
-    for call in calls:
-        if not call.is_watched or call.member != confirmation.member or call.subject != stop.subject:
-            continue
-        if call.began is None or call.ended is None or call.began >= allowed_again - MARGIN:
-            continue
-        end = call.at if call.ended - call.began < QUICK else call.ended
-        if end > stop.at + MARGIN and end > confirmation.at + SKEW:
-            detail = f"{call.id} ran {end - confirmation.at:.1f} s past the end stated for {stop.proposal[:8]}"
-            yield Violation(3, "a confirmation states too early an end", call.entrance, detail)
+def _false_content(call: Call, record: Shown) -> Iterator[Violation]:
+    """Rule 4."""
+    if call.content is not None and record.content != call.content:
+        detail = f"{call.id} had {call.content}, and its record has {record.content}"
+        yield Violation(4, "a record misstates its call", call.entrance, detail)
 
 
 def _miscount(call: Call, records: list[Shown], losses: list[StatedLoss]) -> Iterator[Violation]:

@@ -5,20 +5,24 @@ from random import Random
 from typing import Literal, get_args
 
 from layout import HOST, LAYOUTS, Machine
+from violation import SKEW
 
 from plan import Entrance, Fault, Plan
-from rules import SKEW
 
 DEPLOYMENTS = ("servers", "servers", "servers", "one-peer")
 """Repeated by weight."""
 
-INCIDENTS = 3
+POSTGRESQL = 1_000_000
+"""From this seed on, the host's ledger is in PostgreSQL."""
+
+TROUBLES = 2
+"""How many incidents have a random change and trouble."""
 
 LaneKind = Literal["mcp", "mcp-url", "python", "python-slow", "python-raise", "http", "rust", "run", "log"]
 LANE_KINDS: tuple[LaneKind, ...] = get_args(LaneKind)
 WITHOUT_SERVER: tuple[LaneKind, ...] = ("mcp", "rust", "run", "log")
 
-Change = Literal["freeze", "revoke", "release"]
+Change = Literal["freeze", "freeze-everything", "revoke", "release"]
 """A lift follows a freeze, and a new version a revocation. A release replaces the old version in one decision."""
 
 Trouble = Literal["none", "cut-silently", "cut-with-reset", "kill-server", "slow-server", "late-pending", "restore"]
@@ -26,6 +30,9 @@ Trouble = Literal["none", "cut-silently", "cut-with-reset", "kill-server", "slow
 
 Span = Literal["stop", "return", "both"]
 """Which decisions the trouble covers: the stop, the one that allows the work again, or both."""
+
+OverrunEnd = Literal["heard", "killed", "lifted"]
+"""The wrapper hears of the revocation, or is killed before that, or the stop is a freeze that the cut outlasts."""
 
 
 @dataclass(frozen=True)
@@ -45,21 +52,56 @@ class Incident:
     trouble: Trouble
     victim: str
     span: Span
+    is_repeated: bool = False
+    """Whether a second freeze follows soon after the lift, under the same trouble."""
 
     def __str__(self) -> str:
+        change = f"{self.change} twice" if self.is_repeated else self.change
         if self.trouble == "none":
-            return self.change
-        return f"{self.change} with {self.trouble} {self.victim} ({self.span})"
+            return change
+        return f"{change} with {self.trouble} {self.victim} ({self.span})"
 
 
 @dataclass(frozen=True)
+class Blocks:
+    """A member blocks and unblocks its work several times, while that is called as fast as possible."""
+
+    member: str
+
+    def __str__(self) -> str:
+        return f"blocks at {self.member}"
+
+
+@dataclass(frozen=True)
+class Services:
+    """Where the lasting processes run, and what becomes of the one that outlives its stop."""
+
+    cut_off: str
+    end: OverrunEnd
+    handed_over: str
+    staying: str
+    uses_url: bool
+    """Whether the staying process asks its server, instead of reading the ledger."""
+    midnight: int
+    """The seconds after which the month ends."""
+
+    def __str__(self) -> str:
+        return (
+            f"an overrun at {self.cut_off} ({self.end}), a hand-over at {self.handed_over}, pruning at {self.staying}"
+        )
+
+
+@dataclass(frozen=True, kw_only=True)
 class Scenario(Plan):
     """The fields of `Plan` only tell the harness which proxies, clocks and tokens to install."""
 
-    lanes: tuple[Lane, ...] = ()
-    incidents: tuple[Incident, ...] = ()
-    skews: tuple[tuple[str, float], ...] = ()
+    lanes: tuple[Lane, ...]
+    incidents: tuple[Incident | Blocks, ...]
+    skews: tuple[tuple[str, float], ...]
     """The machines whose clocks are off for the whole seed, and by how many seconds they are ahead."""
+    worker: str
+    """The member at which calls end badly."""
+    services: Services
 
     @property
     def age(self) -> int:
@@ -73,30 +115,41 @@ class Scenario(Plan):
         others = " ".join(str(lane) for lane in self.lanes if lane.member != self.watched)
         clocks = " ".join(f"{member}{skew:+}" for member, skew in self.skews) or "true"
         incidents = ", ".join(map(str, self.incidents))
-        return f"{self.deployment}; every entrance at {self.watched}, and {others}; clocks {clocks}; {incidents}"
+        lanes = f"every entrance at {self.watched}, and {others}"
+        return f"{self.deployment}; {lanes}; clocks {clocks}; {incidents}; a worker at {self.worker}; {self.services}"
 
 
 def draw(seed: int) -> Scenario:
     random = Random(seed)
-    deployment = random.choice(DEPLOYMENTS)
+    deployment = "host-database" if seed >= POSTGRESQL else random.choice(DEPLOYMENTS)
     machines = LAYOUTS[deployment].machines
-    watched = random.choice([*machines, *machines[1:]])
+    # Only the host reads the database.
+    watched = random.choice([*machines, machines[0]] if seed >= POSTGRESQL else [*machines, *machines[1:]])
+    quick = random.choice([machine for machine in machines[1:] if machine != watched])
 
     lanes = []
     skews = []
     for machine in machines:
-        kinds = list(LANE_KINDS if machine.has_server else WITHOUT_SERVER)
+        kinds = _possible_lanes(machine)
+        skew = random.choice((-SKEW, 0, SKEW))
         # A confirmation states only the latest end, so an early one shows best where little else runs.
-        if machine != watched:
+        if machine == quick:
+            kinds = ["python", random.choice(("python-raise", "http"))] if machine.has_server else ["rust"]
+            skew = random.choice((-SKEW, SKEW))
+        elif machine != watched:
             kinds = random.sample(kinds, 2)
         lanes += [Lane(kind, machine.name) for kind in kinds]
-        if skew := random.choice((-SKEW, 0, SKEW)):
+        if skew:
             skews.append((machine.name, skew))
 
-    incidents = []
-    for trouble in random.sample(get_args(Trouble), INCIDENTS):
+    incidents: list[Incident | Blocks] = [
+        _cut_beyond_lift(random, quick),
+        Blocks((watched if watched.has_server else quick).name),
+    ]
+    for trouble in random.sample(get_args(Trouble), TROUBLES):
         victim = watched if random.random() < 0.8 else random.choice(machines)
         incidents.append(_incident(random, trouble, victim, machines))
+    random.shuffle(incidents)
 
     return Scenario(
         seed,
@@ -105,17 +158,46 @@ def draw(seed: int) -> Scenario:
         watched.name,
         entrances=tuple(Entrance("http", each.name, each.name) for each in machines if each.has_server),
         signers=(),
-        faults=(Fault("cut-silently", watched.name), *(Fault("shift-clock", member) for member, _ in skews)),
+        faults=(Fault("cut-silently", watched.name), *(Fault("shift-clock", each.name) for each in machines)),
         lanes=tuple(lanes),
         incidents=tuple(incidents),
         skews=tuple(skews),
+        worker=random.choice([each.name for each in machines if each.has_server and each.store != "database"]),
+        services=_services(random, machines),
     )
+
+
+def _possible_lanes(machine: Machine) -> list[LaneKind]:
+    kinds = list(LANE_KINDS if machine.has_server else WITHOUT_SERVER)
+    if machine.store == "database":
+        # The Rust service opens a directory.
+        kinds.remove("rust")
+    return kinds
+
+
+def _services(random: Random, machines: tuple[Machine, ...]) -> Services:
+    staying = random.choice(machines)
+    return Services(
+        cut_off=random.choice(machines[1:]).name,
+        end=random.choice(get_args(OverrunEnd)),
+        handed_over=random.choice(machines).name,
+        staying=staying.name,
+        uses_url=staying.has_server and random.random() < 0.5,
+        midnight=random.randint(6, 20),
+    )
+
+
+def _cut_beyond_lift(random: Random, victim: Machine) -> Incident:
+    """The victim hears of the freeze only when it is over, and has nothing but records to show what ran meanwhile."""
+    change: Change = random.choice(("freeze", "freeze-everything"))
+    trouble: Trouble = random.choice(("cut-silently", "cut-with-reset"))
+    return Incident(change, trouble, victim.name, "both", is_repeated=random.random() < 0.5)
 
 
 def _incident(random: Random, trouble: Trouble, victim: Machine, machines: tuple[Machine, ...]) -> Incident:
     if trouble in ("kill-server", "slow-server") and not victim.has_server:
         trouble = "cut-with-reset"
-    if trouble == "late-pending" and victim.name == HOST:
+    if (trouble == "late-pending" and victim.name == HOST) or (trouble == "restore" and victim.store == "database"):
         victim = random.choice(machines[1:])
 
     change: Change = random.choice(get_args(Change))

@@ -4,8 +4,7 @@ from collections import Counter
 
 from scenario import Scenario
 from seeds import Outcome
-
-from rules import Violation
+from violation import Violation
 
 EvidenceOutcome = Outcome[Scenario, Violation]
 

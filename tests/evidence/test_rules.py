@@ -1,39 +1,11 @@
 """Each rule fails on a history that breaks it, and passes on the other side of each of its boundaries."""
 
 import math
-import unittest
 from dataclasses import replace
 
 import harness  # noqa: F401
-from facts import Call, Confirmation, Count, Decision, LocalDenial, Shown, StatedLoss
-
-from rules import judge
-
-# The model may run from 0, is frozen from 10 to 20, and version 2 replaces version 1 at 30.
-DECISIONS = [
-    Decision(0, "grant", "model", 1),
-    Decision(10, "freeze", "model", None),
-    Decision(20, "lift", "model", 1),
-    Decision(30, "release", "model", 2),
-    Decision(5, "another's freeze", "other", None),
-]
-
-
-def call(at, seconds=0, **changes):
-    usual = Call(at, "x", "log", "c", "model", 1, "nothing", began=at, ended=at + seconds, stored_by=at + seconds)
-    return replace(usual, **changes)
-
-
-def shown(assessment, member="c"):
-    return Shown(40, member, 1, "x", assessment)
-
-
-class Case(unittest.TestCase):
-    def breaks(self, rule, *history):
-        self.assertEqual([violation.rule for violation in judge([*DECISIONS, *history])], [rule])
-
-    def passes(self, *history):
-        self.assertEqual(judge([*DECISIONS, *history]), [])
+from facts import Content, Count, LocalDenial, StatedLoss
+from histories import Case, call, shown
 
 
 class NoFalseAccusation(Case):
@@ -98,33 +70,6 @@ class NoFalseAlibi(Case):
         self.breaks(2, call(25, version=2), shown("allowed"))
 
 
-class NoEarlyEnd(Case):
-    def history(self, stated, at, seconds, **changes):
-        watched = call(at, seconds, **{"is_watched": True, **changes})
-        return watched, shown("unjudged", watched.member), Confirmation(stated, "c", "freeze")
-
-    def test_the_stated_end_may_be_early_only_by_a_skew(self):
-        self.breaks(3, *self.history(12.6, at=9, seconds=4))
-        self.passes(*self.history(12.8, at=9, seconds=4))
-
-    def test_a_call_that_ends_within_a_second_of_the_stop_may_be_missed(self):
-        self.passes(*self.history(10, at=9, seconds=1.9))
-        self.breaks(3, *self.history(10, at=9, seconds=2.1))
-
-    def test_a_quick_call_counts_as_of_its_start(self):
-        self.passes(*self.history(11.8, at=12, seconds=0.2))
-        self.breaks(3, *self.history(11.8, at=12, seconds=0.3))
-        self.breaks(3, *self.history(11.6, at=12, seconds=0.2))
-
-    def test_a_call_that_began_when_the_subject_was_allowed_again_does_not_count(self):
-        self.breaks(3, *self.history(10, at=18.9, seconds=3))
-        self.passes(*self.history(10, at=19.1, seconds=3))
-
-    def test_it_covers_only_the_members_watched_calls_of_the_subject(self):
-        for changes in ({"is_watched": False}, {"member": "b"}, {"subject": "other"}):
-            self.passes(*self.history(10, at=9, seconds=4, **changes))
-
-
 class ExactlyOnce(Case):
     def test_a_call_has_one_record(self):
         self.breaks(4, call(5))
@@ -152,6 +97,24 @@ class ExactlyOnce(Case):
     def test_it_covers_an_earlier_call_whose_record_was_held_back(self):
         for stored_by in (5, math.inf):
             self.passes(call(3, stored_by=stored_by), StatedLoss(4, 6, "c"))
+
+
+class BadEndings(Case):
+    def test_a_killed_call_needs_a_record_too(self):
+        killed = call(5, 1, told="yes", ending="killed", stored_by=math.inf)
+        self.breaks(4, killed)
+        self.passes(killed, shown("allowed"))
+
+    def test_a_record_has_the_calls_hash_and_all_delivered_chunks(self):
+        content = Content("1f", ("a", "b"))
+        stream = call(5, content=content)
+        self.passes(stream, shown("allowed", content=content))
+        self.breaks(4, stream, shown("allowed", content=replace(content, chunks=("a",))))
+        self.breaks(4, stream, shown("allowed", content=replace(content, input_sha256="2e")))
+
+    def test_a_call_does_not_run_after_its_time_limit(self):
+        self.breaks(4, call(5, ending="time-limit"), shown("allowed"))
+        self.passes(call(5, ending="time-limit", began=None, ended=None))
 
 
 class SameCounts(Case):

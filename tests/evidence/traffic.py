@@ -1,13 +1,14 @@
 """Keeps every workload of a seed calling and delivering, each in threads of its own."""
 
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
 from deployment import Deployment
-from facts import Call
+from facts import Call, Process
 from processes import wait_for
 from scenario import Lane, Scenario
 from workloads import Http, Log, Mcp, Python, Run, Rust, Workload
@@ -41,21 +42,21 @@ class Traffic:
 
     def start(self) -> None:
         for workload in self.workloads:
-            self._repeat(partial(self._call, workload), workload, workload.pause)
+            self._repeat(partial(self._call, workload), workload.pause_between_calls)
             # The Python package delivers by itself.
             if not isinstance(workload, Python):
-                self._repeat(partial(self._deliver, workload), workload, workload.batch)
-        wait_for("every workload to run a call", self._have_all_run)
+                self._repeat(partial(self._deliver, workload), workload.pause_between_deliveries)
+        wait_for("every workload to run a call", lambda: self._have_run(self.workloads, since=0))
 
-    def _have_all_run(self) -> bool:
+    def _have_run(self, workloads: list[Workload], since: float) -> bool:
         self._raise_errors()
-        return all(any(call.began for call in list(each.calls.values())) for each in self.workloads)
+        return all(any(call.began and call.at > since for call in list(each.calls.values())) for each in workloads)
 
-    def _repeat(self, step: Callable[[], None], workload: Workload, pause: float) -> None:
+    def _repeat(self, step: Callable[[], None], pause: Callable[[], float]) -> None:
         def loop() -> None:
             try:
                 step()
-                while not self._ending.wait(workload.random.uniform(0.5, 1.5) * pause):
+                while not self._ending.wait(pause()):
                     step()
             except Exception as error:
                 self._errors.append(error)
@@ -67,7 +68,7 @@ class Traffic:
     def _call(self, workload: Workload) -> None:
         # Some calls stay with the previous version, which only a member that missed the release still allows.
         version = self._group.version
-        if version > 1 and workload.random.random() < 0.3:
+        if version > 1 and not workload.is_rushed and workload.random.random() < 0.3:
             version -= 1
         # A service that only writes a log waits neither for an import nor for a restore.
         with nullcontext() if isinstance(workload, Log) else workload.busy:
@@ -87,6 +88,19 @@ class Traffic:
                     workload.deliver()
                     workload.close()
             yield
+
+    @contextmanager
+    def rush(self, member: str, subject: str) -> Iterator[None]:
+        """Within the block, the member's workloads that record each call at once make one after the other."""
+        own = [each for each in self.workloads if each.lane.member == member and each.subject == subject]
+        rushed = [each for each in own if each.can_rush]
+        since = time.monotonic()
+        for workload in rushed:
+            workload.is_rushed = True
+        wait_for("the rush to begin", lambda: self._have_run(rushed, since), 0.01)
+        yield
+        for workload in rushed:
+            workload.is_rushed = False
 
     def end(self) -> None:
         """No further call or delivery begins."""
@@ -108,3 +122,6 @@ class Traffic:
 
     def calls(self) -> list[Call]:
         return [call for workload in self.workloads for call in list(workload.calls.values())]
+
+    def processes(self) -> list[Process]:
+        return [process for each in self.workloads if isinstance(each, Run) for process in list(each.processes)]

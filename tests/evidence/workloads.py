@@ -15,14 +15,14 @@ from typing import Any
 import processes
 from client import request
 from deployment import Deployment
-from entrances import PROGRAMS as SHARED_PROGRAMS
 from entrances import PYTHON
-from facts import Call, Told
+from facts import Call, Content, Ending, Process, Told
 from installation import parse
 from oracle import HANG
 from processes import SetupError
 from scenario import Lane
 from times import wall_time
+from wrapped import WrappedModel
 
 from group import AGENT, MODEL, tool
 
@@ -38,6 +38,8 @@ class Attempt:
     began: float | None = None
     ended: float | None = None
     stored_by: float = math.inf
+    content: Content | None = None
+    ending: Ending = "usual"
 
 
 class Workload(ABC):
@@ -45,6 +47,8 @@ class Workload(ABC):
     is_watched = False
     uses_directory = False
     """Whether it opens its machine's ledger directory, and so has to pause for a restore."""
+    can_rush = False
+    """Whether it can make and record many calls in a second."""
     pause = 0.3
     """The mean of the seconds between calls."""
     batch = 1.5
@@ -55,18 +59,28 @@ class Workload(ABC):
         self.lane = lane
         self.installation = deployment[lane.member]
         self.random = Random(f"{deployment.plan.seed} {lane}")
+        self.entrance: str = lane.kind
         self.calls: dict[str, Call] = {}
+        self.names_by_digest: dict[str, str] = {}
+        """For the calls whose records have no request id, but only the hash of their arguments."""
+        self.is_rushed = False
         self.busy = threading.Lock()
         """Held during a call or a delivery."""
 
+    def pause_between_calls(self) -> float:
+        return 0 if self.is_rushed else self.random.uniform(0.5, 1.5) * self.pause
+
+    def pause_between_deliveries(self) -> float:
+        return self.random.uniform(0.5, 1.5) * self.batch
+
     def call(self, version: int) -> None:
-        name = f"{self.lane.kind}.{self.lane.member}.{len(self.calls)}"
+        name = f"{self.entrance}.{self.lane.member}.{len(self.calls)}"
         at = time.monotonic()
         attempt = self._attempt(name, version)
         self.calls[name] = Call(
             at,
             name,
-            self.lane.kind,
+            self.entrance,
             self.lane.member,
             self.subject,
             version,
@@ -75,6 +89,8 @@ class Workload(ABC):
             attempt.ended,
             attempt.stored_by,
             self.is_watched,
+            attempt.content,
+            attempt.ending,
         )
 
     @abstractmethod
@@ -118,12 +134,11 @@ class PipeWorkload(Workload):
 class Mcp(PipeWorkload):
     subject = AGENT
     is_watched = True
+    can_rush = True
 
     def __init__(self, deployment: Deployment, lane: Lane) -> None:
         super().__init__(deployment, lane)
         self.uses_directory = lane.kind == "mcp"
-        self.names_by_digest: dict[str, str] = {}
-        """A record has only the hash of a call's arguments."""
         self._notes = self.installation.directory / f"{lane.kind}.notes"
         self._notes.mkdir()
 
@@ -140,7 +155,7 @@ class Mcp(PipeWorkload):
         return self.installation.start(self.lane.kind, command, settings, is_piped=True)
 
     def _attempt(self, name: str, version: int) -> Attempt:
-        seconds = SLOW if self.random.random() < 0.05 else 0
+        seconds = SLOW if not self.is_rushed and self.random.random() < 0.05 else 0
         arguments = {"call": name, "milliseconds": int(seconds * 1000)}
         digest = hashlib.sha256(json.dumps(arguments, separators=(",", ":")).encode()).hexdigest()
         self.names_by_digest[digest] = name
@@ -164,6 +179,10 @@ class Mcp(PipeWorkload):
 class Python(PipeWorkload):
     is_watched = True
 
+    def __init__(self, deployment: Deployment, lane: Lane) -> None:
+        super().__init__(deployment, lane)
+        self.can_rush = lane.kind != "python-slow"
+
     def _start(self) -> subprocess.Popen[bytes]:
         on_failure = "raise" if self.lane.kind == "python-raise" else "wait"
         command = [*PYTHON, str(PROGRAMS / "service.py"), MODEL, on_failure]
@@ -172,7 +191,7 @@ class Python(PipeWorkload):
 
     def _attempt(self, name: str, version: int) -> Attempt:
         seconds = SLOW if self.lane.kind == "python-slow" else self.random.choice((0, 0, 0.1))
-        seen = self._exchange(f"{name} {version} {seconds}")
+        seen = self._exchange(f"{name} {version} {0 if self.is_rushed else seconds}")
         if not seen:
             raise SetupError(f"{self.lane} has crashed")
         if "began" not in seen:
@@ -197,7 +216,7 @@ class Rust(PipeWorkload):
 
     def _start(self) -> subprocess.Popen[bytes]:
         installation = self.installation
-        command = [str(self._program), str(installation.ledger), "rust-state", str(installation.keys), MODEL]
+        command = [str(self._program), str(installation.ledger), "rust-state", str(installation.keys), self.subject]
         self._batch = []
         return installation.start("rust", command, is_piped=True)
 
@@ -291,29 +310,22 @@ class Run(Workload):
     is_watched = True
     uses_directory = True
 
-    def _attempt(self, name: str, version: int) -> Attempt:
-        installation = self.installation
-        life = installation.directory / f"{name}.life"
-        life.touch()
-        model = ["sh", "-c", "trap '' TERM; exec \"$@\"", "sh", *PYTHON, str(SHARED_PROGRAMS / "model.py"), str(life)]
-        command = [installation.althing, "run", MODEL, f"--context=version={version}", "--grace=2", "--", *model]
-        wrapper = installation.start("run", command)
+    def __init__(self, deployment: Deployment, lane: Lane) -> None:
+        super().__init__(deployment, lane)
+        self.processes: list[Process] = []
 
-        processes.wait_for(f"{name} to start or fail", lambda: _beats(life) or wrapper.poll() is not None)
+    def _attempt(self, name: str, version: int) -> Attempt:
+        options = [f"--context=version={version}", "--grace=2"]
+        model = WrappedModel(self.installation, name, MODEL, version, options, ignores_sigterm=True)
         # Even a refusal takes this long, because the record of a start can be told from another only by its time.
         time.sleep(self.random.uniform(1, SLOW))
-        if wrapper.poll() is None:
-            processes.kill([int(life.read_text().split()[0])])
-        wrapper.wait(HANG)
+        model.end()
 
-        beats = _beats(life)
-        if not beats:
+        process = model.process()
+        self.processes.append(process)
+        if process.began is None:
             return Attempt("nothing")
-        return Attempt("yes", beats[0], beats[-1], stored_by=time.monotonic())
-
-
-def _beats(life: Path) -> list[float]:
-    return [float(line.split()[1]) for line in life.read_text().split("\n")[:-1]]
+        return Attempt("yes", process.began, process.seen, stored_by=process.over_by)
 
 
 def _json_lines(rows: list[dict[str, Any]]) -> str:

@@ -1,0 +1,106 @@
+"""Rule 3, on what a member says of a stop, as a pure function of a history."""
+
+import math
+from collections.abc import Iterator
+
+from facts import Call, Confirmation, Decision, RevokedStatus, Shown, StatedLoss, Unconfirmed
+from history import History, events
+from violation import MARGIN, SKEW, Violation
+
+QUICK = 0.25
+"""A Python call that is over within these seconds takes no lease, so a confirmation knows only when it began."""
+
+BUSY = 60
+"""A stop has ended work at a member that was called within these seconds before it."""
+
+ROUNDING = 0.01
+"""A time to stop is in whole milliseconds."""
+
+Recorded = list[tuple[Call, Shown]]
+
+
+def judge(history: History) -> Iterator[Violation]:
+    calls = events(history, Call)
+    decisions = events(history, Decision)
+    by_id = {call.id: call for call in calls}
+    recorded = [(by_id[record.call], record) for record in events(history, Shown) if record.call in by_id]
+    losses = events(history, StatedLoss)
+
+    for confirmation in events(history, Confirmation):
+        # A freeze of everything is a decision for each subject.
+        for stop in [decision for decision in decisions if decision.proposal == confirmation.proposal]:
+            course = [decision for decision in decisions if decision.subject == stop.subject]
+            yield from _early_end(confirmation, stop, course, calls)
+            # A restored installation can't correct what the lost one has confirmed.
+            if not any(loss.member == confirmation.member and loss.ended > stop.at for loss in losses):
+                yield from _uncovered(confirmation, stop, course, recorded)
+
+    for unconfirmed in events(history, Unconfirmed):
+        yield from _left_open(unconfirmed, decisions, calls)
+    for status in events(history, RevokedStatus):
+        yield from _false_status(status, calls)
+
+
+def _allowed_again(stop: Decision, course: list[Decision]) -> float:
+    return min((each.at for each in course if each.version is not None and each.at > stop.at), default=math.inf)
+
+
+def _early_end(
+    confirmation: Confirmation, stop: Decision, course: list[Decision], calls: list[Call]
+) -> Iterator[Violation]:
+    """Judges by what really ran."""
+    allowed_again = _allowed_again(stop, course)
+    for call in calls:
+        if not call.is_watched or call.member != confirmation.member or call.subject != stop.subject:
+            continue
+        if call.began is None or call.ended is None or call.began >= allowed_again - MARGIN:
+            continue
+        end = call.at if call.ended - call.began < QUICK else call.ended
+        if end > stop.at + MARGIN and end > confirmation.at + SKEW:
+            detail = f"{call.id} ran {end - confirmation.at:.1f} s past the end stated for {stop.proposal[:8]}"
+            yield Violation(3, "a confirmation states too early an end", call.entrance, detail)
+
+
+def _uncovered(
+    confirmation: Confirmation, stop: Decision, course: list[Decision], recorded: Recorded
+) -> Iterator[Violation]:
+    """Judges by the member's own records, which a confirmation must not contradict however close to a decision."""
+    allowed = course[course.index(stop) - 1]
+    allowed_again = _allowed_again(stop, course)
+    for call, record in recorded:
+        if call.member != confirmation.member or call.subject != stop.subject or call.version != allowed.version:
+            continue
+        # A start is no call, and its lease is what counts.
+        if call.entrance == "run" or record.is_local:
+            continue
+        detail = f"{call.id} and {stop.proposal[:8]}"
+
+        is_after = record.assessment in ("after_stop", "not_allowed") and stop.at <= record.dated < allowed_again
+        if is_after and confirmation.is_idle:
+            yield Violation(3, "nothing ran, despite a call after the stop", call.entrance, detail)
+        elif is_after and confirmation.at < call.at - SKEW - ROUNDING:
+            yield Violation(3, "a confirmation ends before a call after the stop", call.entrance, detail)
+
+        # An imported log may be about any machine.
+        is_before = (
+            record.assessment == "allowed" and max(allowed.at, stop.at - BUSY + MARGIN) <= record.dated < stop.at
+        )
+        if is_before and confirmation.is_idle and call.entrance != "log":
+            yield Violation(3, "nothing ran, despite a call just before the stop", call.entrance, detail)
+
+
+def _left_open(unconfirmed: Unconfirmed, decisions: list[Decision], calls: list[Call]) -> Iterator[Violation]:
+    stopped = {decision.subject for decision in decisions if decision.proposal == unconfirmed.proposal}
+    for call in calls:
+        if call.ending == "exit" and call.member == unconfirmed.member and call.subject in stopped:
+            yield Violation(3, "a stop is not confirmed after a normal exit", call.entrance, call.id)
+
+
+def _false_status(status: RevokedStatus, calls: list[Call]) -> Iterator[Violation]:
+    own = [call for call in calls if call.member == status.member and call.subject == status.subject]
+    was_used = any(call.told == "yes" for call in own)
+    detail = f"{status.subject} at {status.member}"
+    if was_used and not status.has_item:
+        yield Violation(3, "a status is silent about revoked work", "", detail)
+    if status.has_item and not own:
+        yield Violation(3, "a status has revoked work that never ran there", "", detail)
