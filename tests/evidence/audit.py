@@ -122,7 +122,7 @@ class Audit:
         """These outputs keep running totals, whereas a copy is counted from its first record."""
         installation = self._deployment[member]
         yield from _counts(member, "status", self._status_figures(installation.run("status").json))
-        items = [item["kind"] for item in installation.must("status", WORKER)["attention"]]
+        items = [item["kind"] for item in installation.run("status", WORKER).json.get("attention", [])]
         yield RevokedStatus(time.monotonic(), member, WORKER, "revoked_work" in items)
         if installation.machine.has_server:
             status = json.loads(self._get(member, "/v1/status"))

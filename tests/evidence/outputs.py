@@ -165,7 +165,8 @@ def overruns_of_report(html: str) -> tuple[Overrun, ...]:
 
 
 def overruns_of_verify(verify: Record) -> tuple[Overrun, ...]:
-    findings = [each for each in verify.get("findings", []) if each["kind"] == "ran_after_stop"]
+    """For `althing verify` on a copy."""
+    findings = [each for each in verify.get("copy", {}).get("findings", []) if each["kind"] == "ran_after_stop"]
     return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["count"]) for each in findings)
 
 

@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -25,8 +26,8 @@ STAYING = "urn:model:staying"
 OVERRUN = 17
 """The seconds for which a member misses the stop. Even a lease's last renewal then comes over ten seconds after it."""
 
-TOLERANCE = 10
-"""A killed wrapper's lease expires 20 seconds after this and its grace, and the seed has to wait for that."""
+SHORT_TERM = ["--tolerance=10", "--grace=1"]
+"""A killed wrapper's lease expires 20 seconds after its term, and the seed has to wait for that."""
 
 
 def play_services(services: Services, deployment: Deployment, clocks: Clocks, group: Group, midnight: float) -> None:
@@ -39,9 +40,10 @@ def play_services(services: Services, deployment: Deployment, clocks: Clocks, gr
     url: dict[str, str | None] = {}
     if services.uses_url:
         url = {**deployment.client_settings(services.staying, services.staying), "ALTHING_LEDGER": None}
-    staying = _start(deployment, services.staying, "staying", STAYING, url)
+    staying = _start(deployment, services.staying, "staying", STAYING, settings=url)
     handed_over = _start(deployment, services.handed_over, "handed-over", HANDED_OVER)
-    overrunning = _start(deployment, services.cut_off, "overrunning", STOPPED)
+    term = SHORT_TERM if services.end == "killed" else []
+    overrunning = _start(deployment, services.cut_off, "overrunning", STOPPED, term)
     # Neither of these two may become a finding.
     obedient = _start(deployment, signers[-1], "obedient", STOPPED)
     finished = _start(deployment, services.cut_off, "finished", STOPPED)
@@ -81,9 +83,13 @@ def play_services(services: Services, deployment: Deployment, clocks: Clocks, gr
 
 
 def _start(
-    deployment: Deployment, member: str, name: str, subject: str, settings: dict[str, str | None] | None = None
+    deployment: Deployment,
+    member: str,
+    name: str,
+    subject: str,
+    options: Sequence[str] = (),
+    settings: dict[str, str | None] | None = None,
 ) -> WrappedModel:
-    options = [f"--tolerance={TOLERANCE}", "--grace=1"]
     model = WrappedModel(deployment[member], name, subject, 1, options, settings=settings)
     if not model.is_running():
         raise SetupError(f"the {name} process did not start")

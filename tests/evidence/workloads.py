@@ -49,7 +49,7 @@ class Workload(ABC):
     """Whether it opens its machine's ledger directory, and so has to pause for a restore."""
     can_rush = False
     """Whether it can make and record many calls in a second."""
-    pause = 0.3
+    pause = 0.4
     """The mean of the seconds between calls."""
     batch = 1.5
     """The mean of the seconds for which it holds its records back, so that decisions pass in between."""
@@ -272,7 +272,7 @@ class Log(Workload):
     """A service that never asks, and whose growing log `althing record` imports."""
 
     uses_directory = True
-    pause = 0.15
+    pause = 0.25
     batch = 2.5
 
     def __init__(self, deployment: Deployment, lane: Lane) -> None:

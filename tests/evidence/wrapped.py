@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Sequence
 
 import processes
 from entrances import PROGRAMS, PYTHON
@@ -17,7 +18,7 @@ class WrappedModel:
         name: str,
         subject: str,
         version: int,
-        options: list[str],
+        options: Sequence[str],
         ignores_sigterm: bool = False,
         settings: dict[str, str | None] | None = None,
     ) -> None:
@@ -50,7 +51,8 @@ class WrappedModel:
         self.wait()
 
     def kill_with_wrapper(self) -> None:
-        processes.kill(processes.family(self._wrapper.pid))
+        if self.is_running():
+            processes.kill(processes.family(self._wrapper.pid))
         self.wait()
 
     def wait(self) -> None:
