@@ -66,27 +66,34 @@ def _uncovered(
 ) -> Iterator[Violation]:
     """Judges by the member's own records, which a confirmation must not contradict however close to a decision."""
     allowed = course[course.index(stop) - 1]
+    busy_since = max(allowed.at, stop.at - BUSY + MARGIN)
     allowed_again = _allowed_again(stop, course)
+    before = []
+    after = []
     for call, record in recorded:
         if call.member != confirmation.member or call.subject != stop.subject or call.version != allowed.version:
             continue
         # A start is no call, and its lease is what counts.
         if call.entrance == "run" or record.is_local:
             continue
-        detail = f"{call.id} and {stop.proposal[:8]}"
+        if record.assessment == "allowed" and busy_since <= record.dated < stop.at and call.entrance != "log":
+            before.append(call)
+        elif record.assessment in ("after_stop", "not_allowed") and stop.at <= record.dated < allowed_again:
+            after.append(call)
 
-        is_after = record.assessment in ("after_stop", "not_allowed") and stop.at <= record.dated < allowed_again
-        if is_after and confirmation.is_idle:
-            yield Violation(3, "nothing ran, despite a call after the stop", call.entrance, detail)
-        elif is_after and confirmation.at < call.at - SKEW - ROUNDING:
-            yield Violation(3, "a confirmation ends before a call after the stop", call.entrance, detail)
+    # An imported log may be about any machine, so it only lengthens the time of work that is known to have run here.
+    if all(call.entrance == "log" for call in before + after):
+        return
+    if confirmation.is_idle:
+        yield from _each(before, "nothing ran, despite a call just before the stop", stop)
+        yield from _each(after, "nothing ran, despite a call after the stop", stop)
+    else:
+        later = [call for call in after if call.at > confirmation.at + SKEW + ROUNDING]
+        yield from _each(later, "a confirmation ends before a call after the stop", stop)
 
-        # An imported log may be about any machine.
-        is_before = (
-            record.assessment == "allowed" and max(allowed.at, stop.at - BUSY + MARGIN) <= record.dated < stop.at
-        )
-        if is_before and confirmation.is_idle and call.entrance != "log":
-            yield Violation(3, "nothing ran, despite a call just before the stop", call.entrance, detail)
+
+def _each(calls: list[Call], kind: str, stop: Decision) -> list[Violation]:
+    return [Violation(3, kind, call.entrance, f"{call.id} and {stop.proposal[:8]}") for call in calls]
 
 
 def _left_open(unconfirmed: Unconfirmed, decisions: list[Decision], calls: list[Call]) -> Iterator[Violation]:

@@ -1,5 +1,7 @@
 """Rule 3 fails on a history that breaks it, and passes on the other side of each of its boundaries."""
 
+from dataclasses import replace
+
 import harness  # noqa: F401
 from facts import Confirmation, Decision, RevokedStatus, StatedLoss, Unconfirmed
 from histories import Case, call, shown
@@ -48,10 +50,15 @@ class CallsAfterTheStop(Case):
         self.breaks(3, *recorded(19.9, "after_stop"), Confirmation(19.5, "c", "freeze"))
         self.passes(*recorded(19.9, "after_stop"), Confirmation(19.7, "c", "freeze"))
 
-    def test_an_imported_call_counts_unless_it_was_blocked_or_is_unjudged(self):
-        self.breaks(3, *recorded(15, "not_allowed", entrance="log"), Confirmation(11, "c", "freeze"))
-        self.passes(call(15), shown("not_allowed", dated=15, is_local=True), IDLE)
-        self.passes(*recorded(15, "unjudged", entrance="log"), IDLE)
+    def test_an_imported_call_counts_only_at_a_member_with_other_work(self):
+        imported = *recorded(15, "not_allowed", entrance="log"), Confirmation(11, "c", "freeze")
+        other = call(9, id="y", entrance="http"), replace(shown("allowed", dated=9), call="y")
+        self.breaks(3, *imported, *other)
+        self.passes(*imported)
+
+    def test_a_blocked_or_unjudged_call_does_not_count(self):
+        self.passes(call(15, entrance="http"), shown("not_allowed", dated=15, is_local=True), IDLE)
+        self.passes(*recorded(15, "unjudged"), IDLE)
 
     def test_only_the_members_calls_of_what_the_stop_ended_count(self):
         for changes in ({"member": "b"}, {"subject": "other"}, {"version": 2}):
