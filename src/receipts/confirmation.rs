@@ -15,11 +15,14 @@ use crate::rules::statements::Ballot;
 use crate::values::id::{LedgerId, NodeId, ProposalId};
 use crate::values::key::{PublicKey, SignatureVerifier};
 use crate::values::text::named_enum;
-use crate::values::time::Timestamp;
+use crate::values::time::{Seconds, Timestamp};
 
 /// The maximum number of installations per member. A member at this limit may have more that are not listed, so it
 /// never counts as confirmed.
 pub const MAX_INSTALLATIONS: usize = 64;
+
+/// How long work may go on after a stop before that is pointed out. A wrapper's default grace is half of it.
+pub const TIME_TO_STOP: Seconds = Seconds::new(10).unwrap();
 
 /// What the confirmations of a stop rest on. Every interface shows this with a receipt.
 pub const COVERAGE: &str = "It covers the processes that were reported to the members, and counts a silent one as ended after its term.";
@@ -486,6 +489,9 @@ impl GroupOutcome {
 
         let clauses = [
             Some(first),
+            self.clause("it took over ten seconds at", |it| {
+                it.outcome == Outcome::Stopped && it.within_ms > Some(TIME_TO_STOP.get() * 1_000)
+            }),
             idle,
             self.clause(
                 "an operator declared a silent process or machine stopped at",
@@ -664,6 +670,11 @@ mod tests {
         assert_eq!(
             group.to_string(),
             format!("stopped at 2 of 4 members within 0.4 s{rest}")
+        );
+        group.0[0].within_ms = Some(10_001);
+        assert_eq!(
+            group.to_string(),
+            format!("stopped at 2 of 4 members within 10.1 s; it took over ten seconds at a{rest}")
         );
         group.0[0].within_ms = None;
         assert_eq!(

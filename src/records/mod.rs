@@ -70,7 +70,7 @@ pub use store::verifying::ReviewOptions;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
 #[doc(hidden)]
-pub use usage::assessment::lifetime::{Overrun, TIME_TO_STOP};
+pub use usage::assessment::lifetime::Overrun;
 pub use usage::assessment::{Assessed, Assessment, Assessor};
 #[doc(hidden)]
 pub use usage::covering::CoveringGrant;

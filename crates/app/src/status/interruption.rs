@@ -263,7 +263,17 @@ impl Interruption {
         if self.may_start {
             return sentence + " It is allowed again, so start it.";
         }
-        match self.allowed_version(names.state()) {
+        // A grant for only a part of the old limits, such as one for development, may not be meant for this work.
+        let has_all_limits = |terms: &&GrantTerms| {
+            let old = names.state().grants.get(self.grant);
+            old.is_some_and(|old| {
+                old.terms
+                    .scope
+                    .without_version()
+                    .is_within(&terms.scope.without_version())
+            })
+        };
+        match self.allowed_version(names.state()).filter(has_all_limits) {
             Some(terms) => format!(
                 "{sentence} It can switch to {}.",
                 names.terminal_grant(terms)

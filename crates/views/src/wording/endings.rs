@@ -80,12 +80,15 @@ pub(crate) fn other_switch_offs(
         })
         .filter_map(|record| {
             let id = record.grant()?;
-            // An operator has dismissed one version's outage, and another version may be running.
-            let name = match record.decision() {
-                Some(_) => names.grant(id),
-                None => names.labelled(id),
-            };
-            Some(switched_off(names, &name, record))
+            if record.decision().is_some() {
+                return Some(switched_off(names, &names.grant(id), record));
+            }
+            // A dismissal is about one version, and says nothing of how its work has ended.
+            Some(format!(
+                "An operator marked {} as no longer needed on {}.",
+                names.labelled(id),
+                names.moment(record.at())
+            ))
         })
         .collect()
 }

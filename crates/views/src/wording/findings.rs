@@ -189,7 +189,8 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
         ),
         Finding::Waiting { count } => format!(
             "{} waiting in the Python package's spool on this machine. The program delivers \
-             its spool when it reaches its server; `althing_ledger.deliver()` does so now.",
+             its spool when it reaches its server. To do so now, call `althing_ledger.deliver()` with that program's \
+             ALTHING_URL and token.",
             records_are(*count)
         ),
         Finding::Refused { count } => format!(

@@ -10,16 +10,13 @@ use std::ops::{Bound, Range};
 use super::call::{self, Call, Permission};
 use super::{record_kind, stops};
 use crate::authorization::history::entry_of;
+use crate::receipts::confirmation::TIME_TO_STOP;
 use crate::records::usage::process::Process;
 use crate::rules::ended_grant::EndedGrant;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::{GrantId, Subject};
-use crate::values::time::{Seconds, Timestamp};
-
-/// How long a process may go on after a stop before that is a finding. A wrapper's default grace is half of it.
-#[doc(hidden)]
-pub const TIME_TO_STOP: Seconds = Seconds::new(10).unwrap();
+use crate::values::time::Timestamp;
 
 /// A process that was seen running more than [`TIME_TO_STOP`] after a stop.
 #[doc(hidden)]

@@ -350,6 +350,23 @@ fn a_revocation_needs_attention_only_if_it_has_ended_the_calls_here() {
 }
 
 #[test]
+fn revoked_work_is_not_told_to_switch_to_a_grant_for_other_work() {
+    for (other, is_suggested) in [
+        ("--version 2", true),
+        ("--version 2 --scope env=dev", false),
+    ] {
+        let group = Group::granting(&format!("authorize-model chat {other}"));
+        let old = group.decide("authorize-model chat --version 1");
+        group
+            .run("run chat --context version=1 --context env=prod -- /bin/sh -c :")
+            .exits(0);
+        group.decide(&format!("revoke-model chat --grant {old}"));
+        let alerts = group.alerts("revoked_work");
+        assert_eq!(alerts[0].contains("can switch"), is_suggested, "{alerts:?}");
+    }
+}
+
+#[test]
 fn a_stop_or_a_block_is_no_outage() {
     for stop in ["block chat", "stop chat --freeze --reason Incident"] {
         let group = Group::granting("authorize-model chat --duration 1d");

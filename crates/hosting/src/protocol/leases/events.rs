@@ -2,7 +2,8 @@
 
 use super::lease::{Lease, LeaseEnd, Point, Stored};
 use crate::protocol::clocks::shifted;
-use althing::records::{DeniedRequest, EventKind, RecordEvent, TIME_TO_STOP, day_before};
+use althing::receipts::confirmation::TIME_TO_STOP;
+use althing::records::{DeniedRequest, EventKind, RecordEvent, day_before};
 use althing::{State, Timestamp};
 
 impl Lease {
