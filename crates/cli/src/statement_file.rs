@@ -3,8 +3,8 @@
 //! Each is one JSON object. A file holds one, or several one after the other.
 
 use std::fs;
-use std::io::Read as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
 use zeroize::Zeroizing;
@@ -13,6 +13,7 @@ use super::error::CliError;
 use super::exit::ExitReason;
 use super::output::CliOutput;
 use althing::rules::Command;
+use althing::storage::files;
 use althing_views::layout::escaped;
 
 /// The size limit for an input file or standard input.
@@ -38,14 +39,60 @@ pub fn write(path: &Path, command: &Command, output: &CliOutput) -> Result<(), C
     Ok(())
 }
 
-/// Writes text to a file, or to standard output for `-`.
+/// Writes text to a file, or to standard output for `-`. If that fails, an earlier file stays as it was.
 pub fn write_text(path: &Path, text: &str, output: &CliOutput) -> Result<(), CliError> {
     if path == Path::new("-") {
         return output.text(text);
     }
-    fs::write(path, text).map_err(|error| CliError::file(path, &error))?;
+    replace(path, text).map_err(|error| CliError::file(path, &error))?;
     output.note(&format!("Wrote {}.", escaped(&path.to_string_lossy())));
     Ok(())
+}
+
+/// Writes a new file beside `path`, and renames it. A link is followed, and the earlier file's mode is kept.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let earlier = match fs::metadata(path) {
+        Ok(found) if found.is_file() => Some(found),
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => None,
+        // A pipe or a device has no content to lose.
+        _ => return fs::write(path, text),
+    };
+    if earlier.is_some() {
+        // A rename would replace even a read-only file.
+        fs::OpenOptions::new().append(true).open(path)?;
+    }
+
+    let real = files::resolve(path);
+    let mode = earlier.as_ref().map_or(0o666, |found| found.mode() & 0o777);
+    let write_beside = || {
+        let mut new = tempfile::Builder::new()
+            .permissions(fs::Permissions::from_mode(mode))
+            .tempfile_in(files::parent_of(&real))?;
+        if let Some(earlier) = &earlier {
+            // Only root can give a file away, and anyone else writes it as their own.
+            let _ = fchown(new.as_file(), Some(earlier.uid()), Some(earlier.gid()));
+            new.as_file()
+                .set_permissions(fs::Permissions::from_mode(mode))?;
+        }
+        new.as_file_mut().write_all(text.as_bytes())?;
+        new.as_file().sync_all()?;
+        new.persist(&real).map(drop).map_err(|failed| failed.error)
+    };
+    match write_beside() {
+        // The file may be writable although its directory is not, or be mounted into a container.
+        Err(error) if cannot_be_replaced(&error) => fs::write(path, text),
+        written => written,
+    }
+}
+
+fn cannot_be_replaced(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::PermissionDenied
+            | ErrorKind::ReadOnlyFilesystem
+            | ErrorKind::ResourceBusy
+            | ErrorKind::NotFound
+    )
 }
 
 /// As [`write_text`], for text that may be about a person. Only the file's owner and its group can read it.
@@ -57,7 +104,7 @@ pub fn write_private_text(path: &Path, text: &str, output: &CliOutput) -> Result
 }
 
 /// Creates a file that others can't read, or takes their access to an existing one away. A pipe or device is left alone.
-fn restrict(path: &Path) -> std::io::Result<()> {
+fn restrict(path: &Path) -> io::Result<()> {
     const MODE: u32 = 0o640;
     match fs::metadata(path) {
         Ok(found) if found.is_file() && found.mode() & 0o777 & !MODE != 0 => {

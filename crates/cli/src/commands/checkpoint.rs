@@ -16,7 +16,7 @@ use crate::statement_file::{read_text, write_text};
 use althing::authorization::verify_tree_head;
 use althing::chain::checkpoint::{Checkpoint, CheckpointError};
 use althing::chain::note::NoteError;
-use althing::keys::JournalError;
+use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::rules::Command;
@@ -169,8 +169,9 @@ fn add_signature(
     let signed = signer.sign_head(checkpoint.head(), &view.state, &files, now);
     let cosignature = signed.map_err(|error| not_signed(error, view, session))?;
     let key = signer.key.public_key();
-    // Skip a cosignature that the checkpoint already has.
-    if checkpoint.cosignature_of(cosignature.signer, key).as_ref() != Some(&cosignature) {
+    // The member's server may have signed it already, with another date.
+    let earlier = checkpoint.cosignature_of(cosignature.signer, key);
+    if !earlier.is_some_and(|it| checkpoint.head().is_signed_by(&it, key, &MlDsaVerifier)) {
         checkpoint.sign(&cosignature, key)?;
     }
     Ok(())
