@@ -152,6 +152,32 @@ pub fn compare(a: impl Read, b: impl Read) -> HistoryComparison {
     }
 }
 
+impl HistoryComparison {
+    /// The number of the second history's entries that the first has dropped in a failover, which is 0 for a prefix.
+    /// `None` if the two differ in any other way. Both must have been replayed, and end in these terms.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn dropped_from_second(&self, first_term: u64, second_term: u64) -> Option<u64> {
+        match (self.relation, &self.entry) {
+            (HistoryRelation::Equal | HistoryRelation::AIsLonger, _) => Some(0),
+            // A failover names the history that it continues, so it is the first entry after the common ones. If it
+            // is in the second history, a later failover has dropped it.
+            (HistoryRelation::Diverged, Some(EntryDifference { a, b, .. }))
+                if first_term > second_term && (a.is_failover() || b.is_failover()) =>
+            {
+                Some(self.b.head.seq.saturating_sub(self.common.seq))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl EntrySummary {
+    fn is_failover(&self) -> bool {
+        self.operation == "host_changed"
+    }
+}
+
 impl HistorySide {
     /// Returns whether the line directly after the common prefix is damaged.
     fn stopped_at(&self, common: &Head) -> bool {

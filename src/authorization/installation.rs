@@ -14,7 +14,7 @@ use crate::rules::State;
 use crate::rules::action::FreezeTarget;
 use crate::rules::tree_head::TreeHead;
 use crate::side_files;
-use crate::storage::files;
+use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::text::named_enum;
@@ -129,6 +129,27 @@ impl Installation {
     /// If the directory can't be written to; likewise for the other methods that change it.
     pub fn mark_copy(&self) -> io::Result<()> {
         Marker::Copy.create(&self.dir, &Note::default())
+    }
+
+    /// Returns whether the directory is marked as a copy, or is an export to which nothing has been appended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_marked_copy(&self) -> bool {
+        let Ok(names) = markers::names(&self.dir) else {
+            return false;
+        };
+        let is_unchanged_export = |name: &String| match Marker::parse(name) {
+            Some(Marker::Export(entries)) => {
+                let next = LedgerFiles::of_dir(&self.dir).find(entries.saturating_add(1));
+                !matches!(next, Ok(Some(_)))
+            }
+            _ => false,
+        };
+        match Role::of(&names) {
+            Role::Copy => true,
+            Role::Host => names.iter().any(is_unchanged_export),
+            Role::Replica | Role::ClusterNode => false,
+        }
     }
 
     /// The name of the file that [marks a copy](Self::mark_copy), for a copy that is written to an archive.

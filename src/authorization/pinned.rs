@@ -16,7 +16,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use super::HeadError;
+use super::{HeadError, Installation};
 use crate::chain::line::{Head, Line};
 use crate::ledger_files::snapshot::SnapshotDir;
 use crate::storage::backend::Storage;
@@ -67,6 +67,9 @@ pub struct PinnedHead {
     /// The version that verified all signatures up to it.
     #[serde(default)]
     checked_by: String,
+    /// True as long as the ledger was seen only in copies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_from_copy: bool,
 }
 
 impl PinnedHead {
@@ -81,7 +84,20 @@ impl PinnedHead {
             term,
             at,
             checked_by: VERSION.to_owned(),
+            is_from_copy: false,
         }
+    }
+
+    /// Returns whether this user has had an installation of the ledger. Anyone can send a copy of a look-alike group,
+    /// so having read one is no reason to trust that group's receipts.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn confers_trust(&self) -> bool {
+        !self.is_from_copy
+    }
+
+    const fn position(&self) -> (u64, u64) {
+        (self.term, self.seq)
     }
 
     /// The head for [`LedgerOptions::checked`](crate::ledger::LedgerOptions), if this version verified it.
@@ -236,13 +252,44 @@ impl PinnedHeads {
     /// # Errors
     /// `state.unwritable`, or as [`of_path`](Self::of_path).
     pub fn advance(&self, path: &Path, head: &PinnedHead) -> Result<(), HeadError> {
-        for file in [self.path_file(path), self.ledger_file(head.ledger)] {
-            if load(&file)?.is_none_or(|known| (known.term, known.seq) < (head.term, head.seq)) {
-                store(&file, head).map_err(|error| failure("state.unwritable", &file, error))?;
-                UNSYNCED.lock().insert(file);
-            }
+        let is_copy = Installation::at(path).is_marked_copy();
+        advance_file(self.path_file(path), head, is_copy)?;
+        advance_file(self.ledger_file(head.ledger), head, is_copy)
+    }
+
+    /// Compares a copy that is only displayed with the head that was last seen of its ledger, in any directory. Returns
+    /// that head if the copy is older.
+    ///
+    /// # Errors
+    /// A [mismatch](HeadError::is_mismatch) if the copy is not older and lacks that head, or as
+    /// [`of_path`](Self::of_path).
+    #[doc(hidden)]
+    pub fn compare_copy<S: Storage>(
+        &self,
+        found: &PinnedHead,
+        files: &LedgerFiles<S>,
+    ) -> Result<Option<PinnedHead>, HeadError> {
+        match self.of_ledger(found.ledger)? {
+            Some(seen) if found.position() < seen.position() => Ok(Some(seen)),
+            Some(seen) => seen.verify(found, files).map(|()| None),
+            None => Ok(None),
         }
-        Ok(())
+    }
+
+    /// Pins the head of a [compared](Self::compare_copy) copy by its ledger alone. An installation's pin stays as it
+    /// is, or a copy with entries that the group never recorded would make that installation look rolled back.
+    ///
+    /// # Errors
+    /// As [`advance`](Self::advance).
+    #[doc(hidden)]
+    pub fn advance_copy(&self, head: &PinnedHead) -> Result<(), HeadError> {
+        if self
+            .of_ledger(head.ledger)?
+            .is_some_and(|seen| seen.confers_trust())
+        {
+            return Ok(());
+        }
+        advance_file(self.ledger_file(head.ledger), head, true)
     }
 
     /// Makes the heads that this process has pinned durable. It is a step of its own, so that no denial waits for it.
@@ -315,6 +362,23 @@ impl PinnedHeads {
         let name = name_of(path);
         self.dir.join("paths").join(format!("{name}.json"))
     }
+}
+
+fn advance_file(file: PathBuf, head: &PinnedHead, is_copy: bool) -> Result<(), HeadError> {
+    let known = load(&file)?;
+    let latest = match &known {
+        Some(known) if known.position() >= head.position() => known,
+        _ => head,
+    };
+    let next = PinnedHead {
+        is_from_copy: is_copy && known.as_ref().is_none_or(|known| known.is_from_copy),
+        ..latest.clone()
+    };
+    if known.as_ref() != Some(&next) {
+        store(&file, &next).map_err(|error| failure("state.unwritable", &file, error))?;
+        UNSYNCED.lock().insert(file);
+    }
+    Ok(())
 }
 
 fn name_of(path: &Path) -> Digest {

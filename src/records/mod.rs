@@ -51,7 +51,11 @@ pub use predictions::{AnswerMismatch, Prediction};
 pub use privacy::persons::pseudonym;
 pub use privacy::sealing::{OpenedRecord, RecordKey};
 pub use store::completeness::Completeness;
+#[doc(hidden)]
+pub use store::coverage::{LogIdentity, LogRow};
 pub use store::deletion::RecordDeletion;
+#[doc(hidden)]
+pub use store::export::export_chain;
 #[doc(hidden)]
 pub use store::findings::{Finding, FoundCalls};
 pub use store::log::{RecordLog, VerifyLogError};

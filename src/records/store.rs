@@ -6,6 +6,7 @@
 pub(crate) mod anchors;
 pub(crate) mod book;
 pub(crate) mod completeness;
+pub(crate) mod coverage;
 pub(crate) mod deletion;
 pub(crate) mod disk;
 pub(crate) mod draft;

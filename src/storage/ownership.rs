@@ -12,7 +12,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, PoisonError, RwLock};
 
 use rustix::process::geteuid;
 use uuid::Uuid;
@@ -22,25 +22,27 @@ use super::layout::{LOCK, SEGMENTS, TEMPORARY};
 /// How many ancestors of a file are searched for its ledger directory.
 const DEPTH: usize = 4;
 
-static PROTECTED: OnceLock<PathBuf> = OnceLock::new();
+static PROTECTED: RwLock<Vec<PathBuf>> = RwLock::new(Vec::new());
 
 /// Keeps this process from changing anything below `dir`, caches and locks included.
 #[doc(hidden)]
 pub fn forbid_writes(dir: &Path) {
-    PROTECTED.get_or_init(|| super::files::without_links(dir));
+    let mut protected = PROTECTED.write().unwrap_or_else(PoisonError::into_inner);
+    protected.push(super::files::without_links(dir));
 }
 
 pub(super) fn check_not_protected(path: &Path) -> io::Result<()> {
     let parent = || super::files::without_links(super::files::parent_of(path));
-    match PROTECTED.get() {
-        Some(dir) if parent().starts_with(dir) || super::files::without_links(path) == *dir => {
-            Err(io::Error::new(
-                io::ErrorKind::PermissionDenied,
-                "--offline changes no file in the ledger directory",
-            ))
-        }
-        _ => Ok(()),
+    let covers =
+        |dir: &PathBuf| parent().starts_with(dir) || super::files::without_links(path) == *dir;
+    let protected = PROTECTED.read().unwrap_or_else(PoisonError::into_inner);
+    if protected.iter().any(covers) {
+        return Err(io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            "--offline changes no file in the ledger directory",
+        ));
     }
+    Ok(())
 }
 
 /// Returns whether `owner` is this process's user, or the user to which the volume of `dir` maps it.

@@ -89,6 +89,11 @@ def test_an_auditors_copy_verifies_with_its_checkpoint_and_records(restored):
     verified = replica.run("verify --ledger audit")
     assert verified["ok"] and verified["copy"]["checkpoint"]
 
+    # Copies hold confirmations only since 0.1.12, and an earlier one has to say that it lacks them.
+    has_confirmations = (replica.home / "audit/confirmations-v1").exists()
+    kinds = {finding["kind"] for finding in verified["copy"]["findings"]}
+    assert ("no_confirmations" in kinds) != has_confirmations
+
 
 def test_a_members_list_tells_voters_what_it_uses(restored):
     host = restored("informed")

@@ -1,35 +1,45 @@
-//! What a copy for an auditor holds besides the ledger and the records.
+//! What a copy for an auditor holds besides the ledger and the records, and how one is recognized.
 
+use std::io;
 use std::path::Path;
 
-use althing::authorization::{Authorizer, Installation, Role};
+use althing::authorization::Installation;
 use althing::records::RecordLog;
-use althing::side_files::CHECKPOINT;
-use althing::{Checkpoint, LedgerId};
-use althing_hosting::Node;
-use althing_hosting::internal::ledger_dir;
+use althing::side_files::{CHECKPOINT, CONFIRMATIONS};
+use althing::{Checkpoint, LedgerId, State};
+use althing_hosting::internal::confirmation_files;
+
+/// Only the member's Unix user and its group can read a copy, because records can be confidential.
+pub const FILE_MODE: u32 = 0o640;
+pub const DIR_MODE: u32 = 0o750;
 
 const README: &str = "README.txt";
 
-/// The name and the content of each file. `althing export --records` and the board's download both write these.
-pub fn files(ledger: LedgerId, checkpoint: Option<&Checkpoint>) -> Vec<(String, String)> {
+/// The path and the content of each file. `althing export --records` and the board's download both write these, after
+/// making the directory of the confirmations. `state` is that of the copied entries, and `source` the installation.
+pub fn files(
+    source: &Path,
+    state: &State,
+    checkpoint: Option<&Checkpoint>,
+) -> io::Result<Vec<(String, String)>> {
     let mut files = vec![
         // Some tools for sharing folders drop empty files.
         (Installation::copy_marker(), "{}\n".to_owned()),
-        (README.to_owned(), readme(ledger)),
+        (README.to_owned(), readme(state.ledger)),
     ];
     files.extend(checkpoint.map(|it| (CHECKPOINT.name().to_owned(), it.to_string())));
-    files
+    for (name, text) in confirmation_files(source, state)? {
+        files.push((format!("{}/{name}", CONFIRMATIONS.name()), text));
+    }
+    Ok(files)
 }
 
-/// Returns whether a node's ledger is a copy. Its marker is easily lost, so its other files count too, unless a member
-/// has since made the directory its installation.
-#[must_use]
-pub fn is_copy(node: &Node, authorizer: &Authorizer) -> bool {
-    let dir = ledger_dir(node);
-    authorizer.health().role() == Role::Copy
+/// Returns whether `dir` holds a copy. Its marker is easily lost, so its other files count too, unless a member has
+/// since made the directory its installation.
+pub fn is_copy(dir: &Path, is_member: impl FnOnce() -> bool) -> bool {
+    Installation::at(dir).is_marked_copy()
         || RecordLog::at(dir).is_export()
-        || (has_files(dir) && node.own_member(authorizer.state()).is_none())
+        || (has_files(dir) && !is_member())
 }
 
 /// Returns whether `dir` has the README and the checkpoint of a copy.
@@ -40,23 +50,24 @@ pub fn has_files(dir: &Path) -> bool {
 
 fn readme(ledger: LedgerId) -> String {
     format!(
-        "This is a copy of an Althing ledger, for an auditor. Its id is
+        "This is a copy of an Althing ledger, for an auditor. It claims the id
 
     {ledger}
 
-Compare the id with one that you got directly from a member, and not from this file.
+Anyone can found a group with the same names, so get the id directly from a member, and not from this file.
 
-In this folder, run:
+In this folder, run these commands with that ID. Add --also DIR for each other member's copy.
 
-    althing verify --ledger .
-    althing report --ledger . --since 2020-01-01 --out ../report.html
+    althing verify --group ID --ledger .
+    althing report --group ID --ledger . --since 2020-01-01 --out ../report.html
 
-The first command checks every signature and decision, the checkpoint, and the records if there are any. It lists what
-it has found, and says what it can't check. The second writes a report, which you open in a browser.
+The first command checks every signature and decision, the checkpoint, the confirmations of stops, and the records if
+there are any. It lists what it has found, and says what it can't check. The second writes a report, which you open in
+a browser.
 
 Keep the copy. A later one must match its checkpoint:
 
-    althing verify --ledger LATER-COPY --checkpoint checkpoint.txt
+    althing verify --group ID --ledger LATER-COPY --checkpoint checkpoint.txt
 "
     )
 }

@@ -5,6 +5,8 @@
 //! code.
 
 #[doc(hidden)]
+pub mod audit;
+#[doc(hidden)]
 pub mod blocks;
 #[doc(hidden)]
 pub mod copy;
@@ -14,8 +16,7 @@ pub mod import;
 pub mod invitations;
 #[doc(hidden)]
 pub mod mail;
-#[doc(hidden)]
-pub mod report;
+mod report;
 #[doc(hidden)]
 pub mod side_file;
 #[doc(hidden)]

@@ -1,80 +1,92 @@
 //! Gathers the data for the auditor's report.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
 
 use crate::Access;
-use crate::situation::Situation;
-use althing::authorization::Authorizer;
+use crate::audit::Audit;
+use crate::situation::{CopiedEvidence, RecordCache, Situation};
 use althing::records::{RecordLog, UseCounts};
-use althing_hosting::Node;
-use althing_hosting::internal::EnforcementPoints;
-use althing_views::model::integrity::ReportedRecords;
+use althing_views::model::group_records::{GroupRecords, ReadLog};
 use althing_views::pages::report::{Period, Report};
 
-/// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
-pub fn assemble<'a>(
-    node: &'a Node,
-    dir: &Path,
-    state_directory: Option<&Path>,
-    authorizer: &'a Authorizer,
-    period: Period,
-    access: Access,
-) -> io::Result<Report<'a>> {
-    let state = authorizer.state();
-    let integrity = match access {
-        Access::Own => {
-            let records = ReportedRecords {
-                dir,
-                state_directory,
-                // An auditor who is also a member may have been given another member's records.
-                owner: node
-                    .own_member(state)
-                    .filter(|_| !RecordLog::at(dir).is_export()),
-                period: period.first..=period.last,
-            };
-            Some(records.verify(state, authorizer.now()))
+impl<'a> Audit<'a> {
+    /// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
+    pub fn report(&self, period: Period, access: Access) -> io::Result<Report<'a>> {
+        let authorizer = self.authorizer;
+        let state = authorizer.state();
+        let range = period.first..=period.last;
+        let stops = self.stops(&range);
+        let mut records = match access {
+            Access::Own => Some(self.records(&range, &stops, true)),
+            Access::Member | Access::Foreign => None,
+        };
+        for log in records.iter_mut().flat_map(|it| &mut it.logs) {
+            if log.is_counted(period.last) {
+                let until = period.last.next();
+                log.uses = Some(UseCounts::assessed_between(
+                    &log.dir,
+                    state,
+                    period.first,
+                    until,
+                )?);
+            }
         }
-        Access::Member | Access::Foreign => None,
-    };
-    let uses = match &integrity {
-        Some(records) if records.failure.is_none() && records.has_records() => {
-            let until = period.last.next();
-            let uses = UseCounts::assessed_between(dir, state, period.first, until)?;
-            let is_pruned = records.pruned_until().is_some_and(|at| at > period.last);
-            Some(uses).filter(|uses| !is_pruned || !uses.names.is_empty())
+        let logs = records.as_ref().map_or(&[][..], |it| &it.logs);
+        let counted = Vec::from_iter(logs.iter().filter_map(|log| log.uses.as_ref()));
+        let uses = (!counted.is_empty()).then(|| UseCounts::sum(counted));
+
+        // A use may have been switched off after the period, and every reader may know that.
+        let mut situation = Situation::now(self.node, authorizer);
+        if let Some(confirmations) = stops.copied {
+            let mut owners = BTreeSet::from_iter(RecordLog::owners(state, &[]));
+            owners.extend(logs.iter().filter_map(ReadLog::owner));
+            let confirmations = stops.has_confirmations.then_some(confirmations);
+            situation = situation.with_copies(CopiedEvidence {
+                confirmations,
+                owners,
+            });
+            if records.is_some() {
+                situation = situation.with_records(self.present_counts(logs));
+            }
         }
-        _ => None,
-    };
-
-    let stops = EnforcementPoints::of(node).stops_where(authorizer, |_, at| period.contains(at));
-
-    // A use may have been switched off after the period, and every reader may know that.
-    let mut situation = Situation::now(node, authorizer);
-    if integrity.as_ref().is_some_and(|it| it.failure.is_some()) {
-        situation = situation.with_damaged_records();
-    }
-    let situation = situation.for_board().for_people();
-    let decisions = Vec::from_iter(
-        stops
+        if records.iter().any(GroupRecords::has_failure) {
+            situation = situation.with_records(Err(io::ErrorKind::InvalidData.into()));
+        }
+        let situation = situation.for_board().for_people();
+        let decisions = stops
+            .stops
             .iter()
-            .filter_map(|stop| state.proposals.get(stop.proposal)),
-    );
-    let mut unenforced = situation.unenforced_by(&decisions, None);
-    unenforced.extend(situation.unenforced_without_stop(|at| period.contains(at)));
-    let mut switch_offs = situation.switch_offs(state.proposals.iter());
-    switch_offs.retain(|record| period.contains(record.at()));
+            .filter_map(|stop| state.proposals.get(stop.proposal));
+        let mut unenforced = situation.unenforced_by(&Vec::from_iter(decisions), None);
+        unenforced.extend(situation.unenforced_without_stop(|at| period.contains(at)));
+        let mut switch_offs = situation.switch_offs(state.proposals.iter());
+        switch_offs.retain(|record| period.contains(record.at()));
 
-    let outcomes = stops.into_iter().map(|stop| (stop.proposal, stop.members));
-    Ok(Report {
-        outcomes: (!situation.is_export()).then(|| outcomes.collect()),
-        authorizer,
-        unenforced,
-        switch_offs,
-        unenforced_now: situation.unenforced(None),
-        names: situation.names,
-        period,
-        uses,
-        integrity,
-    })
+        let outcomes = stops
+            .stops
+            .into_iter()
+            .map(|stop| (stop.proposal, stop.members));
+        Ok(Report {
+            outcomes: stops.has_confirmations.then(|| outcomes.collect()),
+            is_copy: self.is_of_copy(),
+            authorizer,
+            unenforced,
+            switch_offs,
+            unenforced_now: situation.unenforced(None),
+            names: situation.names,
+            period,
+            uses,
+            records,
+        })
+    }
+
+    /// What the logs say of the present, such as which uses are switched off.
+    fn present_counts(&self, logs: &[ReadLog]) -> io::Result<UseCounts> {
+        let mut counts = Vec::new();
+        for log in logs {
+            counts.push(RecordCache::default().assessed(&log.dir, self.authorizer)?);
+        }
+        Ok(UseCounts::sum(counts.iter().map(AsRef::as_ref)))
+    }
 }

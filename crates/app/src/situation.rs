@@ -4,6 +4,7 @@
 //! (`status`) and the unenforced stops (`switch_off`).
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,9 +16,9 @@ use althing::authorization::Authorizer;
 use althing::ledger::Moment;
 use althing::records::UseCounts;
 use althing::side_files::CONFIRMATIONS;
-use althing::{State, Subject};
+use althing::{NodeId, State, Subject};
 use althing_hosting::Node;
-use althing_hosting::internal::{GroupUse, UseLists, ledger_dir};
+use althing_hosting::internal::{CopiedConfirmations, GroupUse, UseLists, ledger_dir};
 use althing_views::SettledState;
 use althing_views::model::refusals::Refusal;
 use althing_views::model::standing::has_block;
@@ -39,6 +40,15 @@ pub struct Situation<'a> {
     work: OnceCell<Arc<LocalWork>>,
     /// `None` for a reader who may not know what the members use.
     shared_use: Option<OnceCell<Option<GroupUse>>>,
+    pub(crate) copies: Option<CopiedEvidence>,
+}
+
+/// What an audit's copies hold, in place of one installation's own evidence.
+pub(crate) struct CopiedEvidence {
+    /// `None` if no copy holds any.
+    pub(crate) confirmations: Option<CopiedConfirmations>,
+    /// The members whose records were read.
+    pub(crate) owners: BTreeSet<NodeId>,
 }
 
 impl<'a> Situation<'a> {
@@ -68,6 +78,7 @@ impl<'a> Situation<'a> {
             records: OnceCell::new(),
             work: OnceCell::new(),
             shared_use: None,
+            copies: None,
         }
     }
 
@@ -121,16 +132,33 @@ impl<'a> Situation<'a> {
         self
     }
 
-    /// Treats the records as unreadable, because they have failed verification.
-    #[must_use]
-    pub fn with_damaged_records(mut self) -> Self {
-        self.records = OnceCell::from(Err(io::ErrorKind::InvalidData.into()));
+    /// Takes these counts instead of the installation's. An error stands for records that have failed verification.
+    pub(crate) fn with_records(mut self, records: io::Result<UseCounts>) -> Self {
+        self.records = OnceCell::from(records.map(Arc::new));
         self
     }
 
-    /// Whether this is a copy of the ledger alone, without the members' confirmations of stops.
+    pub(crate) fn with_copies(mut self, copies: CopiedEvidence) -> Self {
+        self.copies = Some(copies);
+        self
+    }
+
+    /// Whether this is a copy for an auditor, or of the ledger alone.
     pub fn is_export(&self) -> bool {
-        copy::is_copy(self.node, self.authorizer) && !CONFIRMATIONS.exists(self.dir())
+        self.is_copy() && (copy::has_files(self.dir()) || self.lacks_confirmations())
+    }
+
+    /// Whether this is a copy without the members' confirmations of stops.
+    pub(crate) fn lacks_confirmations(&self) -> bool {
+        match &self.copies {
+            Some(copies) => copies.confirmations.is_none(),
+            None => !CONFIRMATIONS.exists(self.dir()) && self.is_copy(),
+        }
+    }
+
+    pub(crate) fn is_copy(&self) -> bool {
+        let is_member = || self.node.own_member(self.authorizer.state()).is_some();
+        copy::is_copy(self.dir(), is_member)
     }
 
     pub fn dir(&self) -> &'a Path {

@@ -165,7 +165,7 @@ impl<'a> Status<'a> {
         let confirmations = match &situation.subject {
             // This installation receives no confirmations, so every member would wrongly appear silent.
             _ if !points.receives_confirmations(authorizer.state()) => Vec::new(),
-            _ if situation.is_export() => Vec::new(),
+            _ if situation.lacks_confirmations() => Vec::new(),
             Some(subject) => points.recent_stops_of(authorizer, subject),
             None => points.recent_stops(authorizer),
         };

@@ -89,10 +89,10 @@ impl Situation<'_> {
     }
 
     fn keep_unenforced(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
-        // A copy lacks the confirmations, which may show that software has enforced the stop.
+        // The confirmations that a copy lacks may show that software has enforced the stop.
         if stopped
             .first()
-            .is_none_or(|one| self.is_export() || self.may_run_unseen(one.decision))
+            .is_none_or(|one| self.lacks_confirmations() || self.may_run_unseen(one.decision))
         {
             return Vec::new();
         }
@@ -100,7 +100,14 @@ impl Situation<'_> {
             .iter()
             .flat_map(|one| self.stops_of(&one.stopped.subject));
         let ids = BTreeSet::from_iter(stopped.iter().map(|one| one.decision).chain(related));
-        let confirmed = EnforcementPoints::of(self.node).known_stops(self.authorizer, &ids);
+        let confirmed = match self
+            .copies
+            .as_ref()
+            .and_then(|it| it.confirmations.as_ref())
+        {
+            Some(copied) => copied.stops_where(self.authorizer, |id, _| ids.contains(&id)),
+            None => EnforcementPoints::of(self.node).known_stops(self.authorizer, &ids),
+        };
         let outcomes =
             BTreeMap::from_iter(confirmed.iter().map(|stop| (stop.proposal, &stop.members)));
 
@@ -126,6 +133,10 @@ impl Situation<'_> {
     fn may_run_unseen(&self, stop: ProposalId) -> bool {
         if keeps_inventory(&self.state) {
             return false;
+        }
+        if let Some(copies) = &self.copies {
+            let mut signers = copies.confirmations.iter().map(|it| it.signers(stop));
+            return signers.any(|signers| !signers.is_subset(&copies.owners));
         }
         let state = self.authorizer.state();
         let own = self.node.own_member(state);

@@ -66,6 +66,8 @@ fn round(build: &mut Option<PathBuf>, _: usize) -> Outcome<[f64; 5]> {
     let audit = audit.path();
     run(host, "records anchor", None)?;
     run(host, &format!("export --records {}", audit.display()), None)?;
+    // With a member's keys, no build needs `--group`, which earlier ones lack.
+    std::os::unix::fs::symlink(host.join("keys"), audit.join("keys"))?;
     let mut auditing = run(audit, "verify", None)?;
     if !verifies_records(build.as_deref(), audit)? {
         auditing += run(audit, VERIFY, None)?;

@@ -172,3 +172,28 @@ pub enum CliCommand {
     /// Print the manual page.
     Man(commands::completions::ManArgs),
 }
+
+impl CliCommand {
+    /// Returns whether the command only displays the history or the records. `verify` and `report` open copies
+    /// themselves.
+    pub fn only_displays(&self) -> bool {
+        use commands::checkpoint::CheckpointCommand;
+        use commands::records::RecordsCommand;
+
+        match self {
+            Self::Proposal { .. }
+            | Self::Members { .. }
+            | Self::Grants(_)
+            | Self::Policy(_)
+            | Self::Evidence(_)
+            | Self::Log(_)
+            | Self::Replay(_)
+            | Self::Checkpoint(CheckpointCommand::Verify(_))
+            | Self::Records(
+                RecordsCommand::Find(_) | RecordsCommand::Export(_) | RecordsCommand::Verify { .. },
+            ) => true,
+            Self::Export(export) => export.only_displays(),
+            _ => false,
+        }
+    }
+}

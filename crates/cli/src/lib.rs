@@ -203,6 +203,10 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         session.warn_of_damage();
     }
 
+    if args.command.only_displays() {
+        session.only_display();
+    }
+
     let outcome = dispatch(args, session, output);
     session.finish_pinning();
     outcome.map_err(|failure| session.with_ordinary_cause(failure))

@@ -1,5 +1,6 @@
 //! The context of a command: the ledger, the keys, the clock and the user's terminal.
 
+mod auditing;
 mod authorization;
 mod causes;
 mod copy;
@@ -38,6 +39,7 @@ use althing_hosting::Node;
 use althing_hosting::internal::codes;
 use althing_views::layout::{Text, escaped};
 
+use auditing::Pinning;
 use copy::CacheState;
 pub use copy::open_copy;
 pub use ledger::{check_intact, each_line};
@@ -55,6 +57,7 @@ pub struct CliSession {
     cache: Cell<CacheState>,
     node: OnceCell<Arc<Node>>,
     is_auditors_copy: OnceCell<bool>,
+    pinning: Cell<Pinning>,
     has_synced: Cell<bool>,
     /// What went wrong in the last sync.
     trouble: RefCell<Option<String>>,
@@ -117,6 +120,7 @@ impl CliSession {
             cache: Cell::new(CacheState::Unread),
             node: OnceCell::new(),
             is_auditors_copy: OnceCell::new(),
+            pinning: Cell::new(Pinning::Both),
             has_synced: Cell::new(false),
             trouble: RefCell::default(),
             warns_of_failed_sync: Cell::new(true),

@@ -48,9 +48,10 @@ impl StateDirectory {
         self.with_heads(|heads| heads.of_path(ledger))
     }
 
-    /// The head pinned for a ledger, in any directory.
-    pub fn of_ledger(&self, ledger: LedgerId) -> Result<Option<PinnedHead>, CliError> {
-        self.with_heads(|heads| heads.of_ledger(ledger))
+    /// Returns whether this user has had an installation of a ledger, and so need not name it to verify its receipts.
+    pub fn trusts(&self, ledger: LedgerId) -> Result<bool, CliError> {
+        let pinned = self.with_heads(|heads| heads.of_ledger(ledger))?;
+        Ok(pinned.is_some_and(|head| head.confers_trust()))
     }
 
     /// Removes the heads pinned for a directory and for a ledger.

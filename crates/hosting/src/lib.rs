@@ -82,6 +82,7 @@ pub mod internal {
         Serving, SyncOptions, SyncPurpose, UseLists, check_address, ledger_dir,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
+    pub use crate::node::{CopiedConfirmations, confirmation_files};
     pub use crate::node::{Original, OtherMachine, note_move_to_database, set_original};
     pub use crate::owner_token::{OwnerTokenFiles, local_addresses, owner_token};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};

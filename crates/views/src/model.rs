@@ -6,6 +6,7 @@ pub mod abstention;
 pub(crate) mod conditions;
 pub(crate) mod defeat;
 pub mod facts;
+pub mod group_records;
 pub mod integrity;
 pub mod inventory;
 pub mod notices;

@@ -12,6 +12,7 @@ pub mod consequences;
 pub mod effect;
 pub(crate) mod endings;
 pub mod findings;
+pub mod group_audit;
 pub mod headline;
 pub mod inventory_csv;
 pub mod mail_subjects;

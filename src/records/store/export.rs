@@ -12,7 +12,7 @@ use super::search::reader;
 use super::settings::{self, Settings};
 use super::{anchors, restores, retraction};
 use crate::records::{RecordLog, RecordsError};
-use crate::storage::{LedgerFiles, LedgerReader, SegmentInfo, files};
+use crate::storage::{LedgerFiles, LedgerReader, files};
 
 /// These hold only numbers, times and hashes of records. Verification and searches need them.
 const SIDE_FILES: [&str; 3] = [anchors::FILE, restores::FILE, retraction::INDEX];
@@ -25,26 +25,22 @@ impl RecordLog {
         Settings::load(&self.ledger).is_ok_and(|settings| settings.is_export)
     }
 
-    /// Copies the chain into the ledger directory `target`, which has no records yet. Writers need not stop.
+    /// Copies the records up to number `last` into the ledger directory `target`, which has none yet. Writers need not
+    /// stop.
     #[doc(hidden)]
-    pub fn export(&self, target: &Path) -> Result<(), RecordsError> {
+    pub fn export(&self, target: &Path, last: u64) -> Result<(), RecordsError> {
         let source = files::resolve(&records_dir(&self.ledger));
         let chain = reader(&self.ledger)?;
-        let segments = LedgerFiles::of_dir(&source).segments();
-        let segments = segments.map_err(failed(&source))?;
-
-        // The copy gets its name last, so that an interrupted one can't pass for a shorter log.
-        let target = files::resolve(target);
-        let partial = target.join("records.tmp");
-        files::create_dir(&partial, DIR_MODE).map_err(failed(&partial))?;
-        copy_chain(&chain, &segments, &partial.join("ledger")).map_err(failed(&partial))?;
+        let target = records_dir(&files::resolve(target));
+        files::create_dir(&target, DIR_MODE).map_err(failed(&target))?;
+        export_chain(&source, &chain, last, &target).map_err(failed(&target))?;
 
         for name in SIDE_FILES {
             let path = source.join(name);
             let text = files::read_if_there(&path, disk::MAX_BYTES).map_err(failed(&path))?;
             if let Some(text) = text {
-                files::replace(&partial.join(name), FILE_MODE, text.as_bytes())
-                    .map_err(failed(&partial))?;
+                files::replace(&target.join(name), FILE_MODE, text.as_bytes())
+                    .map_err(failed(&target))?;
             }
         }
         let settings = Settings {
@@ -52,28 +48,36 @@ impl RecordLog {
             is_export: true,
             ..Settings::default()
         };
-        disk::save(&partial.join(settings::FILE), &settings)?;
-
-        files::rename(&partial, &records_dir(&target))
-            .and_then(|()| files::sync_dir(&target))
-            .map_err(failed(&target))
+        disk::save(&target.join(settings::FILE), &settings)
     }
 }
 
-/// Copies the complete writes that `chain` saw when it was opened, with the seals of all files but the last.
-fn copy_chain(chain: &LedgerReader, segments: &[SegmentInfo], dir: &Path) -> io::Result<()> {
-    files::create_dir(dir, DIR_MODE)?;
-    let starts = chain.segment_starts();
+/// Copies the chain in `source` to `target`, with the seals of all files but the last. The copy ends with line `last`,
+/// or else with the last complete write that `chain` saw when it was opened.
+#[doc(hidden)]
+pub fn export_chain(
+    source: &Path,
+    chain: &LedgerReader,
+    last: u64,
+    target: &Path,
+) -> io::Result<()> {
+    let dir = files::resolve(target).join("ledger");
+    files::create_dir(&dir, DIR_MODE)?;
+    let last = chain.tip().map_or(last, |tip| tip.head.seq.min(last));
+    let source = LedgerFiles::of_dir(source);
+    let mut segments = source.segments()?;
+    segments.retain(|segment| segment.first_seq <= last);
+
     let mut bytes = chain.reader();
     let mut seals = String::new();
-
-    for (index, (segment, start)) in segments.iter().zip(&starts).enumerate() {
-        let end = starts.get(index + 1);
-        let length = end.map_or(u64::MAX, |end| end - start);
+    for (index, segment) in segments.iter().enumerate() {
+        let length = source.bytes_of(segment, last)?;
         let mut file = files::create_new(&dir.join(&segment.name), FILE_MODE)?;
         io::copy(&mut bytes.by_ref().take(length), &mut file)?;
         file.sync_all()?;
-        if let (Some(seal), Some(_)) = (segment.sha256, end) {
+        if let Some(seal) = segment.sha256
+            && index + 1 < segments.len()
+        {
             // Writing to a string can't fail.
             let _ = writeln!(seals, "{seal}  {}", segment.name);
         }
@@ -82,5 +86,5 @@ fn copy_chain(chain: &LedgerReader, segments: &[SegmentInfo], dir: &Path) -> io:
     if !seals.is_empty() {
         files::replace(&dir.join("SHA256SUMS"), FILE_MODE, seals.as_bytes())?;
     }
-    files::sync_dir(dir)
+    files::sync_dir(&dir)
 }

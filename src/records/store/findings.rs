@@ -12,10 +12,11 @@ use crate::records::usage::tally::{Group, Tally};
 use crate::records::{
     Completeness, RecordAudit, RecordLog, RecordRestore, RecordsError, StoredRecord,
 };
+use crate::rules::action::FreezeTarget;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
-use crate::values::id::NodeId;
+use crate::values::id::{NodeId, ProposalId};
 use crate::values::slug::Slug;
 use crate::values::time::{Seconds, Timestamp};
 
@@ -53,6 +54,37 @@ pub enum Finding {
         count: u64,
         member: String,
         log: Slug,
+    },
+    /// A log's records that were anchored after its copy, whose own anchor is of `anchored_at`.
+    LaterRecords {
+        count: u64,
+        member: String,
+        log: Slug,
+        anchored_at: Timestamp,
+    },
+    /// A stop that `members` have not confirmed, or that they did not obey in time.
+    UnconfirmedStop {
+        stop: ProposalId,
+        subject: FreezeTarget,
+        decided_at: Timestamp,
+        members: Vec<String>,
+    },
+    /// A copy has no directory of confirmations, although the ledger has stops.
+    NoConfirmations,
+    /// Files among a copy's confirmations that don't verify under its keys. `file` is the first.
+    InvalidConfirmations {
+        count: u64,
+        file: String,
+    },
+    /// The last `count` entries of a copy's ledger, which a failover has dropped.
+    DroppedEntries {
+        count: u64,
+    },
+    /// This machine has seen a later state of the ledger than any copy has.
+    OlderCopy {
+        entries: u64,
+        seen_entries: u64,
+        seen_at: Timestamp,
     },
     /// The last `count` entries of a copy's ledger, which no checkpoint of a majority covers.
     NotCosigned {
@@ -186,8 +218,13 @@ impl Finding {
             Self::RanAfterStop { .. } => 4,
             Self::AfterStop(_) => 5,
             Self::StartedAfterStop(_) => 6,
-            Self::AbsentLog { .. } => 7,
-            Self::NotCosigned { .. } => 8,
+            Self::AbsentLog { .. } | Self::LaterRecords { .. } => 7,
+            Self::UnconfirmedStop { .. }
+            | Self::NoConfirmations
+            | Self::InvalidConfirmations { .. }
+            | Self::DroppedEntries { .. }
+            | Self::OlderCopy { .. }
+            | Self::NotCosigned { .. } => 8,
             Self::Restored { .. } => 9,
             Self::Retracted { .. } => 10,
             Self::NewerThanLedger { .. } => 11,
@@ -206,10 +243,13 @@ impl Finding {
 
     /// Puts the worst first.
     pub fn sort(findings: &mut [Self]) {
-        findings.sort_by_key(|finding| {
-            let count = finding.calls().map(|calls| calls.count);
-            (finding.is_routine(), finding.rank(), Reverse(count))
-        });
+        findings.sort_by_key(|finding| (finding.is_routine(), finding.order()));
+    }
+
+    /// Its place among findings that are all routine, or of which none is.
+    #[must_use]
+    pub fn order(&self) -> impl Ord + use<> {
+        (self.rank(), Reverse(self.calls().map(|calls| calls.count)))
     }
 
     pub(crate) fn of_calls(tally: &Tally) -> Vec<Self> {

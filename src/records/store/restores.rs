@@ -230,7 +230,7 @@ impl RestoreGap {
 }
 
 /// Splits a log's name into its stem and the time of the restore in its suffix, which is 0 without a suffix.
-fn split(name: &Slug) -> (&str, u64) {
+pub(super) fn split(name: &Slug) -> (&str, u64) {
     let name = name.as_str();
     if let Some((stem, digits)) = name.rsplit_once(MARK)
         && digits.len() == DIGITS

@@ -119,6 +119,8 @@ pub struct RecordAudit {
 pub struct ReviewOptions<'a> {
     /// The directory of the verified ledger, whose earlier anchors count. The default is the log's own.
     pub ledger: Option<&'a Path>,
+    /// A longer ledger to assess the calls by. The anchors are still those of the log's own ledger.
+    pub assessed_by: Option<&'a State>,
     /// The times of the calls and starts to count.
     pub period: RangeInclusive<Timestamp>,
     pub counts_versions: bool,
@@ -129,6 +131,7 @@ impl Default for ReviewOptions<'_> {
     fn default() -> Self {
         Self {
             ledger: None,
+            assessed_by: None,
             period: Timestamp::EARLIEST..=Timestamp::MAX,
             counts_versions: false,
             on_progress: None,
@@ -213,11 +216,11 @@ pub(crate) fn verify_chain(
     let mut retractions = RecordLog::at(ledger).retractions().unwrap_or_default();
     loop {
         let basis = Basis {
-            state,
+            state: options.assessed_by.unwrap_or(state),
             retractions: &retractions,
             options,
         };
-        let audit = verify_once(ledger, &basis, earlier)?;
+        let audit = verify_once(ledger, &basis, state, earlier)?;
         if audit.retractions == retractions {
             return Ok(audit);
         }
@@ -235,11 +238,11 @@ struct Basis<'a> {
 fn verify_once(
     ledger: &Path,
     basis: &Basis<'_>,
+    state: &State,
     earlier: &[RecordsAnchor],
 ) -> Result<RecordAudit, RecordsError> {
     let mut anchors = BTreeMap::<u64, Vec<_>>::new();
-    for anchor in basis
-        .state
+    for anchor in state
         .records
         .values()
         .flat_map(BTreeMap::values)
@@ -369,7 +372,8 @@ impl Counts {
         self.denied += u64::from(is_denial && !record.has(RecordMark::Unjudged));
         self.tally.count(record, assessed.outcome);
         if basis.options.counts_versions && record.kind.is_judged() {
-            self.versions.count(record, assessed.covering);
+            self.versions
+                .count(record, assessed.outcome, assessed.covering);
         }
     }
 

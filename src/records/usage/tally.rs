@@ -30,7 +30,7 @@ pub struct CallCounts {
 }
 
 impl CallCounts {
-    const fn add(&mut self, outcome: Outcome, count: u64) {
+    pub(super) const fn add(&mut self, outcome: Outcome, count: u64) {
         match outcome {
             Outcome::NotAllowed => self.not_allowed += count,
             Outcome::AfterStop | Outcome::JustAfterStop => self.after_stop += count,

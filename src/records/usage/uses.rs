@@ -6,6 +6,7 @@ mod assessed;
 mod cache;
 mod corrections;
 mod lasting;
+mod summing;
 pub(crate) mod violations;
 
 use std::collections::{BTreeMap, BTreeSet};

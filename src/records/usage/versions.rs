@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::assessment::Outcome;
 use super::covering::CoveringGrant;
 use super::judgement::question;
-use super::tally::Series;
+use super::tally::{CallCounts, Series};
 use super::uses::{MOST_NAMES, OTHER_NAMES, UsedName};
 use crate::records::{EventKind, RecordEvent, RecordKind, StoredRecord};
 use crate::rules::grants::CheckReason;
@@ -35,16 +36,21 @@ pub struct UsedVersion {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionUse {
     pub version: UsedVersion,
-    pub count: u64,
+    pub calls: CallCounts,
     pub first_at: Timestamp,
     pub last_at: Timestamp,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct VersionTally(BTreeMap<UsedVersion, Series>);
+pub(crate) struct VersionTally(BTreeMap<(UsedVersion, Outcome), Series>);
 
 impl VersionTally {
-    pub(crate) fn count(&mut self, record: &StoredRecord<'_>, covering: Option<CoveringGrant>) {
+    pub(crate) fn count(
+        &mut self,
+        record: &StoredRecord<'_>,
+        outcome: Outcome,
+        covering: Option<CoveringGrant>,
+    ) {
         let is_granted = record.reason == Some(CheckReason::Granted);
         let version = UsedVersion {
             name: UsedName::of(record),
@@ -52,21 +58,22 @@ impl VersionTally {
             covering,
             version: stated_version(record, is_granted || covering.is_some()),
         };
-        self.add_series(version, Series::of(record));
+        self.add_series((version, outcome), Series::of(record));
     }
 
     pub(crate) fn add(&mut self, other: Self) {
-        for (version, series) in other.0 {
-            self.add_series(version, series);
+        for (key, series) in other.0 {
+            self.add_series(key, series);
         }
     }
 
-    fn add_series(&mut self, mut key: UsedVersion, series: Series) {
+    fn add_series(&mut self, mut key: (UsedVersion, Outcome), series: Series) {
         // Callers choose the versions, and the names of denied calls.
         if self.0.len() >= MOST_NAMES && !self.0.contains_key(&key) {
-            key.version = None;
-            if key.grant.is_none() && key.covering.is_none() {
-                key.name.name = OTHER_NAMES.to_owned();
+            let (used, _) = &mut key;
+            used.version = None;
+            if used.grant.is_none() && used.covering.is_none() {
+                used.name.name = OTHER_NAMES.to_owned();
             }
         }
         series.add_to(&mut self.0, key);
@@ -74,12 +81,19 @@ impl VersionTally {
 
     /// By name, and then by the first call.
     pub(crate) fn into_uses(self) -> Vec<VersionUse> {
-        let mut uses = Vec::from_iter(self.0.into_iter().map(|(version, series)| VersionUse {
-            version,
-            count: series.count,
-            first_at: series.first_at,
-            last_at: series.last_at,
-        }));
+        let mut versions = BTreeMap::new();
+        for ((version, outcome), series) in self.0 {
+            let used = versions.entry(version.clone()).or_insert(VersionUse {
+                version,
+                calls: CallCounts::default(),
+                first_at: series.first_at,
+                last_at: series.last_at,
+            });
+            used.calls.add(outcome, series.count);
+            used.first_at = used.first_at.min(series.first_at);
+            used.last_at = used.last_at.max(series.last_at);
+        }
+        let mut uses = Vec::from_iter(versions.into_values());
         uses.sort_by_key(|found| (found.version.name.clone(), found.first_at));
         uses
     }

@@ -181,7 +181,7 @@ fn a_copy_says_that_its_ledger_may_lack_a_decision_about_the_newest_calls() {
     let is_doubted_in_copy = |member: &Member| {
         let dir = tempfile::tempdir().unwrap();
         RecordLog::at(member.machine.path())
-            .export(dir.path())
+            .export(dir.path(), u64::MAX)
             .unwrap();
         let copy = RecordLog::at(dir.path());
         let audit = copy.audit(&member.group.state, &[], None).unwrap();

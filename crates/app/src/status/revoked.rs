@@ -4,7 +4,6 @@
 use super::forecast::Need;
 use super::interruption::{Cause, Interruption};
 use super::work::{Evidence, LocalWork, Source};
-use crate::copy::is_copy;
 use crate::situation::Situation;
 use althing::plan::renewal::{ends_at, successors};
 use althing::rules::ended_grant::EndedGrant;
@@ -25,7 +24,7 @@ impl LocalWork {
             }
         }
         // An auditor runs nothing, and can't dismiss anything.
-        if !all.is_empty() && is_copy(situation.node, situation.authorizer) {
+        if !all.is_empty() && situation.is_copy() {
             all.clear();
         }
         all

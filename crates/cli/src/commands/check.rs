@@ -89,7 +89,7 @@ pub struct CheckArgs {
         requires = "receipt"
     )]
     max_age: Seconds,
-    /// Trust only the ledger with this id. [default: that of a ledger that you have seen]
+    /// Trust only the ledger with this id. [default: that of an installation that you have used]
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger)]
     group: Option<LedgerId>,
     /// Trust these members instead, from a file of `althing receipt members`.
@@ -366,10 +366,10 @@ fn ask_receipt(
     let subject = asked.subject.subject(kind);
 
     let (receipt, _) = receipt::read(file)?;
-    // Trust only a group that the user names, or whose ledger has a pinned head here. Merely having verified one of a
-    // group's receipts before must not let that group authorize anything.
+    // Trust only a group that the user names, or has had an installation of. Merely having verified one of a
+    // group's receipts or copies before must not let that group authorize anything.
     let is_named = asked.group.is_some() || asked.members.is_some();
-    if !is_named && session.memory().of_ledger(receipt.ledger())?.is_none() {
+    if !is_named && !session.memory().trusts(receipt.ledger())? {
         return Err(NoAnswer::NoTrust.into());
     }
 

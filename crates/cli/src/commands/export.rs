@@ -3,6 +3,7 @@
 mod html;
 mod records;
 mod segments;
+mod unfinished;
 
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
@@ -43,7 +44,8 @@ pub struct ExportLedgerArgs {
         default_value_if("records", "true", "segments")
     )]
     format: Format,
-    /// Write segments to a new DIR, with a checkpoint and this member's records, for an auditor. No keys are copied.
+    /// Anchor this member's records, and copy them to a new DIR for an auditor, with the ledger, a checkpoint and the
+    /// confirmations of stops. No keys are copied.
     #[arg(long)]
     records: bool,
     /// For html: a checkpoint to verify the ledger against and include in the page.
@@ -53,6 +55,13 @@ pub struct ExportLedgerArgs {
     /// output directory; a partial export is resumed.
     #[arg(value_name = "FILE|DIR")]
     out: Option<PathBuf>,
+}
+
+impl ExportLedgerArgs {
+    /// Segments make a ledger that can answer checks.
+    pub fn only_displays(&self) -> bool {
+        self.format != Format::Segments
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -7,6 +7,7 @@ pub mod check;
 pub mod checkpoint;
 pub mod cluster;
 pub mod completions;
+pub mod copies;
 pub mod copy_program;
 pub mod demo;
 pub mod diff;

@@ -120,7 +120,7 @@ pub struct ShowReceiptArgs {
 /// Whom a receipt is verified against.
 #[derive(Debug, Args)]
 pub struct TrustArgs {
-    /// Trust only the ledger with this id. [default: a ledger or group that this machine has seen]
+    /// Trust only the ledger with this id. [default: that of an installation or an earlier receipt here]
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger, conflicts_with = "members")]
     pub group: Option<LedgerId>,
     /// Trust these members instead: a file from `althing receipt members`.

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::checkpoint::CheckpointCoverage;
-use super::verify::ASK_AGAIN;
+use super::copies::{ASK_AGAIN, AgreeingCopies, CopiesArgs, ReplayedCopy, refuse_unfinished};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{self, CliOutput};
@@ -14,12 +13,13 @@ use crate::session::CliSession;
 use crate::statement_file::write_text;
 use althing::Timestamp;
 use althing::records::Finding;
-use althing_app::{Access, report};
+use althing_app::Access;
+use althing_app::audit::Audit;
 use althing_views::SettledState;
 use althing_views::input;
 use althing_views::layout::escaped;
 use althing_views::pages::report::Period;
-use althing_views::wording::findings;
+use althing_views::wording::{findings, group_audit};
 
 const RESTORE: &str = "the report says so too. If another machine of this member anchors under the same name, give this \
  one its own with `althing serve --record-log NAME`; otherwise restore the records from a backup";
@@ -27,9 +27,10 @@ const RESTORE: &str = "the report says so too. If another machine of this member
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing report --since 2027-01-01 --until 2027-03-31 --out first-quarter.html
+  althing report --group ID --ledger north --also river --since 2027-01-01 --out report.html
 
-The report has the inventory, decisions with their voters, revocations with the time to stop, use
-and unauthorized use from this installation's records, and the head to verify against."
+The report has the inventory, decisions with their voters, revocations with the time to stop, every
+member's logs, use and unauthorized use from those that were read, and the head to verify against."
 ))]
 pub struct ReportArgs {
     /// The first day (UTC)
@@ -41,6 +42,8 @@ pub struct ReportArgs {
     /// The HTML file to write, or - for standard output
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
+    #[command(flatten)]
+    copies: CopiesArgs,
 }
 
 pub fn run(
@@ -48,61 +51,84 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let node = session.confirming_node()?;
-    let authorizer = node.ledger().authorizer()?;
-    let period = Period::new(
-        arguments.since,
-        arguments.until,
-        SettledState::of(&authorizer).at,
-    );
-    let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
-    let is_copy = session.is_copy()?;
-    let uncovered = if is_copy {
-        uncovered_entries(session)?
-    } else {
-        None
+    let Some(sessions) = arguments.copies.sessions(session)? else {
+        let node = session.confirming_node()?;
+        refuse_unfinished(session)?;
+        let authorizer = node.ledger().authorizer()?;
+        arguments
+            .copies
+            .check_group(authorizer.state().ledger, session)?;
+        let audit = Audit::of_installation(node, &authorizer, session.memory().dir());
+        return write(&audit, arguments, session, output);
     };
 
-    let dir = session.dir()?;
-    let mut report = report::assemble(
-        node,
-        dir,
-        session.memory().dir(),
-        &authorizer,
-        period,
-        Access::Own,
-    )
-    .map_err(|error| CliError::file(dir, &error))?;
-    if let Some(integrity) = &mut report.integrity {
-        integrity.findings.extend(uncovered);
-        Finding::sort(&mut integrity.findings);
+    let mut replayed = Vec::new();
+    for session in sessions.all() {
+        let view = refuse_unfinished(session).and_then(|()| session.view());
+        let view = view.map_err(|failure| in_copy(failure, session))?;
+        replayed.push(ReplayedCopy { session, view });
     }
+    let copies = AgreeingCopies::of(&sessions, replayed, &arguments.copies, None)?;
+    // A ledger that was cut off would show a revoked model as approved.
+    if let Some((dir, failure)) = copies.checkpoint_failures.first() {
+        let message = format!(
+            "the checkpoint in {} fails the check: {}",
+            dir.display(),
+            failure.message
+        );
+        return Err(CliError::new(failure.exit, "report.checkpoint", message).hint(ASK_AGAIN));
+    }
+    let authorizer = copies.longest().session.node()?.ledger().authorizer()?;
+    write(&copies.audit(&authorizer)?, arguments, session, output)
+}
+
+/// Says which copy is damaged.
+fn in_copy(failure: CliError, session: &CliSession) -> CliError {
+    let mut failure = session.with_ordinary_cause(failure);
+    if matches!(
+        failure.exit,
+        ExitReason::ChainBroken | ExitReason::BadSignature | ExitReason::Illegal
+    ) {
+        failure
+            .causes
+            .push(format!("the ledger is in {}", session.ledger_name()));
+    }
+    failure
+}
+
+fn write(
+    audit: &Audit<'_>,
+    arguments: &ReportArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let now = SettledState::of(audit.authorizer).at;
+    let period = Period::new(arguments.since, arguments.until, now)
+        .map_err(|problem| CliError::usage("report.period", problem))?;
+    let report = audit
+        .report(period, Access::Own)
+        .map_err(|error| CliError::file(session.ledger_dir(), &error))?;
     write_text(&arguments.out, &report.file(), output)?;
 
-    let mut integrity = report.integrity.unwrap_or_default();
-    let matters = |it: &Finding| !it.is_routine() || matches!(it, Finding::Pruned { .. });
-    integrity.findings.retain(matters);
-    for line in findings::lines(&integrity.findings, &str::to_owned) {
+    let Some(mut records) = report.records else {
+        return Ok(ExitReason::Ok);
+    };
+    records
+        .findings
+        .retain(|it| !it.is_routine || matches!(it.finding, Finding::Pruned { .. }));
+    for line in findings::audit_lines(&records.findings, "althing verify", &str::to_owned) {
         // Warn even under `--quiet`, or the report could be mistaken for a complete one.
         let _ = write!(io::stderr(), "{}", output::warning(&escaped(&line.text)));
     }
-    let Some(failure) = integrity.failure else {
-        return Ok(ExitReason::Ok);
-    };
-    let message = findings::failure(&failure);
-    let hint = if is_copy { ASK_AGAIN } else { RESTORE };
-    Err(CliError::new(ExitReason::Mismatch, "report.records", message).hint(hint))
-}
-
-/// The finding about a copy's checkpoint. If the two don't match, there is no report, because a ledger that was cut off
-/// would show a revoked model as approved.
-fn uncovered_entries(session: &CliSession) -> Result<Option<Finding>, CliError> {
-    match CheckpointCoverage::of(&session.view()?, None, session) {
-        Ok(coverage) => Ok(coverage.finding),
-        Err(failure) if failure.is_io() => Err(failure),
-        Err(failure) => {
-            let message = format!("the copy's checkpoint fails the check: {}", failure.message);
-            Err(CliError::new(failure.exit, "report.checkpoint", message).hint(ASK_AGAIN))
+    for log in &records.logs {
+        if let Some(failure) = &log.integrity.failure {
+            let message = group_audit::placed(
+                records.source(&log.dir).as_ref(),
+                &findings::failure(failure),
+            );
+            let hint = if log.is_copy { ASK_AGAIN } else { RESTORE };
+            return Err(CliError::new(ExitReason::Mismatch, "report.records", message).hint(hint));
         }
     }
+    Ok(ExitReason::Ok)
 }

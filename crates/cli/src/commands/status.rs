@@ -33,7 +33,8 @@ use seen_head::SeenHead;
 const NO_VOTING_KEY: &str = "You can't vote here, because no member's voting key is on this machine. Sign where your key \
     is. If it is lost, make a new one, and run `althing key claim NAME --for MEMBER`.";
 
-const EXPORT: &str = "This is an export. It holds no confirmations of stops, and members sign on their own machines.";
+const EXPORT: &str =
+    "This is an export. It is never updated, and members sign on their own machines.";
 
 /// Why a restarted host does not record an anchor at once.
 pub(super) const ANCHOR_WAIT: &str = "the host takes anchors once every member's server or `althing status` has \

@@ -7,13 +7,15 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 
+use super::copies::{
+    ASK_AGAIN, AgreeingCopies, CopiesArgs, CopySessions, ReplayedCopy, refuse_unfinished,
+};
 use super::{checkpoint, explain};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::problem::VerifyFinding;
 use crate::session::CliSession;
-use althing::chain::checkpoint::Checkpoint;
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
 use althing::chain::verify::ChainVerifier;
@@ -25,13 +27,11 @@ use althing_hosting::internal::codes;
 use althing_views::layout::{Text, dim, escaped, fields, green, red};
 use copy::VerifiedCopy;
 
-pub use copy::ASK_AGAIN;
-
 /// Arguments of `verify`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing verify
-  althing verify --ledger audit
+  althing verify --group ID --ledger north --also river --also hill
   althing verify --json | jq .problems
   althing verify --explain 12
   althing verify --checkpoint checkpoint.txt
@@ -42,8 +42,9 @@ write left by a crash is reported but is not an error.
 The head is pinned per ledger and per path. Every command exits with 12 if the ledger was
 truncated, rewritten or replaced since.
 
-On a copy for an auditor, it also verifies the checkpoint and the records, and lists its findings.
-Findings don't change the exit code. On an installation, use `althing records verify` for the records."
+On copies for an auditor, it also verifies the checkpoints, the records and the confirmations of
+stops, and lists its findings. Findings don't change the exit code, and an earlier copy is only a
+finding. On an installation, use `althing records verify` for the records."
 ))]
 pub struct VerifyArgs {
     /// Show how one entry is hashed, linked and included in the Merkle root, with commands to reproduce it.
@@ -57,6 +58,8 @@ pub struct VerifyArgs {
     /// Forget the pinned head of this ledger and path, after a deliberate change.
     #[arg(long)]
     forget: bool,
+    #[command(flatten)]
+    copies: CopiesArgs,
 }
 
 #[derive(Serialize)]
@@ -69,7 +72,10 @@ struct VerifyReport {
     head: Option<Digest>,
     merkle_root: Option<Digest>,
     problems: Vec<VerifyFinding>,
-    /// What else a copy holds; `None` on an installation, or if the ledger does not verify.
+    /// The directory whose ledger does not verify, if several were given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    directory: Option<String>,
+    /// What else the copies hold; `None` on an installation, or if a ledger does not verify.
     copy: Option<VerifiedCopy>,
     #[serde(skip)]
     has_records: bool,
@@ -138,7 +144,11 @@ impl VerifyReport {
             (entry, _) => format!("entry {entry} is not valid"),
         };
         let code = dim(&format!("[{}]", first.code));
-        format!("{}: {cause} {code}", red("The ledger does not verify"))
+        let verdict = match &self.directory {
+            Some(directory) => format!("The ledger in {} does not verify", escaped(directory)),
+            None => "The ledger does not verify".to_owned(),
+        };
+        format!("{}: {cause} {code}", red(&verdict))
     }
 }
 
@@ -163,56 +173,98 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     if let Some(seq) = verify.explain {
+        session.only_display();
         return explain::run(seq, session, output);
     }
 
+    // Forgetting the pins would make an installation look like a copy that has lost its marks.
+    let sessions = verify.copies.sessions(session)?;
     if verify.forget {
         session.expect_online()?;
         session.forget_all(output)?;
     }
 
-    let mut given = None;
-    let replayed = session.view_verifying_all();
-    let replayed = replayed.map_err(|failure| session.with_ordinary_cause(failure));
-    let verified = replayed.and_then(|view| {
-        if let Some(file) = &verify.checkpoint {
-            let given = given.insert(checkpoint::read(file)?);
-            let held = checkpoint::check_head(given.head(), &view, session);
-            held.map_err(|failure| failure.hint(NOT_AS_SIGNED))?;
-        }
+    let (report, exit) = match sessions {
+        Some(sessions) => of_copies(&sessions, verify)?,
+        None => of_installation(verify, session, output)?,
+    };
+    output.report(&report);
+    Ok(exit)
+}
+
+fn of_installation(
+    verify: &VerifyArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<(VerifyReport, ExitReason), CliError> {
+    let verified = replay(session).and_then(|view| {
+        check_given(verify, &view, session)?;
         if let Some(name) = session.compare_with_upstream()? {
             output.note(&format!("{} matches, row by row", escaped(&name)));
         }
         Ok(view)
     });
-
-    let (report, exit) = match verified {
-        Ok(view) => sound(&view, given.as_ref(), session)?,
-        Err(failure) => {
-            let is_found = [
-                ExitReason::ChainBroken,
-                ExitReason::BadSignature,
-                ExitReason::Illegal,
-                ExitReason::Mismatch,
-            ];
-            if !is_found.contains(&failure.exit) {
-                return Err(failure);
-            }
-            let exit = failure.exit;
-            (unsound(&failure, session)?, exit)
+    match verified {
+        Ok(view) => {
+            verify.copies.check_group(view.state.ledger, session)?;
+            Ok((sound(&view, session)?, ExitReason::Ok))
         }
-    };
+        Err(failure) => unsound(failure, session),
+    }
+}
 
-    output.report(&report);
-    Ok(exit)
+fn of_copies(
+    sessions: &CopySessions<'_>,
+    verify: &VerifyArgs,
+) -> Result<(VerifyReport, ExitReason), CliError> {
+    let mut replayed = Vec::new();
+    for session in sessions.all() {
+        match replay(session) {
+            Ok(view) => replayed.push(ReplayedCopy { session, view }),
+            Err(failure) => {
+                let (mut report, exit) = unsound(failure, session)?;
+                report.directory = (sessions.all().count() > 1).then(|| session.ledger_name());
+                return Ok((report, exit));
+            }
+        }
+    }
+
+    let given = verify
+        .checkpoint
+        .as_deref()
+        .map(checkpoint::read)
+        .transpose()?;
+    let copies = AgreeingCopies::of(sessions, replayed, &verify.copies, given.as_ref())?;
+    let longest = copies.longest();
+    let mut report = sound(&longest.view, longest.session)?;
+    let copy = VerifiedCopy::of(copies)?;
+    let exit = copy.exit();
+    report.problems.splice(..0, copy.problems());
+    report.ok = exit == ExitReason::Ok;
+    report.copy = Some(copy);
+    Ok((report, exit))
+}
+
+fn replay(session: &CliSession) -> Result<LedgerView, CliError> {
+    let view = session.view_verifying_all();
+    let finished = view.and_then(|view| refuse_unfinished(session).map(|()| view));
+    finished.map_err(|failure| session.with_ordinary_cause(failure))
+}
+
+fn check_given(
+    verify: &VerifyArgs,
+    view: &LedgerView,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let Some(file) = &verify.checkpoint else {
+        return Ok(());
+    };
+    checkpoint::check_head(checkpoint::read(file)?.head(), view, session)
+        .map_err(|failure| failure.hint(NOT_AS_SIGNED))
 }
 
 /// Builds the report for a ledger that verifies. It may still note a torn write or a head dated in the future.
-fn sound(
-    view: &LedgerView,
-    given: Option<&Checkpoint>,
-    session: &CliSession,
-) -> Result<(VerifyReport, ExitReason), CliError> {
+fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliError> {
     let seq = view.head.seq;
     let mut problems = Vec::new();
     if let Some(tail) = session.reader_to_examine()?.tail() {
@@ -240,29 +292,36 @@ fn sound(
         ));
     }
 
-    let copy = VerifiedCopy::of(view, given, session)?;
-    let mut exit = ExitReason::Ok;
-    for failure in copy.iter().flat_map(VerifiedCopy::failures).rev() {
-        exit = failure.exit;
-        problems.insert(0, copy::problem(failure));
-    }
-
-    let report = VerifyReport {
-        ok: exit == ExitReason::Ok,
+    Ok(VerifyReport {
+        ok: true,
         ledger: Some(view.state.ledger),
         entries: seq,
         head: Some(view.head.hash),
         merkle_root: Some(view.merkle.root()),
         problems,
-        copy,
+        directory: None,
+        copy: None,
         has_records: session.ledger_dir().join("records").exists()
             || !view.state.records.is_empty(),
-    };
-    Ok((report, exit))
+    })
 }
 
-/// Builds the report for a ledger that does not verify: the error that stopped the replay, and every damaged line.
-fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, CliError> {
+/// Builds the report for a ledger that does not verify: the error that stopped the replay, and every damaged line. A
+/// failure that says nothing about the ledger is returned as it is.
+fn unsound(
+    failure: CliError,
+    session: &CliSession,
+) -> Result<(VerifyReport, ExitReason), CliError> {
+    let is_found = [
+        ExitReason::ChainBroken,
+        ExitReason::BadSignature,
+        ExitReason::Illegal,
+        ExitReason::Mismatch,
+    ];
+    if !is_found.contains(&failure.exit) {
+        return Err(failure);
+    }
+
     let number = |name: &str| {
         failure
             .details
@@ -302,7 +361,7 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
     }
     problems.truncate(MAX_PROBLEMS);
 
-    Ok(VerifyReport {
+    let report = VerifyReport {
         ok: false,
         ledger: None,
         entries: match seq {
@@ -313,9 +372,11 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
         head: None,
         merkle_root: None,
         problems,
+        directory: None,
         copy: None,
         has_records: session.ledger_dir().join("records").exists(),
-    })
+    };
+    Ok((report, failure.exit))
 }
 
 /// Finds the first line that breaks the chain, and every later line that is malformed or does not match its own hash.

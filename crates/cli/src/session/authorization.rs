@@ -9,7 +9,6 @@ use crate::exit::ExitReason;
 use althing::State;
 use althing::authorization::{Installation, Unavailable};
 use althing::values::time::Seconds;
-use althing_app::copy;
 
 impl CliSession {
     /// The operator's freshness limit.
@@ -36,11 +35,6 @@ impl CliSession {
 
         Installation::at(dir).mark_copy()?;
         Ok(true)
-    }
-
-    pub fn is_copy(&self) -> Result<bool, CliError> {
-        let node = self.node()?;
-        Ok(copy::is_copy(node, &node.ledger().authorizer()?))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 
 use super::CliSession;
-use crate::commands::verify::ASK_AGAIN;
+use crate::commands::copies::ASK_AGAIN;
 use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -48,13 +48,13 @@ impl CliSession {
 
         if failure.code == codes::CHECKPOINT_TRUNCATED && self.is_auditors_copy() {
             return failure.hint(
-                "this machine has seen a later state of the ledger. That is normal for an earlier export: add \
-                 `--state \"$(mktemp -d)\"`. If it was handed over as the latest, it was cut off",
+                "this machine has seen a later state of the ledger. That is normal for an earlier export: use the \
+                 latest copy, or add `--state \"$(mktemp -d)\"`. If it was handed over as the latest, it was cut off",
             );
         }
 
         // An operator's way out would have the auditor change the evidence.
-        if failure.code == codes::RECORDS_OTHER && self.is_copy().unwrap_or(false) {
+        if failure.code == codes::RECORDS_OTHER && self.is_copy() {
             return failure.hint(ASK_AGAIN);
         }
 

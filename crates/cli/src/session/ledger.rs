@@ -18,7 +18,7 @@ use althing::values::id::LedgerId;
 use althing_hosting::internal::codes;
 use althing_views::layout::escaped;
 
-fn head_of(view: &LedgerView) -> PinnedHead {
+pub(super) fn head_of(view: &LedgerView) -> PinnedHead {
     PinnedHead::new(view.state.ledger, view.head, view.state.term, system_time())
 }
 

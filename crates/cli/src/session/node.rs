@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Answer, CacheState, CliSession, ask_terminal};
+use super::{Answer, CacheState, CliSession, Pinning, ask_terminal};
 use crate::error::CliError;
 use althing::authorization::Authorizer;
 use althing::ledger::signing::JournaledKey;
@@ -37,6 +37,10 @@ impl CliSession {
             clock: self.clock(),
             ..LedgerOptions::default()
         };
+        let heads = match self.pinning.get() {
+            Pinning::Both => self.memory.heads(),
+            Pinning::DisplayedCopy | Pinning::Done => None,
+        };
         let builder = Node::builder(&self.ledger)
             .on_progress(self.on_progress("Replaying the ledger"))
             .keys(self.keys.clone())
@@ -44,7 +48,7 @@ impl CliSession {
             .interactive()
             .ledger_options(options)
             .given_time(self.global.now)
-            .pinned_heads(self.memory.heads())
+            .pinned_heads(heads)
             .max_staleness(self.global.max_staleness)
             .database(self.upstream.clone())
             .offline(self.global.offline)
@@ -154,6 +158,14 @@ impl CliSession {
     }
 
     fn pin(&self, node: &Node) -> Result<(), CliError> {
+        match self.pinning.get() {
+            Pinning::Both => {}
+            Pinning::DisplayedCopy => {
+                let view = node.ledger().view().map_err(NodeError::from)?;
+                return self.pin_displayed_copy(&view);
+            }
+            Pinning::Done => return Ok(()),
+        }
         match Replication::of(node).pin_unsynced() {
             Err(error) if error.is_mismatch() => return Err(error.into()),
             pinned => self.warn_unpinned(pinned.err()),

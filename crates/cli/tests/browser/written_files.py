@@ -146,19 +146,20 @@ def report_of_a_copy_opens_with_its_findings(browser, althing, directory, pictur
     for model, calls in ("triage", 640), ("sepsis-warning", 200), ("meeting-notes", 50):
         run(1, f"record prediction --subject {model}", stdin="1\n" * calls)
     decide(2, "revoke-model", "sepsis-warning", "Too many false alarms")
-    run(3, "records anchor --as clinic")
 
     copy, file = directory / "audit", directory / "report.html"
     run(3, f"export --records {copy}")
     for member in "clinic", "university":
         run(3, f"checkpoint sign {copy}/checkpoint.txt --as {member}")
     since = start.date().isoformat()
-    althing.output("report", "--ledger", copy, "--state", directory / "auditor", "--since", since, "--out", file)
+    group = json.loads(run(3, "verify --json"))["ledger"]
+    auditor = ["--group", group, "--ledger", copy, "--state", directory / "auditor"]
+    althing.output("report", *auditor, "--since", since, "--out", file)
 
-    page = browser.open(file.as_uri(), "file:", width=1000, height=1200, device_scale_factor=1.5)
+    page = browser.open(file.as_uri(), "file:", width=1000, height=1500, device_scale_factor=1.5)
     end = page.locator("#limits").bounding_box()
     first_page = {"x": 0, "y": 0, "width": 1000, "height": end["y"] + end["height"] + 16}
-    check(first_page["height"] < 1200, "the findings, the systems and the limits fit on one page")
+    check(first_page["height"] < 1500, "the findings, the logs, the systems and the limits fit on one page")
     check(page.get_by_text("50 predictions of meeting-notes were not allowed").is_visible(), "the finding is shown")
     if pictures:
         page.screenshot(path=pictures / "report.png", clip=first_page)

@@ -1,5 +1,6 @@
 //! A year of five organizations, each with a machine, a clock and keys of its own. They share nothing but HTTP.
 
+mod auditing;
 mod confirming;
 mod cursors;
 mod cut_off;

@@ -122,6 +122,8 @@ pub enum AnchorOccasion {
     Stop,
     /// The server is closing, and gates deny until it is back.
     Shutdown,
+    /// The records are about to be copied for an auditor, and have just been verified.
+    Export,
 }
 
 /// The steps to a log's next anchor. The server adds a schedule to them, and the command line a question.

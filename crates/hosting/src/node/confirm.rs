@@ -36,6 +36,7 @@ use althing::authorization::{PinnedHeads, Role};
 use althing::receipts::confirmation::Confirmation;
 use althing::side_files::LEASES;
 use althing::{Digest, NodeId, ProposalId, PublicKey, Timestamp};
+pub(super) use database::enrolled_on_databases;
 pub use database::note_move_to_database;
 use events::queue_events;
 use identity::Identity;

@@ -82,6 +82,84 @@ impl ConfirmedStop {
     }
 }
 
+/// What is known of the installations that confirm stops.
+pub(super) struct Enrolled {
+    pub(super) enrolments: Vec<Confirmation>,
+    /// The last entry before the host began to confirm, if that is known without an enrolment.
+    pub(super) host_start: Option<u64>,
+    pub(super) database_members: BTreeSet<NodeId>,
+}
+
+impl Enrolled {
+    /// Adds up the verified reports on each stop. The newest stop comes first.
+    pub(super) fn outcomes(
+        &self,
+        mut stops: Vec<Stop>,
+        reports_on: impl Fn(ProposalId) -> Vec<Confirmation>,
+        authorizer: &Authorizer,
+    ) -> Vec<ConfirmedStop> {
+        let state = &authorizer.view().state;
+        stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
+        let outcome = |stop: Stop| {
+            let statements = reports_on(stop.proposal);
+            let members = state.members.ever().filter(|(_, member)| match stop.entry {
+                Some(_) => {
+                    member.joined_at <= stop.at && member.left_at.is_none_or(|at| at >= stop.at)
+                }
+                None => member.is_present(),
+            });
+            let members = members.map(|(node, member)| Confirmer {
+                node,
+                name: member.name.to_string(),
+                has_machine_key: member.machine_key.is_some(),
+            });
+
+            let decided = DecidedStop {
+                proposal: stop.proposal,
+                at: stop.at,
+                entry: stop.entry,
+            };
+            let statements: Vec<_> = statements.iter().chain(&self.enrolments).collect();
+            let mut members = GroupOutcome::of(decided, members, &statements, self.host_start)
+                .timed_from(stop.signed_at(state));
+
+            let mut on_databases = Vec::from_iter(
+                self.database_members
+                    .iter()
+                    .map(|it| state.members.name_of(*it)),
+            );
+            on_databases.retain(|name| {
+                members
+                    .with(Outcome::Unconfirmed)
+                    .any(|it| it.member == *name)
+            });
+            for member in &mut members.0 {
+                // A process that is known to have outlasted the stop still needs attention.
+                if on_databases.contains(&member.member) && member.outlasted == 0 {
+                    member.outcome = Outcome::CannotConfirm;
+                    member.obstacle = Some(Obstacle::Database);
+                }
+            }
+
+            ConfirmedStop {
+                remaining_grants: match &stop.target {
+                    FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),
+                    FreezeTarget::Everything => Vec::new(),
+                },
+                proposal: stop.proposal,
+                subject: stop.target,
+                cause: stop.reason,
+                decided_at: stop.at,
+                recorded: stop.entry.is_some(),
+                sentence: members.to_string(),
+                members,
+                on_databases,
+            }
+        };
+        stops.into_iter().map(outcome).collect()
+    }
+}
+
 impl EnforcementPoints<'_> {
     /// Returns whether the members' confirmations arrive here. A database does not carry them, so its machines get them
     /// only from the peers, for which they need a machine key.
@@ -212,68 +290,17 @@ impl Node {
         keys
     }
 
-    fn outcomes(&self, mut stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
+    fn outcomes(&self, stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
         let state = &authorizer.view().state;
-        stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
         let store = ConfirmationStore::open(self.dir());
         let enrolments = self.verified(&store, store.names_of(ENROLMENTS), state);
-        let host_start = self.confirms_since();
-        let database_members = self.members_on_databases(&enrolments, state);
-
-        let outcome = |stop: Stop| {
-            let statements = self.verified(&store, store.names_of(stop.proposal), state);
-            let members = state.members.ever().filter(|(_, member)| match stop.entry {
-                Some(_) => {
-                    member.joined_at <= stop.at && member.left_at.is_none_or(|at| at >= stop.at)
-                }
-                None => member.is_present(),
-            });
-            let members = members.map(|(node, member)| Confirmer {
-                node,
-                name: member.name.to_string(),
-                has_machine_key: member.machine_key.is_some(),
-            });
-
-            let decided = DecidedStop {
-                proposal: stop.proposal,
-                at: stop.at,
-                entry: stop.entry,
-            };
-            let statements: Vec<_> = statements.iter().chain(&enrolments).collect();
-            let mut members = GroupOutcome::of(decided, members, &statements, host_start)
-                .timed_from(stop.signed_at(state));
-
-            let mut on_databases =
-                Vec::from_iter(database_members.iter().map(|it| state.members.name_of(*it)));
-            on_databases.retain(|name| {
-                members
-                    .with(Outcome::Unconfirmed)
-                    .any(|it| it.member == *name)
-            });
-            for member in &mut members.0 {
-                // A process that is known to have outlasted the stop still needs attention.
-                if on_databases.contains(&member.member) && member.outlasted == 0 {
-                    member.outcome = Outcome::CannotConfirm;
-                    member.obstacle = Some(Obstacle::Database);
-                }
-            }
-
-            ConfirmedStop {
-                remaining_grants: match &stop.target {
-                    FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),
-                    FreezeTarget::Everything => Vec::new(),
-                },
-                proposal: stop.proposal,
-                subject: stop.target,
-                cause: stop.reason,
-                decided_at: stop.at,
-                recorded: stop.entry.is_some(),
-                sentence: members.to_string(),
-                members,
-                on_databases,
-            }
+        let enrolled = Enrolled {
+            database_members: self.members_on_databases(&enrolments, state),
+            host_start: self.confirms_since(),
+            enrolments,
         };
-        stops.into_iter().map(outcome).collect()
+        let reports_on = |stop| self.verified(&store, store.names_of(stop), state);
+        enrolled.outcomes(stops, reports_on, authorizer)
     }
 
     /// Reads the confirmations in the files `names`, and returns those that verify under the current keys. Of one

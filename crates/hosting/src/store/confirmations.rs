@@ -72,6 +72,10 @@ impl ConfirmationStore {
         later.take_while(move |name| name.starts_with(&prefix))
     }
 
+    pub(crate) const fn names(&self) -> &BTreeSet<String> {
+        &self.names
+    }
+
     pub(crate) fn names_of(&self, stop: ProposalId) -> impl Iterator<Item = &String> {
         self.starting_with(format!("{stop}."))
     }

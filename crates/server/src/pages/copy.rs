@@ -1,5 +1,5 @@
-//! The ledger and the host's checkpoint as one download. A board whose passkeys can't cosign a receipt uses it as
-//! proof.
+//! The ledger, the host's checkpoint and the confirmations of stops as one download. A board whose passkeys can't
+//! cosign a receipt uses it as proof.
 
 use std::io::{self, Cursor, Write as _};
 use std::sync::Arc;
@@ -12,15 +12,29 @@ use zip::{CompressionMethod, ZipWriter};
 use crate::error::HttpError;
 use crate::service::Asker;
 use althing::Checkpoint;
+use althing::ledger::past::{AsOf, HistoryPoint};
+use althing::side_files::CONFIRMATIONS;
 use althing::storage::LedgerFiles;
+use althing_app::copy::{self, DIR_MODE, FILE_MODE};
 
 /// The size limit for the download, because the archive is built in memory.
 const MAX_BYTES: u64 = 128 << 20;
 
 pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
     let checkpoint = asker.service.on_node(|node| node.checkpoint(None)).await?;
+    // The confirmations have to verify under the keys of the entries that are copied.
+    let end = HistoryPoint::Seq(checkpoint.head().tree.size);
+    let end = AsOf::new(None, Some(end)).map_err(io::Error::other)?;
+    let then = asker
+        .service
+        .on_node(move |node| node.state_at(end))
+        .await?;
+
     let service = Arc::clone(&asker.service);
-    let archive = asker.read_through(move || archive(&service.files, &checkpoint));
+    let archive = asker.read_through(move || {
+        let others = copy::files(&service.dir, &then.state, Some(&checkpoint))?;
+        archive(&service.files, &checkpoint, &others)
+    });
     let headers = [
         (header::CONTENT_TYPE, "application/zip"),
         (
@@ -31,8 +45,12 @@ pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
     Ok((headers, archive.await?).into_response())
 }
 
-/// A ledger directory with exactly the entries that the checkpoint covers.
-fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, HttpError> {
+/// A ledger directory with exactly the entries that the checkpoint covers, and `others` beside them.
+fn archive(
+    files: &LedgerFiles,
+    checkpoint: &Checkpoint,
+    others: &[(String, String)],
+) -> Result<Vec<u8>, HttpError> {
     let head = checkpoint.head();
     let segments = crate::api::files::segments(files, head.tree.size)?;
     if segments.iter().map(|(_, bytes)| bytes).sum::<u64>() > MAX_BYTES {
@@ -43,14 +61,24 @@ fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, Http
     }
 
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
+    for dir in ["", "ledger", CONFIRMATIONS.name()] {
+        zip.add_directory(
+            format!("ledger-copy/{dir}"),
+            options.unix_permissions(DIR_MODE),
+        )
+        .map_err(io::Error::from)?;
+    }
     let mut add = |name: &str, content: &[u8]| -> io::Result<()> {
-        let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
-        zip.start_file(format!("ledger-copy/{name}"), options)?;
+        zip.start_file(
+            format!("ledger-copy/{name}"),
+            options.unix_permissions(FILE_MODE),
+        )?;
         zip.write_all(content)
     };
 
-    for (name, text) in althing_app::copy::files(head.origin.ledger, Some(checkpoint)) {
-        add(&name, text.as_bytes())?;
+    for (name, text) in others {
+        add(name, text.as_bytes())?;
     }
     for (segment, bytes) in segments {
         let lines = files.read_segment(&segment, 0, bytes)?;

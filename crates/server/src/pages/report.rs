@@ -8,7 +8,7 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing::authorization::Authorizer;
-use althing_app::report::assemble;
+use althing_app::audit::Audit;
 use althing_views::SettledState;
 use althing_views::input;
 use althing_views::pages::NavItem;
@@ -28,14 +28,9 @@ fn requested<'a>(
     let until = until.transpose().map_err(|error| bad("until", error))?;
     let period = Period::new(since, until, SettledState::of(authorizer).at)
         .map_err(|error| bad("since", error))?;
-    Ok(assemble(
-        &asker.service.node,
-        &asker.service.dir,
-        asker.service.state_directory.as_deref(),
-        authorizer,
-        period,
-        asker.access(),
-    )?)
+    let state_directory = asker.service.state_directory.as_deref();
+    let audit = Audit::of_installation(&asker.service.node, authorizer, state_directory);
+    Ok(audit.report(period, asker.access())?)
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {

@@ -258,4 +258,5 @@ fn the_audit_page_offers_the_ledger_with_the_hosts_checkpoint() {
     assert_eq!(signers[0].0, copy.state.host.node);
     assert!(read("README.txt").contains(&copy.state.ledger.to_string()));
     assert_eq!(read("local.v1.copy"), "{}\n");
+    assert_eq!(read("confirmations-v1/"), "");
 }

@@ -4,43 +4,80 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use althing::ledger::OnProgress;
 use althing::records::{
-    Completeness, Finding, RecordLog, RecordsError, ReviewOptions, VerifyLogError,
-    VersionProcesses, VersionUse,
+    CallCounts, Completeness, Finding, LogIdentity, RecordLog, RecordsError, ReviewOptions,
+    VerifyLogError, VersionProcesses, VersionUse,
 };
 use althing::{GrantId, NodeId, State, Timestamp};
 
-/// The result of verifying an installation's records against the ledger.
+/// The result of verifying one record log against the ledger.
 #[derive(Debug, Default)]
 pub struct Integrity {
     /// Why the records must not be counted.
     pub failure: Option<VerifyLogError>,
+    /// True if they fail only because they end before their latest anchors.
+    pub ends_early: bool,
     pub findings: Vec<Finding>,
     /// `None` if there is nothing to count, or the records are too damaged.
     pub completeness: Option<Completeness>,
-    /// The member whose anchor the records match.
-    pub member: Option<NodeId>,
+    pub identity: LogIdentity,
+    pub first_anchored_at: Option<Timestamp>,
+    pub calls: CallCounts,
+    pub starts: CallCounts,
     /// By the ended grant that would have allowed them.
     pub denied_attempts: BTreeMap<GrantId, u64>,
     pub versions: Vec<VersionUse>,
     pub processes: Vec<VersionProcesses>,
 }
 
-/// The records that a report is about.
+/// Where a log comes from.
+#[derive(Clone, Copy)]
+pub enum LogOrigin<'a> {
+    /// The reader's own installation.
+    Installation {
+        /// The installation's member.
+        owner: Option<NodeId>,
+        /// Where the Python package keeps the records that it has not delivered.
+        state_directory: Option<&'a Path>,
+    },
+    /// A copy. An auditor who is also a member may have been given another member's.
+    Copy,
+}
+
+/// A record log to verify.
 pub struct ReportedRecords<'a> {
     pub dir: &'a Path,
-    /// Where the Python package keeps the records that it has not delivered.
-    pub state_directory: Option<&'a Path>,
-    /// The installation's member.
-    pub owner: Option<NodeId>,
+    /// The ledger beside the records, whose anchors they have to match.
+    pub ledger: &'a State,
+    pub origin: LogOrigin<'a>,
     pub period: RangeInclusive<Timestamp>,
+    pub counts_versions: bool,
+    pub on_progress: Option<OnProgress>,
 }
 
 impl ReportedRecords<'_> {
+    /// Verifies the records, and assesses their calls by `state`, which may be of a longer ledger.
     pub fn verify(&self, state: &State, now: Timestamp) -> Integrity {
         let log = RecordLog::at(self.dir);
         self.review(&log, state, now)
-            .unwrap_or_else(|error| self.without_audit(&log, error, state))
+            .unwrap_or_else(|error| self.without_audit(&log, error))
+    }
+
+    const fn owner(&self) -> Option<NodeId> {
+        match self.origin {
+            LogOrigin::Installation { owner, .. } => owner,
+            LogOrigin::Copy => None,
+        }
+    }
+
+    fn count_spool(&self, log: &RecordLog, account: &mut Completeness) {
+        if let LogOrigin::Installation {
+            state_directory, ..
+        } = self.origin
+        {
+            log.count_spool(state_directory, account);
+        }
     }
 
     fn review(
@@ -49,20 +86,25 @@ impl ReportedRecords<'_> {
         state: &State,
         now: Timestamp,
     ) -> Result<Integrity, VerifyLogError> {
-        let owners = self.owner.as_slice();
         let options = ReviewOptions {
+            ledger: None,
+            assessed_by: Some(state),
             period: self.period.clone(),
-            counts_versions: true,
-            ..ReviewOptions::default()
+            counts_versions: self.counts_versions,
+            on_progress: self.on_progress.clone(),
         };
-        let mut audit = log.review(state, owners, None, &options)?;
-        log.count_spool(self.state_directory, &mut audit.completeness);
-        let absent = log.absent_logs(state, owners, Some(&audit));
+        let mut audit = log.review(self.ledger, self.owner().as_slice(), None, &options)?;
+        self.count_spool(log, &mut audit.completeness);
+        let failure = audit.require_match().err();
         Ok(Integrity {
-            failure: audit.require_match().err(),
-            findings: log.findings(&audit, Finding::of_absent_logs(&absent, state), now)?,
+            ends_early: failure.is_some() && audit.ends_early(),
+            failure,
+            findings: log.findings(&audit, Vec::new(), now)?,
+            identity: LogIdentity::of(&audit, self.owner()),
+            first_anchored_at: audit.first_anchored_at(),
             completeness: Some(audit.completeness),
-            member: audit.member,
+            calls: audit.calls,
+            starts: audit.starts,
             denied_attempts: audit.denied_attempts,
             versions: audit.versions,
             processes: audit.processes,
@@ -70,25 +112,26 @@ impl ReportedRecords<'_> {
     }
 
     /// What can be said of records that are damaged, gone, or were never made.
-    fn without_audit(&self, log: &RecordLog, error: VerifyLogError, state: &State) -> Integrity {
-        let owners = self.owner.as_slice();
+    fn without_audit(&self, log: &RecordLog, error: VerifyLogError) -> Integrity {
         let mut integrity = Integrity::default();
         let mut account = Completeness::default();
-        match &error {
-            VerifyLogError::Records(RecordsError::None(_)) => {
-                let absent = log.absent_logs(state, owners, None);
-                integrity.findings = Finding::of_absent_logs(&absent, state);
-            }
-            VerifyLogError::Anchor(anchor) => {
+        match (&error, self.origin) {
+            // Only an unsigned file says that a copy should have records. The ledger says which logs are absent.
+            (VerifyLogError::Records(RecordsError::None(_)), _)
+            | (VerifyLogError::Anchor(_), LogOrigin::Copy) => {}
+            (VerifyLogError::Anchor(anchor), _) => {
                 account.add_mismatch(anchor);
                 integrity.failure = Some(error);
             }
             _ => integrity.failure = Some(error),
         }
+        if integrity.failure.is_some() {
+            let claimed = log.own_anchors(self.ledger, self.owner().as_slice());
+            integrity.identity = LogIdentity::of_damaged(claimed.unwrap_or_default());
+        }
 
-        log.count_spool(self.state_directory, &mut account);
-        let gaps = Finding::of_gaps(&account, *self.period.start());
-        integrity.findings.extend(gaps);
+        self.count_spool(log, &mut account);
+        integrity.findings = Finding::of_gaps(&account, *self.period.start());
         integrity.completeness = (account != Completeness::default()).then_some(account);
         integrity
     }

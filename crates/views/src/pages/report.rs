@@ -11,7 +11,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::card::{Card, NOT_ENFORCED};
 use super::table::{sort, table};
 use crate::SettledState;
-use crate::model::integrity::Integrity;
+use crate::model::group_records::{GroupRecords, ReadLog};
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
@@ -71,16 +71,18 @@ impl Period {
     }
 }
 
-/// A report. `uses` covers its period, and is `None` if there are no records, if they are not for the reader, or if they
-/// fail verification.
+/// A report. `uses` adds up the logs for its period, and is `None` if there are no records, if they are not for the
+/// reader, or if they fail verification.
 pub struct Report<'a> {
     pub authorizer: &'a Authorizer,
     pub names: Names<'a>,
     pub period: Period,
     pub uses: Option<UseCounts>,
     /// `None` if the reader may not see the records.
-    pub integrity: Option<Integrity>,
-    /// What the members have confirmed of each stop in the period; `None` in an export.
+    pub records: Option<GroupRecords>,
+    /// Whether the ledger is that of a copy.
+    pub is_copy: bool,
+    /// What the members have confirmed of each stop in the period; `None` if no copy holds confirmations.
     pub outcomes: Option<BTreeMap<ProposalId, GroupOutcome>>,
     /// The uses that ended in the period, where no software is known to enforce the ending.
     pub unenforced: Vec<StoppedUse>,
@@ -90,7 +92,7 @@ pub struct Report<'a> {
     pub switch_offs: Vec<althing::records::RecordEvent>,
 }
 
-const UNKNOWN_IN_COPY: &str = "Unknown: a copy holds no confirmations";
+const UNKNOWN_IN_COPY: &str = "Unknown: the copy holds no confirmations";
 
 type Decided<'a> = (Timestamp, &'a ProposalState);
 
@@ -136,15 +138,16 @@ impl Report<'_> {
         decided.sort_by_key(|(at, _)| *at);
 
         // An auditor may read a copy months later, and the report says up to when it covers the history.
-        let authorizer = match self.outcomes {
-            Some(_) => self.authorizer.clone(),
-            None => self.authorizer.ignoring_cut_off(),
+        let authorizer = if self.is_copy {
+            self.authorizer.ignoring_cut_off()
+        } else {
+            self.authorizer.clone()
         };
         let mut systems = by_use(&authorizer, &self.names, self.uses.as_ref(), last, None);
         mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);
-        let has_bad_records = self.integrity.iter().any(|it| it.failure.is_some());
+        let has_bad_records = self.records.iter().any(GroupRecords::has_failure);
 
         html! {
             div.report {
@@ -177,14 +180,29 @@ impl Report<'_> {
                 @match &self.uses {
                     Some(uses) => { (usage::by_system(uses, &self.names, self.period)) (self.use_by_version()) (self.processes_by_version()) },
                     None if has_bad_records => p.notice.bad { "Use is not included, because the records fail verification." },
-                    None if self.integrity.is_some() => p.notice.open { "Use is unknown, because there are no records of this period here." },
+                    None if self.records.is_some() => p.notice.open { "Use is unknown, because there are no records of this period here." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },
                 }
 
-                @if let Some(integrity) = &self.integrity { (super::completeness::section(integrity)) }
+                @if let Some(records) = &self.records { (super::completeness::section(records)) }
 
                 h3 { "Verifying this report" }
                 (self.head())
+            }
+        }
+    }
+
+    /// The logs whose uses are counted.
+    fn counted_logs(&self) -> impl Iterator<Item = &ReadLog> {
+        let logs = self.records.iter().flat_map(|records| &records.logs);
+        logs.filter(|log| log.uses.is_some())
+    }
+
+    fn owner_of(&self, log: &ReadLog) -> Markup {
+        html! {
+            @match log.owner() {
+                Some(owner) => (said(&self.names.person(owner))),
+                None => { "unknown" @if log.is_copy { small { "in " (said(&log.dir.display().to_string())) } } },
             }
         }
     }
@@ -414,9 +432,10 @@ impl Report<'_> {
         }
     }
 
-    /// The number of calls that this installation denied between two times.
+    /// The number of calls between two times that the counted logs show as denied.
     fn denied(&self, covers: impl Fn(&Subject) -> bool, from: Timestamp, end: Timestamp) -> u64 {
-        let all = self.uses.iter().flat_map(|uses| uses.enforcements());
+        let logs = self.counted_logs().filter_map(|log| log.uses.as_ref());
+        let all = logs.flat_map(UseCounts::enforcements);
         all.filter(|(subject, _)| covers(subject))
             .map(|(_, events)| events.denied_since(from) - events.denied_since(end))
             .fold(0, u64::saturating_add)
@@ -424,7 +443,9 @@ impl Report<'_> {
 
     /// The number of denied calls that an ended grant would have allowed. Other versions' denials have other causes.
     fn denied_for_want_of(&self, grant: GrantId) -> u64 {
-        let counts = self.integrity.iter().map(|it| &it.denied_attempts);
+        let counts = self
+            .counted_logs()
+            .map(|log| &log.integrity.denied_attempts);
         counts.filter_map(|counts| counts.get(&grant)).sum()
     }
 
@@ -437,8 +458,8 @@ impl Report<'_> {
                 dt { "Root hash" } dd { (parts::hash(&view.merkle.root())) }
             }
             p {
-                "This report is a summary and is not signed. To check it, ask the member for a copy from "
-                code { "althing export --records" } ". On that copy, " code { "althing verify" } " checks every signature, decision and record, "
+                "This report is a summary and is not signed. To check it, ask each member for a copy from "
+                code { "althing export --records" } ". On those copies, " code { "althing verify" } " checks every signature, decision and record, "
                 code { "althing replay --at " (view.head.seq) } " must show this head, and " code { "althing report" } " makes this report again."
             }
         }

@@ -2,11 +2,14 @@
 
 use althing::receipts::confirmation::duration;
 use althing::records::{Finding, FoundCalls, VerifyLogError};
+use althing::side_files::CONFIRMATIONS;
 use althing::{GrantKind, Timestamp};
 
 use super::completeness::AFTER_DAMAGE;
+use super::group_audit;
 use super::words::processes;
 use crate::layout::{log_time, time};
+use crate::model::group_records::AuditFinding;
 use crate::text::plural;
 
 /// The most findings of one kind that a text lists. A log can name a thousand models.
@@ -18,26 +21,38 @@ pub struct Line {
     pub is_routine: bool,
 }
 
-/// Lays out findings, with `name_of` as the name for a subject.
+/// Lays out one log's findings, with `name_of` as the name for a subject.
 pub fn lines(findings: &[Finding], name_of: &dyn Fn(&str) -> String) -> Vec<Line> {
-    let is_alike = |one: &Finding, next: &Finding| {
-        std::mem::discriminant(one) == std::mem::discriminant(next)
-            && one.is_routine() == next.is_routine()
+    let findings = findings.iter().map(|finding| AuditFinding {
+        is_routine: finding.is_routine(),
+        finding: finding.clone(),
+        source: None,
+    });
+    audit_lines(&Vec::from_iter(findings), "althing records verify", name_of)
+}
+
+/// Lays out an audit's findings. `command` lists those that are left out.
+pub fn audit_lines(
+    findings: &[AuditFinding],
+    command: &str,
+    name_of: &dyn Fn(&str) -> String,
+) -> Vec<Line> {
+    let is_alike = |one: &AuditFinding, next: &AuditFinding| {
+        std::mem::discriminant(&one.finding) == std::mem::discriminant(&next.finding)
+            && one.is_routine == next.is_routine
     };
 
     let mut lines = Vec::new();
     for alike in findings.chunk_by(is_alike) {
-        lines.extend(alike.iter().take(MOST_OF_A_KIND).map(|finding| Line {
-            text: sentence(finding, name_of),
-            is_routine: finding.is_routine(),
+        lines.extend(alike.iter().take(MOST_OF_A_KIND).map(|found| Line {
+            text: group_audit::placed(found.source.as_ref(), &sentence(&found.finding, name_of)),
+            is_routine: found.is_routine,
         }));
         if let Some(next) = alike.get(MOST_OF_A_KIND) {
             let more = alike.len() - MOST_OF_A_KIND;
             lines.push(Line {
-                text: format!(
-                    "And {more} more of this kind. `althing records verify --json` lists all."
-                ),
-                is_routine: next.is_routine(),
+                text: format!("And {more} more of this kind. `{command} --json` lists all."),
+                is_routine: next.is_routine,
             });
         }
     }
@@ -133,7 +148,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             last_entry_at,
         } => format!(
             "This copy's ledger ends on {}, so it may lack a decision about {count} of the calls and starts, which \
-             came later. Ask the member for a copy that is made after `althing records anchor`.",
+             came later. Ask the member for a new copy.",
             log_time(*last_entry_at),
         ),
 
@@ -156,11 +171,59 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             "The log `{log}` of {member} is not here, so its {} not counted. It is on another machine, or was cut or deleted.",
             records_are(*count)
         ),
+        Finding::LaterRecords {
+            count,
+            member,
+            log,
+            anchored_at,
+        } => format!(
+            "The copy of the log `{log}` of {member} ends with its anchor of {}. It lacks {} that {member} has anchored \
+             since.",
+            time(*anchored_at),
+            many(*count, "record")
+        ),
+        Finding::UnconfirmedStop {
+            stop,
+            subject,
+            decided_at,
+            members,
+        } => format!(
+            "The stop of {} on {} ({}) is not confirmed as obeyed at {}.",
+            group_audit::target(subject, name_of),
+            time(*decided_at),
+            stop.short(),
+            members.join(", ")
+        ),
+        Finding::NoConfirmations => {
+            "This copy holds no confirmations, so it can't show whether a stop took effect. \
+             Althing 0.1.11 and earlier did not export them."
+                .to_owned()
+        }
+        Finding::InvalidConfirmations { count, file } => format!(
+            "The keys in this copy don't verify {}, which can't be counted. The first is {}/{file}.",
+            many(*count, "confirmation"),
+            CONFIRMATIONS.name()
+        ),
+        Finding::DroppedEntries { count } => format!(
+            "A failover has dropped the last {} of this copy's ledger. The calls are assessed by the history that \
+             the group has continued.",
+            entries(*count)
+        ),
+        Finding::OlderCopy {
+            entries: found,
+            seen_entries,
+            seen_at,
+        } => format!(
+            "This machine saw a later state of the ledger on {}, with {}. This one has {found}, so it may lack \
+             decisions. That is normal for an earlier copy.",
+            time(*seen_at),
+            entries(*seen_entries)
+        ),
         Finding::NotCosigned { count } => {
-            let entries = if *count == 1 { "entry" } else { "entries" };
             format!(
-                "This copy has no checkpoint in which a majority has signed its last {count} {entries}, so it may \
-                 lack decisions that the other members have."
+                "This copy has no checkpoint in which a majority has signed its last {}, so it may lack decisions that \
+                 the other members have.",
+                entries(*count)
             )
         }
         Finding::Restored {
@@ -278,6 +341,11 @@ pub fn plural_uses(kind: GrantKind, uses: u64) -> String {
 
 fn many(count: u64, noun: &str) -> String {
     plural(usize::try_from(count).unwrap_or(usize::MAX), noun)
+}
+
+fn entries(count: u64) -> String {
+    let noun = if count == 1 { "entry" } else { "entries" };
+    format!("{count} {noun}")
 }
 
 fn records_are(count: u64) -> String {

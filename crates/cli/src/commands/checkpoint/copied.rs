@@ -1,43 +1,50 @@
-//! The checkpoint in a copy, which shows that its ledger was not cut off.
+//! The checkpoints in copies, which show that a ledger was not cut off.
 
 use super::{HeldCheckpoint, read};
 use crate::error::CliError;
 use crate::session::CliSession;
-use althing::Checkpoint;
 use althing::ledger::LedgerView;
 use althing::records::Finding;
 use althing::side_files::CHECKPOINT;
 
-/// What the checkpoints prove about a copy's ledger.
+impl HeldCheckpoint {
+    /// Verifies a copy against its own checkpoint, if it has one.
+    pub fn of_copy(view: &LedgerView, session: &CliSession) -> Result<Option<Self>, CliError> {
+        let path = CHECKPOINT.path(session.ledger_dir());
+        if !path.exists() {
+            return Ok(None);
+        }
+        Self::of(&read(&path)?, view, session).map(Some)
+    }
+}
+
+/// What checkpoints of one history prove about it.
+#[derive(Default)]
 pub struct CheckpointCoverage {
-    /// The checkpoint that proves most.
-    pub held: Option<HeldCheckpoint>,
-    /// The entries that no checkpoint of a majority covers.
-    pub finding: Option<Finding>,
+    best: Option<HeldCheckpoint>,
 }
 
 impl CheckpointCoverage {
-    /// Verifies the copy's own checkpoint, and one that the reader has `given`.
-    pub fn of(
-        view: &LedgerView,
-        given: Option<&Checkpoint>,
-        session: &CliSession,
-    ) -> Result<Self, CliError> {
-        let path = CHECKPOINT.path(session.ledger_dir());
-        let own = path.exists().then(|| read(&path)).transpose()?;
-        let mut all = Vec::new();
-        for checkpoint in own.iter().chain(given) {
-            all.push(HeldCheckpoint::of(checkpoint, view, session)?);
+    pub fn add(&mut self, held: HeldCheckpoint) {
+        let strength = |held: &HeldCheckpoint| (held.view.is_settled, held.view.size);
+        if self
+            .best
+            .as_ref()
+            .is_none_or(|best| strength(best) < strength(&held))
+        {
+            self.best = Some(held);
         }
+    }
 
-        let held = all
-            .into_iter()
-            .max_by_key(|held| (held.view.is_settled, held.view.size));
-        let settled = held.as_ref().filter(|held| held.view.is_settled);
-        let count = view.head.seq - settled.map_or(0, |held| held.view.size);
-        Ok(Self {
-            held,
-            finding: (count > 0).then_some(Finding::NotCosigned { count }),
-        })
+    /// The finding about those of the history's `entries` that no checkpoint of a majority covers.
+    pub fn finding(&self, entries: u64) -> Option<Finding> {
+        let settled = self.best.as_ref().filter(|held| held.view.is_settled);
+        let count = entries.saturating_sub(settled.map_or(0, |held| held.view.size));
+        (count > 0).then_some(Finding::NotCosigned { count })
+    }
+
+    /// The checkpoint that proves most.
+    pub fn into_best(self) -> Option<HeldCheckpoint> {
+        self.best
     }
 }

@@ -54,7 +54,7 @@ fn date_export(dir: &Path, session: &CliSession) -> Result<(), CliError> {
 }
 
 /// Verifies the ledger and writes its segment files to `dir`. Returns the number of entries.
-pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Result<u64, CliError> {
+fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Result<u64, CliError> {
     check(session, output)?;
     let source = session.reader()?;
     check_finished(session.ledger_dir(), &source)?;

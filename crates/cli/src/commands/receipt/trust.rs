@@ -87,7 +87,7 @@ pub fn verify(
     let anchor = match (members, remembered.clone()) {
         (Some(file), _) => TrustAnchor::Members(read_members(file)?),
         (None, Some(known)) => TrustAnchor::Remembered(known),
-        (None, None) if group.is_some() || session.memory().of_ledger(ledger)?.is_some() => {
+        (None, None) if group.is_some() || session.memory().trusts(ledger)? => {
             TrustAnchor::Ledger(ledger)
         }
         (None, None) => return Err(NoAnswer::NoTrust.into()),
@@ -122,7 +122,8 @@ pub fn verify(
 fn own_group(ledger: LedgerId, session: &CliSession) -> Result<Option<KnownGroup>, CliError> {
     let dir = session.ledger_dir();
     let pinned = session.memory().of_path(dir)?;
-    let Some(pinned) = pinned.filter(|pinned| pinned.ledger == ledger) else {
+    let Some(pinned) = pinned.filter(|pinned| pinned.ledger == ledger && pinned.confers_trust())
+    else {
         return Ok(None);
     };
     // A receipt has to work while the ledger is gone or damaged.

@@ -1,41 +1,54 @@
-//! What `althing verify` checks in a copy besides the ledger: its checkpoint and its records.
+//! What `althing verify` checks in copies besides their ledgers: the checkpoints, the records and the confirmations.
+
+use std::path::PathBuf;
 
 use serde::Serialize;
 
-use crate::commands::checkpoint::{CheckpointCoverage, HeldCheckpoint};
-use crate::commands::records::{FindingView, add_findings, by_assessment, verify_any};
+use crate::commands::checkpoint::HeldCheckpoint;
+use crate::commands::copies::{ASK_AGAIN, AgreeingCopies, ReplayedCopy};
+use crate::commands::records::{FindingView, by_assessment};
 use crate::error::CliError;
+use crate::exit::ExitReason;
 use crate::problem::VerifyFinding;
-use crate::session::CliSession;
-use althing::ledger::LedgerView;
-use althing::records::{CallCounts, Completeness, Finding, RecordLog};
-use althing::values::slug::Slug;
-use althing::{Checkpoint, State, Timestamp};
-use althing_views::layout::{Text, escaped, green, plural, red, time};
+use althing::receipts::confirmation::GroupOutcome;
+use althing::records::{CallCounts, Completeness, LOG};
+use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::{ProposalId, State, Timestamp};
+use althing_views::layout::{Column, Table, Text, bare_name, escaped, green, plural, red, time};
+use althing_views::model::group_records::{AuditFinding, FindingSource, LogSummary, ReadLog};
+use althing_views::wording::{findings, group_audit};
 
-/// An auditor can't repair a copy, so the hints for an operator don't apply.
-pub const ASK_AGAIN: &str =
-    "rely on nothing in this copy. Keep it, and ask the member for the cause and for a new one";
+/// The most stops that a terminal shows.
+const SHOWN_STOPS: usize = 10;
 
 #[derive(Serialize)]
 pub(super) struct VerifiedCopy {
     first_entry_at: Timestamp,
     last_entry_at: Timestamp,
-    /// The copy's checkpoint, or the one that was given if that proves more.
+    /// The checkpoint that proves most, among those of the copies and the one that was given.
     checkpoint: Option<HeldCheckpoint>,
+    /// The records in `--ledger`.
     records: Option<CopiedRecords>,
-    findings: Vec<FindingView>,
+    copies: Vec<CopyView>,
+    /// Every member's logs.
+    logs: Vec<LogSummary>,
+    /// The newest first.
+    stops: Vec<StopView>,
+    findings: Vec<AuditFindingView>,
     #[serde(skip)]
-    checkpoint_failure: Option<CliError>,
+    found: Vec<AuditFinding>,
     #[serde(skip)]
-    records_failure: Option<CliError>,
+    checkpoint_failures: Vec<(PathBuf, CliError)>,
+    #[serde(skip)]
+    records_failures: Vec<(PathBuf, CliError)>,
 }
 
 #[derive(Serialize)]
 struct CopiedRecords {
     /// The member whose anchor the records match.
     member: Option<String>,
-    log: Slug,
+    log: String,
     first_anchored_at: Option<Timestamp>,
     completeness: Completeness,
     calls: CallCounts,
@@ -43,162 +56,284 @@ struct CopiedRecords {
     starts: CallCounts,
 }
 
+#[derive(Serialize)]
+struct CopyView {
+    directory: String,
+    entries: u64,
+    last_entry_at: Timestamp,
+    /// True if its log is not counted, because another copy has the same one.
+    is_repeated: bool,
+}
+
+#[derive(Serialize)]
+struct StopView {
+    proposal: ProposalId,
+    subject: FreezeTarget,
+    cause: CheckReason,
+    decided_at: Timestamp,
+    /// `None` if no copy holds confirmations.
+    members: Option<GroupOutcome>,
+}
+
+#[derive(Serialize)]
+struct AuditFindingView {
+    #[serde(flatten)]
+    finding: FindingView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    source: Option<FindingSource>,
+}
+
 impl VerifiedCopy {
-    /// Returns `None` on an installation. `given` is the checkpoint from `--checkpoint`.
-    pub(super) fn of(
-        view: &LedgerView,
-        given: Option<&Checkpoint>,
-        session: &CliSession,
-    ) -> Result<Option<Self>, CliError> {
-        if !session.is_copy()? {
-            return Ok(None);
+    pub(super) fn of(copies: AgreeingCopies<'_>) -> Result<Self, CliError> {
+        let authorizer = copies.longest().session.node()?.ledger().authorizer()?;
+        let state = &authorizer.view().state;
+        let audit = copies.audit(&authorizer)?;
+        let period = Timestamp::EARLIEST..=Timestamp::MAX;
+        let stops = audit.stops(&period);
+        let mut records = audit.records(&period, &stops, false);
+
+        let first_dir = copies.all.first().map(ReplayedCopy::dir);
+        let own = records.logs.iter().find(|log| Some(&*log.dir) == first_dir);
+        let own = own.and_then(|log| CopiedRecords::of(log, state));
+        let mut records_failures = Vec::new();
+        for log in &mut records.logs {
+            if let Some(failure) = failure_of(log)? {
+                records_failures.push((log.dir.clone(), failure));
+            }
         }
 
-        let state = &view.state;
-        let mut copy = Self {
+        let mut views = Vec::new();
+        for copy in &copies.all {
+            views.push(CopyView {
+                directory: copy.session.ledger_name(),
+                entries: copy.view.head.seq,
+                last_entry_at: copy.view.state.now,
+                is_repeated: false,
+            });
+        }
+        // If one directory is given twice, its first mention counts.
+        for dir in &records.repeated {
+            let mut given = copies.all.iter().zip(&mut views).rev();
+            if let Some((_, view)) =
+                given.find(|(copy, view)| copy.dir() == dir && !view.is_repeated)
+            {
+                view.is_repeated = true;
+            }
+        }
+
+        let stop_views = stops.stops.into_iter().map(|stop| StopView {
+            proposal: stop.proposal,
+            subject: stop.subject,
+            cause: stop.cause,
+            decided_at: stop.decided_at,
+            members: stops.has_confirmations.then_some(stop.members),
+        });
+        let finding_views = records.findings.iter().map(|found| AuditFindingView {
+            finding: FindingView::of(&found.finding),
+            source: found.source.clone(),
+        });
+        Ok(Self {
             first_entry_at: founded_at(state),
             last_entry_at: state.now,
-            checkpoint: None,
-            records: None,
-            findings: Vec::new(),
-            checkpoint_failure: None,
-            records_failure: None,
-        };
-
-        let mut findings = Vec::new();
-        match CheckpointCoverage::of(view, given, session) {
-            Ok(coverage) => {
-                findings.extend(coverage.finding);
-                copy.checkpoint = coverage.held;
-            }
-            Err(failure) if failure.is_io() => return Err(failure),
-            Err(failure) => copy.checkpoint_failure = Some(failure),
-        }
-
-        let dir = session.ledger_dir();
-        match verify_any(dir, session) {
-            Ok(Some(log)) => {
-                findings.extend(log.findings);
-                copy.records = Some(CopiedRecords {
-                    member: log.member,
-                    log: log.name,
-                    first_anchored_at: log.audit.first_anchored_at(),
-                    completeness: log.audit.completeness,
-                    calls: log.audit.calls,
-                    starts: log.audit.starts,
-                });
-            }
-            Ok(None) => {
-                let absent = RecordLog::at(dir).absent_logs(state, &[], None);
-                findings.extend(Finding::of_absent_logs(&absent, state));
-            }
-            Err(failure) if failure.is_io() => return Err(failure),
-            Err(failure) => copy.records_failure = Some(failure),
-        }
-
-        Finding::sort(&mut findings);
-        copy.findings = FindingView::all(&findings);
-        Ok(Some(copy))
+            records: own,
+            copies: views,
+            logs: records.rows,
+            stops: stop_views.collect(),
+            findings: finding_views.collect(),
+            found: records.findings,
+            checkpoint: copies.checkpoint,
+            checkpoint_failures: copies.checkpoint_failures,
+            records_failures,
+        })
     }
 
-    pub(super) fn failures(&self) -> impl DoubleEndedIterator<Item = &CliError> {
-        self.records_failure.iter().chain(&self.checkpoint_failure)
+    /// The failures of the records and the checkpoints, as `verify` lists them.
+    pub(super) fn problems(&self) -> Vec<VerifyFinding> {
+        let mut problems = Vec::new();
+        for (dir, failure) in self
+            .records_failures
+            .iter()
+            .chain(&self.checkpoint_failures)
+        {
+            let mut message = format!("{}: {}", dir.display(), failure.message);
+            for cause in &failure.causes {
+                message += &format!("; {}", cause.trim_end_matches('.'));
+            }
+            problems.push(VerifyFinding {
+                hint: Some(ASK_AGAIN.to_owned()),
+                ..VerifyFinding::new(failure.code.clone(), 0, 0, message)
+            });
+        }
+        problems
+    }
+
+    pub(super) fn exit(&self) -> ExitReason {
+        let mut failures = self
+            .records_failures
+            .iter()
+            .chain(&self.checkpoint_failures);
+        failures
+            .next()
+            .map_or(ExitReason::Ok, |(_, failure)| failure.exit)
     }
 
     pub(super) fn headline(&self) -> String {
-        let failed = match (&self.records_failure, &self.checkpoint_failure) {
-            (Some(_), Some(_)) => "its records and its checkpoint fail",
-            (Some(_), None) => "its records fail",
-            (None, Some(_)) => "its checkpoint fails",
-            (None, None) => {
-                let findings = self.findings.iter();
-                return match findings.filter(|it| !it.finding.is_routine()).count() {
-                    0 => green("The copy verifies, with no findings."),
-                    count => format!("The copy verifies, with {}.", plural(count, "finding")),
+        let failed = match (
+            self.records_failures.is_empty(),
+            self.checkpoint_failures.is_empty(),
+        ) {
+            (false, false) => "its records and its checkpoint fail",
+            (false, true) => "its records fail",
+            (true, false) => "its checkpoint fails",
+            (true, true) => {
+                let verdict = match self.copies.len() {
+                    1 => "The copy verifies".to_owned(),
+                    count => format!("The {count} copies verify"),
+                };
+                return match self.found.iter().filter(|it| !it.is_routine).count() {
+                    0 => green(&format!("{verdict}, with no findings.")),
+                    count => format!("{verdict}, with {}.", plural(count, "finding")),
                 };
             }
         };
-        format!("{}: {failed} the check.", red("The copy does not verify"))
+        match self.copies.len() {
+            1 => format!("{}: {failed} the check.", red("The copy does not verify")),
+            _ => red("Not every copy verifies."),
+        }
     }
 
     pub(super) fn fields(&self, entries: u64) -> Vec<(&'static str, String)> {
         let (first, last) = (time(self.first_entry_at), time(self.last_entry_at));
         let mut lines = vec![("entries", format!("{entries}, from {first} to {last}"))];
-
-        let or_else = |failure: &Option<CliError>| match failure {
-            Some(_) => "not valid".to_owned(),
-            None => "none in this copy".to_owned(),
-        };
-        let checkpoint = self.checkpoint.as_ref().map(HeldCheckpoint::summary);
-        let records = self.records.as_ref().map(CopiedRecords::summary);
-        lines.extend([
-            (
-                "checkpoint",
-                checkpoint.unwrap_or_else(|| or_else(&self.checkpoint_failure)),
-            ),
-            (
-                "records",
-                records.unwrap_or_else(|| or_else(&self.records_failure)),
-            ),
-        ]);
-        if let Some(records) = &self.records {
-            lines.push(("calls", by_assessment(&records.calls)));
-            if records.starts != CallCounts::default() {
-                lines.push(("starts", by_assessment(&records.starts)));
-            }
+        if self.copies.len() > 1 {
+            let copies = self.copies.iter();
+            let copies =
+                copies.map(|it| format!("{} up to entry {}", escaped(&it.directory), it.entries));
+            lines.push(("copies", Vec::from_iter(copies).join(", ")));
         }
+        let checkpoint = match &self.checkpoint {
+            Some(held) => held.summary(),
+            None if self.checkpoint_failures.is_empty() => "none".to_owned(),
+            None => "not valid".to_owned(),
+        };
+        lines.push(("checkpoint", checkpoint));
         lines
     }
 
-    /// The findings, and what no copy can show.
+    /// The logs, the stops, the findings, and what no copy can show.
     pub(super) fn conclusion(&self) -> Text {
         let mut text = Text::new();
-        add_findings(&mut text, &self.findings);
-        text.line("Compare the ledger id with the one that a member has told you.");
-        let use_of_models = match self.records {
-            Some(_) => "calls that were never recorded, or that other members made",
-            None => "what has run",
-        };
+        text.table(self.log_table());
+        for copy in self.copies.iter().filter(|it| it.is_repeated) {
+            text.line(escaped(&group_audit::repeated(copy.directory.as_ref())));
+        }
+
+        text.gap();
+        for stop in self.stops.iter().take(SHOWN_STOPS) {
+            text.line(escaped(&stop.sentence()));
+        }
+        if let more @ 1.. = self.stops.len().saturating_sub(SHOWN_STOPS) {
+            text.line(format!(
+                "And {}, which --json lists.",
+                plural(more, "earlier stop")
+            ));
+        }
+
+        text.gap();
+        // The table has already said what is pruned.
+        let mut found = self.found.clone();
+        found.retain(|it| !it.is_routine || it.finding.calls().is_some());
+        for line in findings::audit_lines(&found, "althing verify", &str::to_owned) {
+            if line.is_routine {
+                text.line(escaped(&line.text));
+            } else {
+                text.warning(escaped(&line.text));
+            }
+        }
         text.line(format!(
-            "Not checked: decisions after {}; {use_of_models}; and whether stops took effect. For a stop, ask for \
-             its receipt.",
-            time(self.last_entry_at)
+            "Not checked: decisions after {}; calls that were never recorded; {}; and whether the members' \
+             confirmations are true.",
+            time(self.last_entry_at),
+            group_audit::UNDETECTABLE
         ));
         text
+    }
+
+    fn log_table(&self) -> Table {
+        let mut table = Table::new([
+            Column::fixed("member"),
+            Column::fixed("log"),
+            Column::wrapped("records"),
+            Column::wrapped("calls"),
+        ]);
+        for row in &self.logs {
+            let log = match (&row.log, &row.directory) {
+                (Some(log), _) => log.to_string(),
+                (None, Some(directory)) => format!("in {}", escaped(directory)),
+                (None, None) => "-".to_owned(),
+            };
+            let mut calls = row
+                .calls
+                .as_ref()
+                .map_or_else(|| "unknown".to_owned(), by_assessment);
+            if let Some(starts) = row.starts.filter(|it| *it != CallCounts::default()) {
+                calls += &format!("; starts: {}", by_assessment(&starts));
+            }
+            let member = escaped(row.member.as_deref().unwrap_or("unknown"));
+            table.row([member, log, group_audit::coverage(row), calls]);
+        }
+        table
     }
 }
 
 impl CopiedRecords {
-    fn summary(&self) -> String {
-        let account = &self.completeness;
-        let all = account.records();
-        let mut summary = match &self.member {
-            Some(owner) => {
-                let anchored = account.anchored;
-                format!("of {}: {anchored} of {all} anchored", escaped(owner))
-            }
-            None => format!("{all}, but no anchor shows whose they are"),
-        };
-        if let Some(at) = self.first_anchored_at {
-            summary += &format!(", first on {}", time(at));
+    fn of(log: &ReadLog, state: &State) -> Option<Self> {
+        let integrity = &log.integrity;
+        if integrity.failure.is_some() {
+            return None;
         }
-        if account.pruned > 0 {
-            summary += &format!("; the first {} were pruned", account.pruned);
-        }
-        summary
+        let anchor = integrity.identity.anchor.as_ref();
+        Some(Self {
+            member: anchor.map(|it| state.members.name_of(it.node)),
+            log: anchor.map_or(LOG, |it| it.log.as_str()).to_owned(),
+            first_anchored_at: integrity.first_anchored_at,
+            completeness: integrity.completeness.clone()?,
+            calls: integrity.calls,
+            starts: integrity.starts,
+        })
     }
 }
 
-/// A failure of the checkpoint or the records, as `verify` lists it.
-pub(super) fn problem(failure: &CliError) -> VerifyFinding {
-    let mut message = failure.message.clone();
-    for cause in &failure.causes {
-        message += &format!("; {}", cause.trim_end_matches('.'));
+impl StopView {
+    fn sentence(&self) -> String {
+        let subject = group_audit::target(&self.subject, &|name| bare_name(name));
+        let confirmed = match &self.members {
+            Some(members) => group_audit::confirmations(members),
+            None => "Whether it took effect is unknown.".to_owned(),
+        };
+        format!(
+            "{subject} was {} on {} ({}). The signed votes prove that decision. {confirmed}",
+            self.cause,
+            time(self.decided_at),
+            self.proposal.short()
+        )
     }
-    VerifyFinding {
-        hint: Some(ASK_AGAIN.to_owned()),
-        ..VerifyFinding::new(failure.code.clone(), 0, 0, message)
+}
+
+/// Takes the reason why a log does not verify. An error means that it could not be read.
+fn failure_of(log: &mut ReadLog) -> Result<Option<CliError>, CliError> {
+    let Some(failure) = log.integrity.failure.take() else {
+        return Ok(None);
+    };
+    let mut failure = CliError::from(failure);
+    if failure.is_io() {
+        return Err(failure);
     }
+    if log.integrity.ends_early {
+        let cause = "they match their earlier anchors: this is an older state of the log, or its end was cut off";
+        failure.causes.push(cause.to_owned());
+    }
+    Ok(Some(failure))
 }
 
 fn founded_at(state: &State) -> Timestamp {

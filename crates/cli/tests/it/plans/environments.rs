@@ -200,7 +200,7 @@ fn the_status_drops_a_finished_stop_and_a_vote_to_repeat_it() {
     place.ok("export --format segments copy");
     let export = place.ok("status --ledger copy --keys none").stdout;
     assert!(
-        export.says("holds no confirmations") && !export.says("Stopped at"),
+        export.says("This is an export") && !export.says("Stopped at"),
         "{export}"
     );
 

@@ -7,7 +7,7 @@ use althing::records::RecordLog;
 use althing::storage::LockTimeout;
 
 use super::handover::sign_anchor_unchecked;
-use crate::harness::{LEDGER, Place, Says as _, copy_dir};
+use crate::harness::{LEDGER, Place, Ran, Says as _, copy_dir};
 
 const ENTRIES: &str = "ledger/00000000000000000001.jsonl";
 const RECORDS: &str = "records/ledger/00000000000000000001.jsonl";
@@ -54,6 +54,7 @@ fn member() -> Place {
 struct Copy<'a> {
     member: &'a Place,
     auditor: Place,
+    group: String,
 }
 
 impl<'a> Copy<'a> {
@@ -61,7 +62,17 @@ impl<'a> Copy<'a> {
         let auditor = Place::empty();
         auditor.wait_days(2);
         copy_dir(&member.path(dir), &auditor.path(LEDGER));
-        Self { member, auditor }
+        let group = member.json("verify")["ledger"].as_str().unwrap().to_owned();
+        Self {
+            member,
+            auditor,
+            group,
+        }
+    }
+
+    /// Runs `verify` or `report` with the id that the member has told the auditor.
+    fn examine(&self, line: &str) -> Ran {
+        self.auditor.run(&format!("{line} --group {}", self.group))
     }
 
     fn path(&self, name: &str) -> std::path::PathBuf {
@@ -92,9 +103,8 @@ impl<'a> Copy<'a> {
         }
     }
 
-    /// Removes the unsigned files that say whose records these are.
+    /// Removes the unsigned file that says whose records these are.
     fn disown(&self) {
-        self.remove("former-anchors.json");
         self.remove("records/anchor.json");
     }
 
@@ -110,9 +120,9 @@ impl<'a> Copy<'a> {
 
     /// The exit code, the headline, and the codes of the problems or else the kinds of the findings.
     fn verify(&self) -> (i32, String, Vec<String>) {
-        let shown = self.auditor.run("verify");
+        let shown = self.examine("verify");
         let headline = shown.stdout.lines().next().unwrap_or_default();
-        let report = self.auditor.run("verify --json").exits(shown.code).json();
+        let report = self.examine("verify --json").exits(shown.code).json();
         assert_eq!(report["ok"], shown.code == 0);
 
         let (list, key) = match shown.code {
@@ -120,6 +130,8 @@ impl<'a> Copy<'a> {
             _ => (&report["problems"], "code"),
         };
         let names = list.as_array().into_iter().flatten();
+        // Only ada has a machine that confirms the revocation, whatever is edited.
+        let names = names.filter(|it| it["kind"] != "unconfirmed_stop");
         let names = names.map(|it| it[key].as_str().unwrap().to_owned());
         (shown.code, headline.to_owned(), names.collect())
     }
@@ -130,8 +142,7 @@ fn without_last_lines(text: &str, count: usize) -> String {
     lines[..lines.len() - count].concat()
 }
 
-const ONE: &str = "The copy verifies, with 1 finding.";
-const TWO: &str = "The copy verifies, with 2 findings.";
+const VERIFIES: &str = "The copy verifies, with";
 const BAD_RECORDS: &str = "The copy does not verify: its records fail the check.";
 const BAD_CHECKPOINT: &str = "The copy does not verify: its checkpoint fails the check.";
 const BAD_LEDGER: &str = "The ledger does not verify";
@@ -145,7 +156,7 @@ type Edit = (
 );
 
 const EDITS: &[Edit] = &[
-    ("none", |_| {}, 0, ONE, &["not_allowed"]),
+    ("none", |_| {}, 0, VERIFIES, &["not_allowed"]),
     (
         "a vote is changed",
         |copy| {
@@ -168,21 +179,21 @@ const EDITS: &[Edit] = &[
         "the checkpoint is removed",
         |copy| copy.remove("checkpoint.txt"),
         0,
-        TWO,
+        VERIFIES,
         &["not_allowed", "not_cosigned"],
     ),
     (
         "the checkpoint is an older one",
         |copy| copy.take("checkpoint.txt", "older"),
         0,
-        TWO,
+        VERIFIES,
         &["not_allowed", "not_cosigned"],
     ),
     (
         "the checkpoint loses a signer",
         |copy| copy.change("checkpoint.txt", |text| without_last_lines(text, 1)),
         0,
-        TWO,
+        VERIFIES,
         &["not_allowed", "not_cosigned"],
     ),
     (
@@ -207,7 +218,7 @@ const EDITS: &[Edit] = &[
             })
         },
         0,
-        ONE,
+        VERIFIES,
         &["not_allowed"],
     ),
     (
@@ -244,34 +255,32 @@ const EDITS: &[Edit] = &[
                 .unwrap();
         },
         0,
-        ONE,
+        VERIFIES,
         &["absent_log", "not_anchored"],
     ),
     (
         "the records are removed",
         |copy| copy.remove("records"),
-        12,
-        BAD_RECORDS,
-        &["records.other"],
+        0,
+        VERIFIES,
+        &["absent_log"],
     ),
     (
-        "the records are removed, and every note of them",
+        "the records are removed, and every mark of a copy",
         |copy| {
-            copy.disown();
+            copy.unmark();
+            copy.remove("README.txt");
             copy.remove("records");
         },
         0,
-        ONE,
+        VERIFIES,
         &["absent_log"],
     ),
     (
         "the records are another group's",
-        |copy| {
-            copy.take("records", "foreign");
-            copy.remove("former-anchors.json");
-        },
+        |copy| copy.take("records", "foreign"),
         0,
-        "The copy verifies, with",
+        VERIFIES,
         &["not_allowed", "absent_log", "not_anchored"],
     ),
     (
@@ -283,7 +292,7 @@ const EDITS: &[Edit] = &[
             log.note_restore(Some(now), LockTimeout::No, now).unwrap();
         },
         0,
-        TWO,
+        VERIFIES,
         &["contradicted_anchors", "restored", "not_anchored"],
     ),
     (
@@ -295,18 +304,6 @@ const EDITS: &[Edit] = &[
         12,
         BAD_CHECKPOINT,
         &["checkpoint.truncated"],
-    ),
-    (
-        "the copy poses as an installation",
-        |copy| {
-            copy.unmark();
-            copy.remove("README.txt");
-            let shown = copy.auditor.ok("verify").stdout;
-            assert!(shown.says("Not checked: the records"));
-        },
-        0,
-        "The ledger is intact",
-        &[],
     ),
 ];
 
@@ -323,7 +320,7 @@ fn each_edit_of_a_copy_fails_or_is_a_finding() {
         }
 
         // An auditor may skip `verify`, so the report must be no easier to satisfy.
-        let report = copy.auditor.run("report --since 2020-01-01 --out -");
+        let report = copy.examine("report --since 2020-01-01 --out -");
         assert_eq!(report.code == 0, *code == 0, "{name}: {}", report.stderr);
         let is_warned = report.stdout.contains("no checkpoint in which a majority");
         assert_eq!(is_warned, names.contains(&"not_cosigned"), "{name}");
@@ -337,7 +334,7 @@ fn an_honest_copy_has_no_findings_and_states_its_dates() {
     let copy = Copy::of(&member, "older");
     assert_eq!(copy.verify().1, "The copy verifies, with no findings.");
 
-    let report = copy.auditor.json("verify");
+    let report = copy.examine("verify --json").exits(0).json();
     let last = copy.auditor.json_lines("log").pop().unwrap();
     let checkpoint = copy
         .auditor
@@ -357,7 +354,7 @@ fn an_honest_copy_has_no_findings_and_states_its_dates() {
     // Only a checkpoint from elsewhere shows that a whole copy is out of date.
     let later = member.path("audit/checkpoint.txt");
     let line = format!("verify --checkpoint {}", later.display());
-    copy.auditor.run(&line).exits(12);
+    copy.examine(&line).exits(12);
 }
 
 #[test]
@@ -391,11 +388,12 @@ fn another_log_is_held_to_the_earlier_anchors_of_the_verified_ledger() {
 }
 
 #[test]
-fn a_report_from_a_copy_has_the_members_counts_and_calls_its_stops_unknown() {
+fn a_report_from_a_copy_has_the_members_counts_and_confirmations() {
     let member = member();
     let copy = Copy::of(&member, "audit");
     let line = "report --since 2020-01-01 --out -";
-    let [own, again] = [&member, &copy.auditor].map(|place| place.ok(line).stdout);
+    let own = member.ok(line).stdout;
+    let again = copy.examine(line).exits(0).stdout;
 
     let id = member.json("verify")["ledger"].clone();
     for report in [&own, &again] {
@@ -405,18 +403,23 @@ fn a_report_from_a_copy_has_the_members_counts_and_calls_its_stops_unknown() {
         assert!(first_page.contains("2 predictions of rogue were not allowed"));
         assert!(first_page.contains("<td>2</td><td>2</td><td>0</td>"));
         assert!(rest.contains("Use by version") && rest.contains("ada, bea, dan"));
+        assert!(first_page.contains("not confirmed by all<"));
+        assert!(rest.contains("the stop is not confirmed by bea, cid, dan"));
     }
-    assert!(own.contains("not confirmed by all<") && own.contains("may still be running"));
-    assert!(again.contains("confirmation unknown") && !again.contains("may still be running"));
+    assert_eq!(
+        own.matches("may still be running").count(),
+        again.matches("may still be running").count()
+    );
 }
 
 #[test]
 fn a_report_of_days_after_a_copys_last_entry_is_never_clean() {
     let member = member();
-    let auditor = Copy::of(&member, "older").auditor;
-    for (since, is_outdated) in [("2020-01-01", false), (&auditor.now()[..10], true)] {
-        let report = auditor
-            .ok(&format!("report --since {since} --out -"))
+    let copy = Copy::of(&member, "older");
+    for (since, is_outdated) in [("2020-01-01", false), (&copy.auditor.now()[..10], true)] {
+        let report = copy
+            .examine(&format!("report --since {since} --out -"))
+            .exits(0)
             .stdout;
         assert_eq!(report.contains(r#"id="outdated""#), is_outdated);
         assert_eq!(report.contains("No findings"), !is_outdated);
@@ -424,14 +427,19 @@ fn a_report_of_days_after_a_copys_last_entry_is_never_clean() {
 }
 
 #[test]
-fn a_copy_without_its_marker_still_calls_its_stops_unknown() {
+fn a_copy_without_confirmations_says_so_and_calls_its_stops_unknown() {
     let member = member();
     let copy = Copy::of(&member, "audit");
     let marker = Installation::copy_marker();
     assert_ne!(fs::metadata(copy.path(&marker)).unwrap().len(), 0);
     copy.remove(&marker);
+    copy.remove("confirmations-v1");
+    assert_eq!(copy.verify().2, ["not_allowed", "no_confirmations"]);
 
-    let report = copy.auditor.ok("report --since 2020-01-01 --out -").stdout;
+    let report = copy
+        .examine("report --since 2020-01-01 --out -")
+        .exits(0)
+        .stdout;
     assert!(report.contains("confirmation unknown") && !report.contains("may still be running"));
 }
 
@@ -450,7 +458,6 @@ fn an_auditor_who_slips_is_told_what_to_give() {
     let member = member();
     let auditor = Copy::of(&member, "audit").auditor;
     copy_dir(&member.path("older"), &auditor.path("inbox/older"));
-    auditor.ok("verify");
 
     for path in ["inbox", "inbox/older/records", "inbox/older/ledger"] {
         let refused = auditor.run(&format!("verify --ledger {path} --json"));
@@ -458,10 +465,6 @@ fn an_auditor_who_slips_is_told_what_to_give() {
         assert_eq!(error["code"], "ledger.not-found");
         assert!(error["hint"].as_str().unwrap().ends_with("inbox/older?"));
     }
-
-    let earlier = auditor.run("verify --ledger inbox/older").exits(12).stdout;
-    assert!(earlier.says("--state") && !earlier.says("--forget"));
-    auditor.ok("verify --ledger inbox/older --state empty");
 }
 
 #[test]

@@ -184,8 +184,13 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
     let integrity = || {
         let records = althing_views::model::integrity::ReportedRecords {
             dir: &dir,
-            state_directory: None,
-            owner: Some(host),
+            ledger: &view.state,
+            origin: althing_views::model::integrity::LogOrigin::Installation {
+                owner: Some(host),
+                state_directory: None,
+            },
+            counts_versions: false,
+            on_progress: None,
             period: view.state.now..=althing::Timestamp::MAX,
         };
         records.verify(&view.state, view.state.now)

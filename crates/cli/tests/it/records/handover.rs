@@ -23,10 +23,19 @@ fn record(place: &Place, person: &str) -> String {
 
 /// Exports to a machine that has no keys and no state.
 fn hand_over(place: &Place) -> Place {
+    export_with(place, "")
+}
+
+/// An export without the member's keys can't anchor.
+fn hand_over_unanchored(place: &Place) -> Place {
+    export_with(place, "--keys none")
+}
+
+fn export_with(place: &Place, options: &str) -> Place {
     let auditor = Place::empty();
     auditor.wait_days(400);
     let copy = auditor.path("althing-ledger");
-    place.ok(&format!("export --records {}", copy.display()));
+    place.ok(&format!("export --records {} {options}", copy.display()));
     auditor
 }
 
@@ -43,7 +52,7 @@ fn honest_copies() -> Vec<(Place, [u64; 4])> {
     record(&place, "Bo Berg");
     place.ok("records anchor --as ada");
     place.ok("records forget 'Anna Lind'");
-    copies.push((hand_over(&place), [2, 1, 0, 0]));
+    copies.push((hand_over_unanchored(&place), [2, 1, 0, 0]));
 
     place.ok("records prune --before 2020-06-01 --no-input");
     place.ok("records anchor --as ada");
@@ -146,7 +155,7 @@ fn an_export_has_no_secret_and_verifies_on_a_read_only_disk() {
         let has = |secret: &&[u8]| content.windows(secret.len()).any(|it| it == *secret);
         assert!(!secrets.iter().any(has), "{path:?}");
         let name = path.strip_prefix(&copy).unwrap().to_str().unwrap();
-        if !name.starts_with("local.v1.") && !name.starts_with("LOCK") {
+        if !name.starts_with("confirmations-v1/") {
             names.push(name);
         }
     }
@@ -155,8 +164,8 @@ fn an_export_has_no_secret_and_verifies_on_a_read_only_disk() {
         [
             "README.txt",
             "checkpoint.txt",
-            "former-anchors.json",
             FIRST_FILE,
+            "local.v1.copy",
             "records/anchor.json",
             "records/ledger/00000000000000000001.jsonl",
             "records/settings.json"
@@ -167,13 +176,10 @@ fn an_export_has_no_secret_and_verifies_on_a_read_only_disk() {
     let verified = auditor.ok("records verify --json");
     assert_eq!(verified.stderr, "");
     assert_eq!(verified.json()["member"], "ada");
-    assert_eq!(counts(&verified.json()["completeness"]), [1, 1, 0, 0]);
-    for (hash, is_anchored) in [(&anchored, true), (&recent, false)] {
+    assert_eq!(counts(&verified.json()["completeness"]), [2, 0, 0, 0]);
+    for hash in [&anchored, &recent] {
         let found = auditor.json(&format!("records export --hash {hash}"));
-        assert_eq!(
-            [&found["anchored"], &found["encrypted"]],
-            [is_anchored, true]
-        );
+        assert_eq!([&found["anchored"], &found["encrypted"]], [true, true]);
     }
     assert_eq!(
         auditor.json(&format!("records find --hash {recent}"))["record"],
@@ -256,13 +262,18 @@ fn the_independent_verifier_agrees_on_every_copy() {
 }
 
 #[test]
-fn an_earlier_export_verifies_with_an_empty_state_directory() {
+fn an_export_that_cannot_anchor_says_why_and_its_copy_has_the_finding() {
     let place = Place::founded();
-    record(&place, "Anna Lind");
-    place.ok("export --records earlier");
-    place.pass("authorize-model triage");
+    let hash = record(&place, "Anna Lind");
+    let exported = place.json("export --records audit --keys none");
+    assert!(exported["not_anchored_because"].is_string(), "{exported}");
 
-    let verify = "records verify --ledger earlier";
-    assert!(place.run(verify).exits(12).stderr.says("earlier export"));
-    place.ok(&format!("{verify} --state empty"));
+    let found = place.json(&format!("records export --ledger audit --hash {hash}"));
+    assert_eq!(found["anchored"], false);
+    assert!(
+        place
+            .ok("verify --ledger audit")
+            .stdout
+            .says("! 1 record is not anchored")
+    );
 }

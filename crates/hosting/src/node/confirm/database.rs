@@ -29,6 +29,22 @@ pub(super) fn is_database_id(id: Uuid, ledger: LedgerId) -> bool {
     ids_from(first_database_id(ledger)).any(|candidate| candidate == id)
 }
 
+/// The members whose machines on a database have enrolled. Of one installation's `enrolments`, the last counts.
+pub(in crate::node) fn enrolled_on_databases(
+    enrolments: &[Confirmation],
+    state: &State,
+) -> BTreeSet<NodeId> {
+    let latest: BTreeMap<_, _> = enrolments
+        .iter()
+        .map(|it| ((it.member, it.installation), it.since))
+        .collect();
+    latest
+        .into_iter()
+        .filter(|((_, id), since)| since.is_some() && is_database_id(*id, state.ledger))
+        .map(|((member, _), _)| member)
+        .collect()
+}
+
 /// Notes that the installation in `dir` moves into a database after `entries` entries, so that the receipts of earlier
 /// stops stay complete.
 pub fn note_move_to_database(dir: &Path, entries: u64) -> io::Result<()> {
@@ -66,22 +82,17 @@ impl Node {
         self.is_cache && self.role() != Role::Replica
     }
 
-    /// The members who are known to have machines on a database. Of one installation's `enrolments`, the last counts.
+    /// The members who are known to have machines on a database.
     pub(in crate::node) fn members_on_databases(
         &self,
         enrolments: &[Confirmation],
         state: &State,
     ) -> BTreeSet<NodeId> {
-        let latest: BTreeMap<_, _> = enrolments
-            .iter()
-            .map(|it| ((it.member, it.installation), it.since))
-            .collect();
-        let enrolled = latest
-            .into_iter()
-            .filter(|((_, id), since)| since.is_some() && is_database_id(*id, state.ledger))
-            .map(|((member, _), _)| member);
-        let own = (self.is_cache && self.is_host()).then_some(state.host.node);
-        enrolled.chain(own).collect()
+        let mut members = enrolled_on_databases(enrolments, state);
+        if self.is_cache && self.is_host() {
+            members.insert(state.host.node);
+        }
+        members
     }
 
     /// Enrols the database's machines, unless they are enrolled under the member's current key. If one of them is still

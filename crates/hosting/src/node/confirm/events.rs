@@ -5,8 +5,10 @@ use std::io;
 use uuid::Uuid;
 
 use super::ConfirmationProgress;
-use crate::node::{Node, NodeError};
+use crate::node::{EnforcementPoints, Node, NodeError};
 use crate::protocol::leases::Stored;
+use crate::store::leases;
+use althing::side_files::LEASES;
 use althing::{Records, State};
 
 /// Queues the events that are new, and returns the ids of the leases that had not ended before.
@@ -33,6 +35,32 @@ pub(super) fn queue_events(
         }
     }
     queued
+}
+
+impl EnforcementPoints<'_> {
+    /// Records when each live process was last seen, for an export. Another member's longer ledger may have a stop that
+    /// has not arrived here. Call [`confirm`](Self::confirm) first, which records the starts.
+    pub fn record_sightings(&self) -> Result<(), NodeError> {
+        let node = self.node;
+        if node.options.is_offline || !LEASES.exists(node.dir()) {
+            return Ok(());
+        }
+        node.change_progress(|progress| {
+            let authorizer = node.ledger.authorizer()?;
+            for stored in leases::load(node.dir(), authorizer.now().min(node.now()))? {
+                let lease = &stored.lease;
+                let last_recorded = progress.sighted.get(&lease.id).unwrap_or(&lease.started_at);
+                if progress.recorded.contains_key(&lease.id)
+                    && let Some(sighting) =
+                        stored.latest_sighting(*last_recorded, authorizer.state())
+                {
+                    progress.sighted.insert(lease.id, sighting.at());
+                    progress.unrecorded.push(sighting);
+                }
+            }
+            node.record_events(progress)
+        })
+    }
 }
 
 impl Node {

@@ -73,11 +73,9 @@ impl Lease {
 impl Stored {
     /// The record that its process is still running, if that tells an auditor more than the one of `last_recorded`.
     pub(crate) fn sighting(&self, last_recorded: Timestamp, state: &State) -> Option<RecordEvent> {
+        let sighting = self.latest_sighting(last_recorded, state)?;
         let lease = &self.lease;
         let seen = lease.known_until();
-        if lease.point != Point::Run || lease.end.is_some() || seen <= last_recorded {
-            return None;
-        }
 
         // A report covers whole days.
         let is_new_day = day_before(seen, 0) > last_recorded;
@@ -87,7 +85,18 @@ impl Stored {
         let is_overrun = earlier >= last_recorded
             && lease.was_denied_at(earlier, state)
             && lease.was_denied_at(seen, state);
-        (is_new_day || is_last || is_overrun)
-            .then(|| lease.later_event(EventKind::Running, seen, state))
+        (is_new_day || is_last || is_overrun).then_some(sighting)
+    }
+
+    /// The record that its process is still running, if it was seen after `last_recorded`.
+    pub(crate) fn latest_sighting(
+        &self,
+        last_recorded: Timestamp,
+        state: &State,
+    ) -> Option<RecordEvent> {
+        let lease = &self.lease;
+        let seen = lease.known_until();
+        let is_news = lease.point == Point::Run && lease.end.is_none() && seen > last_recorded;
+        is_news.then(|| lease.later_event(EventKind::Running, seen, state))
     }
 }

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 
 use super::{Decided, Report};
+use crate::model::group_records::GroupRecords;
 use crate::model::inventory::System;
 use crate::model::standing::ending_decision;
 use crate::pages::parts::{self, said};
 use crate::pages::{completeness, table};
 use crate::text::escaped;
 use crate::uses::{denied_of, set_aside_of, sum};
+use crate::wording::group_audit::UNDETECTABLE;
 use crate::wording::words;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
@@ -57,6 +59,11 @@ impl Report<'_> {
             h3 { "Findings" }
             (self.findings())
 
+            @if let Some(records) = &self.records {
+                h3 { "Logs" }
+                (completeness::logs(records, &self.names))
+            }
+
             h3 { "Systems" }
             (self.system_table(systems, decided))
 
@@ -67,19 +74,11 @@ impl Report<'_> {
 
     fn coverage(&self) -> Markup {
         let state = self.authorizer.state();
-        let owner = self.integrity.as_ref().and_then(|it| it.member);
         html! {
             dl.facts #coverage {
                 dt { "Group" } dd { (said(state.name.as_str())) }
                 dt { "Ledger id" } dd { code.hash { (state.ledger) } }
                 dt { "Period" } dd { (parts::day(self.period.first)) " to " (parts::day(self.period.last)) ". All times are UTC." }
-                dt { "Records read" } dd {
-                    @match (&self.uses, owner) {
-                        (None, _) => "None",
-                        (Some(_), Some(owner)) => { "Those of " (said(&self.names.person(owner))) },
-                        (Some(_), None) => "One log that no member has anchored",
-                    }
-                }
                 dt { "Made on" } dd { (parts::utc(self.authorizer.now())) }
             }
         }
@@ -87,13 +86,17 @@ impl Report<'_> {
 
     fn findings(&self) -> Markup {
         let outdated_at = self.end_of_outdated_copy();
-        let mut all = self.integrity.iter().flat_map(|it| &it.findings);
-        let is_counted = self.uses.is_some() && self.pruned_until().is_none();
-        let is_clean =
-            is_counted && outdated_at.is_none() && all.all(althing::records::Finding::is_routine);
+        let mut all = self.records.iter().flat_map(|it| &it.findings);
+        let is_counted = self.uses.is_some()
+            && self.pruned_until().is_none()
+            && !self.records.iter().any(GroupRecords::has_failure);
+        let is_clean = is_counted && outdated_at.is_none() && all.all(|it| it.is_routine);
         // A copy is always out of date, and the report says what it covers.
-        let warning = self.authorizer.health().warning();
-        let warning = warning.filter(|_| self.outcomes.is_some());
+        let warning = if self.is_copy {
+            None
+        } else {
+            self.authorizer.health().warning()
+        };
 
         html! {
             @if let Some(warning) = warning { p.notice.bad { (escaped(&warning)) } }
@@ -103,8 +106,8 @@ impl Report<'_> {
                     "What follows assumes that nothing has happened since. Ask the member whether it has."
                 }
             }
-            @if is_clean { p.notice.good { "No findings: every recorded use was allowed, and no record is known to be missing." } }
-            @if let Some(integrity) = &self.integrity { (completeness::findings(integrity, &self.names)) }
+            @if is_clean { p.notice.good { "No findings: every use in the logs that were read was allowed." } }
+            @if let Some(records) = &self.records { (completeness::findings(records, &self.names)) }
             @if self.uses.is_none() { p.notice.open { "No records were counted, so it is unknown whether anything ran without approval." } }
         }
     }
@@ -112,11 +115,12 @@ impl Report<'_> {
     /// The date of a copy's last entry, if the whole period comes after it.
     fn end_of_outdated_copy(&self) -> Option<Timestamp> {
         let last_entry_at = self.authorizer.view().state.now;
-        (self.outcomes.is_none() && last_entry_at < self.period.first).then_some(last_entry_at)
+        (self.is_copy && last_entry_at < self.period.first).then_some(last_entry_at)
     }
 
     fn pruned_until(&self) -> Option<Timestamp> {
-        self.integrity.as_ref()?.pruned_until()
+        let logs = self.records.iter().flat_map(|records| &records.logs);
+        logs.filter_map(|log| log.integrity.pruned_until()).max()
     }
 
     fn system_table(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
@@ -211,18 +215,18 @@ impl Report<'_> {
     }
 
     fn limits(&self) -> Markup {
-        let is_copy = self.outcomes.is_none();
         html! {
             ul.plain #limits {
-                @if is_copy {
-                    li { "Whether a stop took effect, because a copy holds no confirmations. Ask a member for the stop's receipt." }
+                @if self.outcomes.is_none() {
+                    li { "Whether a stop took effect, because the copy holds no confirmations. Ask a member for a new copy, or for the stop's receipt." }
                 }
                 li { "Decisions after " (words::day(self.authorizer.view().state.now)) ", when the history that was read ends." }
                 @if let Some(at) = self.pruned_until() {
                     li { strong { "Uses and starts before " (words::day(at)) ", allowed or not, because their records were pruned." } }
                 }
                 @if self.uses.is_some() {
-                    li { "Uses that were never recorded, and those in other members' records." }
+                    li { "Uses that were never recorded, and those in the logs that read “unknown”. The systems' counts leave them out." }
+                    li { (words::capitalized(UNDETECTABLE)) "." }
                 } @else {
                     li { "What has run, and how often." }
                 }

@@ -3,14 +3,16 @@
 use maud::{Markup, html};
 
 use super::Report;
+use crate::model::group_records::ReadLog;
 use crate::pages::parts::{self, said};
 use crate::wording::words::processes;
 use althing::GrantId;
 use althing::receipts::confirmation::duration;
 use althing::records::{Overrun, VersionProcesses};
 
-const HEADINGS: [&str; 6] = [
+const HEADINGS: [&str; 7] = [
     "System",
+    "Member",
     "Version",
     "Approved by",
     "In this period",
@@ -38,7 +40,7 @@ fn counted<'a>(versions: impl Iterator<Item = &'a VersionProcesses>) -> Markup {
 
 impl Report<'_> {
     fn processes(&self) -> impl Iterator<Item = &VersionProcesses> {
-        self.integrity.iter().flat_map(|it| &it.processes)
+        self.counted_logs().flat_map(|log| &log.integrity.processes)
     }
 
     pub(super) fn processes_of(&self, system: &str) -> Markup {
@@ -46,7 +48,7 @@ impl Report<'_> {
     }
 
     pub(super) fn processes_by_version(&self) -> Markup {
-        let rows = html! { @for version in self.processes() { (self.process_row(version)) } };
+        let rows = html! { @for log in self.counted_logs() { @for version in &log.integrity.processes { (self.process_row(log, version)) } } };
         html! {
             @if !rows.0.is_empty() {
                 h3 { "Processes" }
@@ -60,13 +62,14 @@ impl Report<'_> {
         }
     }
 
-    fn process_row(&self, version: &VersionProcesses) -> Markup {
+    fn process_row(&self, log: &ReadLog, version: &VersionProcesses) -> Markup {
         let label = self.version_label(version.grant);
         let grants = Vec::from_iter(version.approvals.iter().map(GrantId::to_string));
         let delay_ms = version.overrun.map(Overrun::delay_ms);
         html! {
             tr data-process=(version.name.name) data-grants=(grants.join(" ")) data-delay-ms=[delay_ms] {
                 th scope="row" { (said(&self.names.system(&version.name.name))) }
+                td { (self.owner_of(log)) }
                 td { (said(label.as_deref().unwrap_or("not stated"))) }
                 td { (self.approvals(version)) }
                 td {

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 
 use super::{Period, Report};
+use crate::model::group_records::ReadLog;
 use crate::model::voters::side;
 use crate::pages;
+use crate::pages::completeness::call_cells;
 use crate::pages::parts::{self, said};
 use crate::uses::{ChartDay, by_reason, denied_of, set_aside_of, sum};
 use crate::wording::answers::how_it_ended;
@@ -15,13 +17,16 @@ use althing::records::{CoveringGrant, UseCounts, VersionUse};
 use althing::values::time::Seconds;
 use althing::{Decision, GrantId, Timestamp};
 
-const VERSION_HEADINGS: [&str; 6] = [
+const VERSION_HEADINGS: [&str; 9] = [
     "System",
+    "Member",
     "Version",
     "Approved by",
-    "Uses",
-    "First use",
-    "Last use",
+    "First and last use",
+    "Allowed",
+    "Not allowed",
+    "Stop on its way",
+    "Unjudged",
 ];
 
 pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
@@ -72,7 +77,7 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
     html! {
         p {
             strong #use-totals data-uses=(total) data-not-allowed=(denied) data-after-stop=(after_stop) { (summary) }
-            " These come from one member's records; the others keep their own."
+            " These come from the logs that were read."
         }
         @if all > 0 {
             figure.uses {
@@ -87,11 +92,15 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
 
 impl Report<'_> {
     pub(super) fn use_by_version(&self) -> Markup {
-        let mut versions = self.integrity.iter().flat_map(|it| &it.versions).peekable();
-        if versions.peek().is_none() {
+        let mut versions = Vec::new();
+        for log in self.counted_logs() {
+            versions.extend(log.integrity.versions.iter().map(|used| (log, used)));
+        }
+        if versions.is_empty() {
             return Markup::default();
         }
-        let rows = html! { @for used in versions { (self.version_row(used)) } };
+        versions.sort_by_key(|(_, used)| (&used.version.name, used.first_at));
+        let rows = html! { @for (log, used) in versions { (self.version_row(log, used)) } };
         html! {
             h3 { "Use by version" }
             p.quiet { "The approval is the one that each record names. For a single day, make a report of only that day." }
@@ -99,12 +108,13 @@ impl Report<'_> {
         }
     }
 
-    fn version_row(&self, used: &VersionUse) -> Markup {
+    fn version_row(&self, log: &ReadLog, used: &VersionUse) -> Markup {
         let version = &used.version;
         let label = self.version_label(version.grant.or(version.covering.map(CoveringGrant::id)));
         html! {
             tr {
                 th scope="row" { (said(&self.names.system(&version.name.name))) }
+                td { (self.owner_of(log)) }
                 td {
                     @if let Some(label) = &label { (said(label)) }
                     @match &version.version {
@@ -122,9 +132,8 @@ impl Report<'_> {
                         None => (self.approval(version.grant)),
                     }
                 }
-                td { (used.count) }
-                td { (parts::time(used.first_at)) }
-                td { (parts::time(used.last_at)) }
+                td { (parts::time(used.first_at)) small { "to " (parts::time(used.last_at)) } }
+                (call_cells(&used.calls))
             }
         }
     }

@@ -30,12 +30,15 @@ pub struct FindingView {
 }
 
 impl FindingView {
-    pub fn all(all: &[Finding]) -> Vec<Self> {
-        let views = all.iter().map(|finding| Self {
+    pub fn of(finding: &Finding) -> Self {
+        Self {
             sentence: findings::sentence(finding, &str::to_owned),
             finding: finding.clone(),
-        });
-        views.collect()
+        }
+    }
+
+    pub fn all(all: &[Finding]) -> Vec<Self> {
+        all.iter().map(Self::of).collect()
     }
 }
 
