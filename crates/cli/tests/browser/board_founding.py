@@ -2,14 +2,18 @@
 
 import json
 import re
+import subprocess
 from base64 import b64encode
 from datetime import date, timedelta
 from urllib.parse import urlencode
 from urllib.request import urlopen
+from zipfile import ZipFile
 
 from board_site import download, give_reason, says, sign
 from common import check
 from support.ports import free_port, wait_for_port
+from support.program import Runner
+from support.waiting import wait_until
 
 FOUNDERS = ["Åsa Lind", "Ben Okoro", "Chen Wei", "Dóra Nagy", "Emil Berg"]
 # A device whose PRF output is different each time.
@@ -64,7 +68,7 @@ def found(site, names=FOUNDERS, *options):
         says(page, name, ".reader")
         page.goto(site.url + "/")
     members = site.run("node", "list")["nodes"]
-    check([bool(member["machine_key"]) for member in members] == [True, *[False] * 4], members)
+    check([bool(member["machine_key"]) for member in members] == [True, *[False] * (len(names) - 1)], members)
     check(len(list((site.dir / "keys").rglob("*.pem"))) == 1, "the server holds one machine key and no vote")
     return inner, people
 
@@ -204,6 +208,43 @@ def five_found_a_board(site):
     subject = annual_review(site, people)
     lose_the_host(site, inner, people, subject)
     stop_together(site, people[1:], subject)
+
+
+def three_prove_a_stop(site):
+    """Passkeys can't sign a receipt, so the proof is the history with the hosting member's confirmation."""
+    _, people = found(site, FOUNDERS[:3])
+    asa, ben, chen = people
+    asa.goto(site.url + "/propose?kind=authorize-model")
+    for name, value in {"subject": "urn:model:triage", "title": "Triage"}.items():
+        asa.fill(f"[name={name}]", value)
+    asa.click("button:has-text('Preview')")
+    sign(asa)
+    approve(ben, asa.url)
+
+    wrapper = site.start(site.program, "run", "urn:model:triage", "--", "sleep", "600", stderr=subprocess.DEVNULL)
+    wait_until(lambda: site.run("leases")["leases"], "the model runs")
+    for page in ben, chen:
+        page.goto(f"{site.url}/stop?{urlencode({'subject': 'urn:model:triage', 'freeze': 'on'})}")
+        sign(page)
+    wrapper.wait(timeout=60)
+    says(chen, "Confirmed by the board's server", "#running .state.good")
+    site.inspect(chen, "passkey-proof")
+    with ZipFile(download(chen, "#proof >> text=Download the proof", site.dir / "proof.zip")) as proof:
+        proof.extractall(site.dir / "auditor")
+
+    command = chen.text_content("details:has-text('How to check the proof') code").split()
+    auditor = Runner(site.program, {"HOME": str(site.dir / "auditor")}, site.dir / "auditor")
+    copy = auditor.run(*command[1:])["copy"]
+    [stop] = copy["stops"]
+    [host] = [member for member in stop["members"] if member["outcome"] == "stopped"]
+    check(host["stopped"] == 1 and host["last_stopped_at"], host)
+    check([member.get("obstacle") for member in stop["members"]].count("no-machine-key") == 2, stop)
+    check("not_cosigned" in [finding["kind"] for finding in copy["findings"]], "no majority has signed it")
+
+    said = " ".join(auditor.output(*command[1:]).split())
+    for words in "votes prove that decision", f"Only {host['member']} confirmed that 1 process ended", "no machine":
+        check(words in said, said)
+    check("receipt" not in said, said)
 
 
 def propose_an_admission_again(site):

@@ -15,7 +15,12 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 from board_ballots import a_ballot_has_one_box, a_quarter_fits_on_few_pages
-from board_founding import a_lone_founder_must_save_the_key, five_found_a_board, propose_an_admission_again
+from board_founding import (
+    a_lone_founder_must_save_the_key,
+    five_found_a_board,
+    propose_an_admission_again,
+    three_prove_a_stop,
+)
 from board_outage import stop_without_the_host
 from board_register import a_thousand_systems, import_a_workbook
 from board_site import Site, download, give_reason, says, sign
@@ -425,6 +430,7 @@ def main():
     for is_phone in False, True:
         for job in (
             five_found_a_board,
+            three_prove_a_stop,
             a_lone_founder_must_save_the_key,
             propose_an_admission_again,
             stop_without_the_host,

@@ -95,9 +95,7 @@ pub(super) fn of(
     }
 
     let has_receipts = has_receipts(source);
-    if has_receipts {
-        details.push(markup::proof_details(source.state.ledger));
-    }
+    details.push(markup::proof_details(source.state.ledger, has_receipts));
     Ok(StopParts {
         running: parts::join(running),
         proof: markup::proof(vote.id, has_receipts, is_stopping),

@@ -4,10 +4,10 @@ use maud::{Markup, html};
 
 const PROVES: &str = "Every proposal and vote in it carries its member's own signature, so the host cannot have invented \
     or changed one, and anyone can recount each decision. The checkpoint is the host's signed word that this was the \
-    whole history at that time.";
+    whole history at that time. It also holds the signed confirmations of stops that this server has.";
 
 const DOES_NOT_PROVE: &str = "It does not prove that the host added every vote that it was sent, that it showed \
-    everyone the same history, or that a stopped system really stopped. Have each member check their own votes, and \
+    everyone the same history, or that a confirmation is true. Have each member check their own votes, and \
     keep every download: a later history must match each earlier checkpoint.";
 
 /// The offer on the Audit page.

@@ -250,7 +250,7 @@ pub fn proof(stop: ProposalId, has_receipts: bool, is_stopping: bool) -> Markup 
             div {
                 h3 { "The proof" }
                 p.soft {
-                    @if !has_receipts { "The group’s history proves the decision, but not that anything stopped." }
+                    @if !has_receipts { "It holds the history with the signed votes, and the confirmations that this server has. Anyone can check it." }
                     @else if is_stopping { "It is complete once every member has confirmed the stop. This page updates itself." }
                     @else { "It holds the signed votes and the members’ confirmations. Anyone can check it." }
                 }
@@ -261,16 +261,21 @@ pub fn proof(stop: ProposalId, has_receipts: bool, is_stopping: bool) -> Markup 
                 }
                 small { (COVERAGE) }
             } @else {
-                a.button.wide href="/ledger.zip" { (Icon::Download) "Download the history" }
+                a.button.wide href="/ledger.zip" { (Icon::Download) "Download the proof" @if is_stopping { " so far" } }
             }
         }
     }
 }
 
 /// The collapsed row with the command that checks a proof.
-pub fn proof_details(ledger: LedgerId) -> Markup {
-    parts::folded(
-        "How to check the proof",
-        &html! { code { "althing receipt show FILE --group " (ledger) } },
-    )
+pub fn proof_details(ledger: LedgerId, has_receipts: bool) -> Markup {
+    let command = html! {
+        @if has_receipts {
+            code { "althing receipt show FILE --group " (ledger) }
+        } @else {
+            p { "Unpack the file, and run:" }
+            code { "althing verify --ledger ledger-copy --group " (ledger) }
+        }
+    };
+    parts::folded("How to check the proof", &command)
 }
