@@ -2,7 +2,9 @@
 
 import json
 import time
+from collections import Counter
 from collections.abc import Iterator
+from functools import cache
 
 import outputs
 from client import request
@@ -18,13 +20,26 @@ from workloads import Workload
 
 from group import WORKER, Group, tool
 
+EVERYONE = "all members"
+
+
+@cache
+def group_option(deployment: Deployment) -> tuple[str, ...]:
+    """What `verify` and `report` need for a copy. Releases up to 0.1.11 have no such option."""
+    host = deployment[HOST]
+    if "--group" not in host.text("verify", "--help"):
+        return ()
+    return ("--group", host.must("verify")["ledger"])
+
 
 def copy_for_auditor(deployment: Deployment, clocks: Clocks, member: str) -> Installation:
     name = f"auditor-{member}"
     earlier = sum(each.startswith(name) for each in deployment.installations)
     auditor = deployment.add(Machine(f"{name}{earlier}", member, "none"))
     clocks.set_auditors(auditor)
-    deployment[member].must("records", "anchor")
+    if not group_option(deployment):
+        # Releases up to 0.1.11 export without anchoring.
+        deployment[member].must("records", "anchor")
     deployment[member].must("export", "--records", str(auditor.ledger))
     return auditor
 
@@ -43,9 +58,12 @@ class Audit:
         self._grants = [decision for decision in self.decisions if decision.proposal in group.grants]
         self._subjects = {decision.subject for decision in self.decisions}
         self._assesses = False
+        self._auditors: list[Installation] = []
+        self._sum: Counter[str] = Counter()
 
     def read_copy(self, member: str) -> Iterator[Event]:
         auditor = copy_for_auditor(self._deployment, self._clocks, member)
+        self._auditors.append(auditor)
         exported = _records(auditor, "export", "--member", member)
         yield from self._shown(member, exported)
         listed = [record["subject"] for record in exported if self._is_listed(record)]
@@ -60,14 +78,27 @@ class Audit:
 
         table = auditor.text("records", "export", "--member", member, "--format", "csv")
         yield from _counts(member, "export", outputs.of_records(exported))
+        self._sum.update(outputs.of_records(exported))
         yield from _counts(member, "find", outputs.of_records(_records(auditor, "find")))
         yield from _counts(member, "CSV", outputs.of_records_csv(table))
         yield from _counts(member, "verify", outputs.of_verify(verify))
         yield from _counts(member, "copy's status", self._status_figures(auditor.run("status").json))
         if self._assesses and any(record["kind"] in outputs.CALL_KINDS for record in exported):
-            report = auditor.text("report", "--since", "2020-01-01", "--out", "-")
+            report = auditor.text("report", *group_option(self._deployment), "--since", "2020-01-01", "--out", "-")
             yield from _counts(member, "report", outputs.of_report(report))
             yield from _counts(member, "verify's older fields", outputs.of_released_fields(verify))
+
+    def read_all_copies(self) -> Iterator[Count]:
+        """The copies that have been read, in one audit. Its figures have to be the sums of theirs."""
+        group = group_option(self._deployment)
+        if not group:
+            return
+        auditor, *others = self._auditors
+        copies = [*group, *(word for other in others for word in ("--also", str(other.ledger)))]
+        report = auditor.text("report", *copies, "--since", "2020-01-01", "--out", "-")
+        yield from _counts(EVERYONE, "the members' exports", dict(self._sum))
+        yield from _counts(EVERYONE, "the merged verify", outputs.of_logs(auditor.must("verify", *copies)))
+        yield from _counts(EVERYONE, "the merged report", outputs.of_report(report))
 
     def _shown(self, member: str, records: list[Record]) -> Iterator[Shown]:
         runs = set()

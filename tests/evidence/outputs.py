@@ -116,6 +116,16 @@ def of_verify(verify: Record) -> Figures:
     return figures
 
 
+def of_logs(verify: Record) -> Figures:
+    """For `althing verify` on several copies."""
+    figures: Counter[str] = Counter()
+    for log in verify["copy"]["logs"]:
+        for what in ("calls", "starts"):
+            counts = log[what] or {}
+            figures.update({f"{what} {assessment}": counts.get(assessment, 0) for assessment in ASSESSMENTS.values()})
+    return dict(figures)
+
+
 def of_released_fields(verify: Record) -> Figures:
     """Two fields of `records verify` that it gave before it had assessments, and that have to match those."""
     return {"calls after_stop": verify["recalled"], "calls unjudged": verify["unjudged"]}

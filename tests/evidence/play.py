@@ -55,6 +55,7 @@ def _play_calls(
     deployment.history += audit.decisions
     for member in scenario.members:
         deployment.history += audit.read_copy(member)
+    deployment.history += audit.read_all_copies()
 
     def read_installations() -> Iterable[Event]:
         for member in scenario.members:

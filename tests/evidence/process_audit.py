@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import date, timedelta
 
 import outputs
-from audit import copy_for_auditor
+from audit import copy_for_auditor, group_option
 from deployment import Deployment
 from facts import Overruns, Report, Row
 from history import Event
@@ -20,28 +20,29 @@ class ProcessAudit:
         self._clocks = clocks
         self._first_day = first_day
         self._midnight = midnight
+        self._group = group_option(deployment)
 
     def read(self, members: list[str]) -> Iterator[Event]:
         for member in members:
             status = self._deployment[member].run("status").json
             auditor = copy_for_auditor(self._deployment, self._clocks, member)
-            whole = auditor.text("report", "--since", "2020-01-01", "--out", "-")
+            whole = auditor.text("report", *self._group, "--since", "2020-01-01", "--out", "-")
             now = time.monotonic()
             yield Overruns(now, member, "status", outputs.overruns_of_status(status))
-            yield Overruns(now, member, "verify", outputs.overruns_of_verify(auditor.must("verify")))
+            yield Overruns(now, member, "verify", outputs.overruns_of_verify(auditor.must("verify", *self._group)))
             yield Overruns(now, member, "the report", outputs.overruns_of_report(whole))
             yield Report(now, member, "the whole run", -math.inf, math.inf, outputs.rows_of_report(whole))
 
-            last_day = _rows_of_day(auditor, self._first_day - timedelta(days=1))
+            last_day = self._rows_of_day(auditor, self._first_day - timedelta(days=1))
             yield Report(now, member, "the month's last day", self._clocks.jumped_at, self._midnight, last_day)
-            first_day = _rows_of_day(auditor, self._first_day)
+            first_day = self._rows_of_day(auditor, self._first_day)
             yield Report(now, member, "the next day", self._midnight, math.inf, first_day)
 
     def read_after_pruning(self, member: str) -> Report:
         self._deployment[member].must("records", "prune", "--before", str(self._first_day))
-        rows = _rows_of_day(copy_for_auditor(self._deployment, self._clocks, member), self._first_day)
+        rows = self._rows_of_day(copy_for_auditor(self._deployment, self._clocks, member), self._first_day)
         return Report(time.monotonic(), member, "the next day, after pruning", self._midnight, math.inf, rows)
 
-
-def _rows_of_day(auditor: Installation, day: date) -> tuple[Row, ...]:
-    return outputs.rows_of_report(auditor.text("report", "--since", str(day), "--until", str(day), "--out", "-"))
+    def _rows_of_day(self, auditor: Installation, day: date) -> tuple[Row, ...]:
+        period = ["--since", str(day), "--until", str(day)]
+        return outputs.rows_of_report(auditor.text("report", *self._group, *period, "--out", "-"))
