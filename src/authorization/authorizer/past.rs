@@ -1,5 +1,7 @@
 //! The local facts at the time of a recorded call.
 
+use std::ops::RangeInclusive;
+
 use super::{Authorizer, Interval};
 use crate::authorization::{Fault, LocalDenial};
 use crate::values::id::{GrantId, Subject};
@@ -17,8 +19,23 @@ impl Interval {
 }
 
 impl Authorizer {
-    /// Returns whether a block, or a stop that the ledger lacked, denied a grant here at `at`.
-    pub(crate) fn was_stopped_here(&self, grant: GrantId, at: Timestamp) -> bool {
+    /// Returns whether blocks, or stops that the ledger lacked, denied a grant here for the whole of a period.
+    pub(crate) fn was_stopped_here_during(
+        &self,
+        grant: GrantId,
+        period: RangeInclusive<Timestamp>,
+    ) -> bool {
+        // A gap between two denials begins where the first one ends.
+        let blocks = self.local.lifted_blocks.values().flatten();
+        let stops = self.local.past_stops.iter().map(|stop| stop.until);
+        let ends = blocks.map(|block| block.end).chain(stops);
+        let mut moments = [*period.start(), *period.end()]
+            .into_iter()
+            .chain(ends.filter(|end| period.contains(end)));
+        moments.all(|at| self.was_stopped_here(grant, at))
+    }
+
+    fn was_stopped_here(&self, grant: GrantId, at: Timestamp) -> bool {
         let objection = self.objection(grant, None, Interval::exactly(at));
         objection.is_some_and(|(_, denial)| denial != LocalDenial::Unconfirmed)
     }

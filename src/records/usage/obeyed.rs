@@ -81,8 +81,7 @@ impl Yes {
         // A block or a pending stop leaves no trace in the ledger, so no reader could tell later.
         let is_within_local_stop = |at: Timestamp| {
             let earlier = Timestamp::from_micros(at.as_micros().saturating_sub(IN_FLIGHT));
-            let mut moments = earlier.into_iter().chain([at]);
-            moments.all(|at| authorizer.was_stopped_here(self.grant, at))
+            authorizer.was_stopped_here_during(self.grant, earlier.unwrap_or(at)..=at)
         };
         if is_within_local_stop(self.at) || is_within_local_stop(time) {
             return Err(Disregarded::StoppedHere);

@@ -138,6 +138,30 @@ fn a_yes_holds_for_only_a_second_of_a_block_or_a_pending_stop() {
 }
 
 #[test]
+fn two_blocks_with_a_gap_are_not_one_second_of_denial() {
+    let mut member = Member::new();
+    member.hear(actions::authorize("triage"));
+    let yes = ask(&member);
+    let after =
+        |millis: u64| Timestamp::from_micros(yes.at().as_micros() + millis * 1_000).unwrap();
+    let subject = actions::model("triage");
+    member.local().block(&subject, "", "", after(100)).unwrap();
+    member.local().unblock_at(&subject, after(600)).unwrap();
+    member
+        .local()
+        .block(&subject, "", "", after(1_200))
+        .unwrap();
+
+    member.wait(30);
+    for at in [after(1_300), after(2_300)] {
+        let mut row = row(&yes);
+        row["timestamp"] = json!(at);
+        member.call(row);
+    }
+    assert_eq!(member.assessments(), ["allowed", "not-allowed"]);
+}
+
+#[test]
 fn a_restored_installation_accuses_no_call_from_before_the_restore() {
     let mut member = Member::new();
     member.hear(approve(&[], &[]));
