@@ -1,7 +1,11 @@
 //! What each output says about calls that were recorded before a decision had arrived.
 
 use std::fs;
+use std::sync::Arc;
 
+use althing::Ledger;
+use althing::ledger::LedgerOptions;
+use althing::records::{LogForm, LogOptions, RecordKind, Records};
 use serde_json::json;
 
 use crate::harness::{LEDGER, Place, Says as _, copy_dir};
@@ -113,8 +117,18 @@ fn a_confirmation_covers_the_calls_that_wait_in_the_spool() {
     }
 
     // Once it has arrived, the record is the same call.
-    let line = "record prediction --subject triage --context ward=a";
-    place.run_with(line, b"1").exits(0);
+    let mut form = LogForm::new(RecordKind::Prediction, "urn:model:triage".parse().ok());
+    form.context.set("ward", "a").unwrap();
+    let now = place.tick();
+    let options = LedgerOptions {
+        clock: Arc::new(move || now),
+        ..LedgerOptions::default()
+    };
+    let ledger = Ledger::open_with(place.path(LEDGER), options).unwrap();
+    let records = Records::open(&ledger).unwrap();
+    let report = records.append_with(LogOptions::new(form), r#"{"score": 1}"#);
+    assert_eq!(report.unwrap().counts().recorded, 1);
+    drop(records);
     assert_eq!(running(), 1);
 }
 
