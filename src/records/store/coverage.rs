@@ -17,7 +17,7 @@ use crate::values::time::Timestamp;
 #[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct LogIdentity {
-    /// The latest anchor that the records match. It names their member and their log.
+    /// The latest anchor that the records match or, if they fail verification, should match. It names their member and their log.
     pub anchor: Option<RecordsAnchor>,
     /// All anchors of the log in its own ledger. After a restore or a handover, they have several names.
     known: Vec<RecordsAnchor>,
@@ -46,21 +46,25 @@ impl LogIdentity {
         let all = related
             .chain(&audit.verified.anchors)
             .chain(&audit.contradicted);
-        let latest = proofs.iter().max_by_key(|it| (it.anchored_at, it.size));
+        let latest = proofs
+            .iter()
+            .copied()
+            .max_by_key(|it| (it.anchored_at, it.size));
         Self {
             known: all.cloned().collect(),
-            anchor: latest.map(|it| (*it).clone()),
+            anchor: latest.or(audit.contradicted.first()).cloned(),
             head: audit.contradicted.is_empty().then_some(audit.verified.head),
         }
     }
 
-    /// The identity of records that failed verification. What they claim to be only keeps the same log from being
-    /// reported both as damaged and as absent.
+    /// The identity of records that failed verification. What they claim to be only says in whose row the failure
+    /// belongs, and keeps the same log from being reported as absent too.
     #[must_use]
     pub fn of_damaged(claimed: Vec<RecordsAnchor>) -> Self {
         Self {
+            anchor: claimed.iter().max_by_key(|it| it.anchored_at).cloned(),
             known: claimed,
-            ..Self::default()
+            head: None,
         }
     }
 

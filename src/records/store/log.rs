@@ -235,7 +235,8 @@ impl RecordLog {
         audit.completeness.lost = restores.lost();
         audit.restores = restores.0;
 
-        if audit.contradicted.is_empty() {
+        // Reading an auditor's copy must not change it.
+        if audit.contradicted.is_empty() && !self.is_export() {
             if let Some(latest) = latest {
                 self.bind(state, latest);
             }

@@ -42,6 +42,8 @@ pub struct AuditFinding {
     /// `None` if it is not about one of several directories.
     pub source: Option<FindingSource>,
     pub is_routine: bool,
+    /// True if it is about a copy's records, which its reader must not repair.
+    pub is_in_copy: bool,
 }
 
 /// One of the directories that an audit has read.
@@ -154,6 +156,7 @@ impl GroupRecords {
                 finding: finding.clone(),
                 source: self.source(&log.dir),
                 is_routine: finding.is_routine() && !is_unanchored_copy,
+                is_in_copy: log.is_copy,
             });
         }
         if log.integrity.failure.is_some() || log.integrity.has_records() {
@@ -167,6 +170,7 @@ impl GroupRecords {
             self.findings.push(AuditFinding {
                 source: dir.and_then(|dir| self.source(&dir)),
                 is_routine: finding.is_routine(),
+                is_in_copy: false,
                 finding,
             });
         }

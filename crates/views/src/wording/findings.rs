@@ -25,6 +25,7 @@ pub struct Line {
 pub fn lines(findings: &[Finding], name_of: &dyn Fn(&str) -> String) -> Vec<Line> {
     let findings = findings.iter().map(|finding| AuditFinding {
         is_routine: finding.is_routine(),
+        is_in_copy: false,
         finding: finding.clone(),
         source: None,
     });
@@ -45,7 +46,7 @@ pub fn audit_lines(
     let mut lines = Vec::new();
     for alike in findings.chunk_by(is_alike) {
         lines.extend(alike.iter().take(MOST_OF_A_KIND).map(|found| Line {
-            text: group_audit::placed(found.source.as_ref(), &sentence(&found.finding, name_of)),
+            text: group_audit::placed(found.source.as_ref(), &audit_sentence(found, name_of)),
             is_routine: found.is_routine,
         }));
         if let Some(next) = alike.get(MOST_OF_A_KIND) {
@@ -59,7 +60,27 @@ pub fn audit_lines(
     lines
 }
 
+pub fn audit_sentence(found: &AuditFinding, name_of: &dyn Fn(&str) -> String) -> String {
+    if found.is_in_copy {
+        return statement(&found.finding, name_of);
+    }
+    sentence(&found.finding, name_of)
+}
+
+/// A finding, with what the log's operator can do about it.
 pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
+    let advice = match finding {
+        Finding::Missing { .. } => {
+            " Run `althing records verify` for the cause. To go on, restore a backup, or anchor a new log with \
+             `althing records anchor --log NEW-NAME`."
+        }
+        Finding::NotAnchored { .. } => " To anchor them: althing records anchor",
+        _ => "",
+    };
+    statement(finding, name_of) + advice
+}
+
+fn statement(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
     let calls_of = |calls: &FoundCalls| {
         let made = plural_uses(calls.grant_kind, calls.count);
         format!("{made} of {}", name_of(&calls.name))
@@ -162,9 +183,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             has_restore,
         } => contradicted(*count, *first_at, *has_restore),
         Finding::Missing { count } => format!(
-            "The records are damaged: {} missing or replaced. Run `althing records verify` for \
-             the cause. To go on, restore a backup, or anchor a new log with \
-             `althing records anchor --log NEW-NAME`.",
+            "The records are damaged: {} missing or replaced.",
             records_are(*count)
         ),
         Finding::AbsentLog { count, member, log } => format!(
@@ -246,7 +265,7 @@ pub fn sentence(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             count, first_at, ..
         } => format!(
             "{} not anchored, the oldest since {}. They log what ran or was denied here, and could be \
-             changed without a trace. To anchor them: althing records anchor",
+             changed without a trace.",
             records_are(*count),
             time(*first_at)
         ),

@@ -254,6 +254,11 @@ impl Corrections {
         self.spans.extend(last);
     }
 
+    /// Adds another log's corrections. The result can be read, but not updated.
+    pub(super) fn append(&mut self, other: &Self) {
+        self.spans.extend_from_slice(&other.spans);
+    }
+
     pub(super) fn calls(&self) -> impl Iterator<Item = (&Correction, &Series)> {
         self.spans.iter().flat_map(|span| &span.calls)
     }

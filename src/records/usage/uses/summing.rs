@@ -12,6 +12,7 @@ impl UseCounts {
         let mut sum = Self::default();
         for log in logs {
             sum.add_calls_of(log);
+            sum.corrections.append(&log.corrections);
             sum.retractions.extend_from_slice(&log.retractions);
             sum.connected.extend(log.connected.iter().cloned());
             for (grant, events) in &log.switch_offs {

@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use althing::authorization::Installation;
-use althing::side_files::{CONFIRMATIONS, FORMER_ANCHORS};
+use althing::side_files::CONFIRMATIONS;
 use althing::storage::files;
 use althing_app::copy::{DIR_MODE, FILE_MODE};
 
@@ -88,8 +88,6 @@ impl UnfinishedCopy {
 
     /// Makes the copy durable, and only then lets it count as whole.
     pub fn finish(mut self) -> io::Result<()> {
-        // Verifying the records has left this note. In a copy, only the ledger says which logs exist.
-        FORMER_ANCHORS.remove(&self.dir)?;
         settle(&self.dir)?;
 
         let local = Installation::at(&self.dir);

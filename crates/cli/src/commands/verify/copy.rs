@@ -129,7 +129,7 @@ impl VerifiedCopy {
             members: stops.has_confirmations.then_some(stop.members),
         });
         let finding_views = records.findings.iter().map(|found| AuditFindingView {
-            finding: FindingView::of(&found.finding),
+            finding: FindingView::of_audit(found),
             source: found.source.clone(),
         });
         Ok(Self {

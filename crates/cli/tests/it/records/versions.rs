@@ -31,6 +31,7 @@ fn a_revocation_of_one_version_gets_only_that_versions_calls_and_denials() {
     assert!(sentence.ends_with("2 with version=1 after its grant was revoked."));
     let report = place.ok("report --since 2020-01-01 --out -").stdout;
     assert!(report.contains("Not allowed: its approval was revoked"));
+    assert!(report.contains("2 with version=1 after its approval was revoked"));
     assert!(!report.contains("outside the limits"));
     assert!(report.contains("<td>3</td></tr>") && !report.contains("<td>43</td>"));
 }

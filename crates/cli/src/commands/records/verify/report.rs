@@ -12,6 +12,7 @@ use althing::values::id::LedgerId;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
 use althing_views::layout::{Text, escaped, fields, green, log_time};
+use althing_views::model::group_records::AuditFinding;
 use althing_views::wording::{completeness, findings};
 
 /// The last entry of the ledger that the calls were assessed by.
@@ -30,15 +31,19 @@ pub struct FindingView {
 }
 
 impl FindingView {
-    pub fn of(finding: &Finding) -> Self {
+    pub fn of_audit(found: &AuditFinding) -> Self {
         Self {
-            sentence: findings::sentence(finding, &str::to_owned),
-            finding: finding.clone(),
+            sentence: findings::audit_sentence(found, &str::to_owned),
+            finding: found.finding.clone(),
         }
     }
 
     pub fn all(all: &[Finding]) -> Vec<Self> {
-        all.iter().map(Self::of).collect()
+        let views = all.iter().map(|finding| Self {
+            sentence: findings::sentence(finding, &str::to_owned),
+            finding: finding.clone(),
+        });
+        views.collect()
     }
 }
 
