@@ -10,6 +10,9 @@ from facts import Process
 from installation import Installation
 from oracle import HANG
 
+STAY = 60
+"""The seconds for which a wrapper may stay, to confirm a stop once a silent wrapper's lease has expired."""
+
 
 class WrappedModel:
     def __init__(
@@ -56,7 +59,7 @@ class WrappedModel:
         self.wait()
 
     def wait(self) -> None:
-        self._wrapper.wait(HANG)
+        self._wrapper.wait(HANG + STAY)
         self._over_by = min(self._over_by, time.monotonic())
 
     def process(self) -> Process:
