@@ -141,8 +141,10 @@ def run(program, source, work):
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
-    # An export signs a checkpoint, so it must not cover the entries that the election below drops.
+    # An export signs a checkpoint, which covers its own anchor. The election below must not drop any of those entries.
     tools(host, source)
+    with host.serve(port=port):
+        replica.run("status")
     backups(host)
     failures(host)
 
@@ -233,7 +235,8 @@ def local_controls(host: Machine, server: Server) -> None:
     for path in (f"/v1/check?{QUERY}", f"/v1/why?{QUERY}", "/v1/status", "/v1/instance", "/inventory.csv", "/metrics"):
         server.ask(path)
     server.ask(f"/v1/gate?{QUERY}", status=403)
-    host.run(f"status {MODEL}")
+    # The server records the gate's refusal in the background.
+    wait_until(lambda: host.run(f"status {MODEL}")["refused"], "the gate's refusal")
     server.ask("/v1/blocks/remove", block)
     for path in ("/v1/blocks", "/v1/blocks/remove"):
         server.ask(path, {"subject": "did:example:unknown", "reason": "Typo"})
@@ -525,6 +528,9 @@ def tools(host, source):
     for line in [
         "log",
         "export --format audit-json",
+        # Without keys it can't anchor, and so has findings.
+        "export --records unanchored --keys none",
+        "records verify --ledger unanchored --member ada",
         "export --records audit",
         "records verify --ledger audit --member ada",
         f"records find --ledger audit --hash {newest}",
