@@ -35,7 +35,7 @@ fn lone_member(name: &str) -> Place {
 }
 
 fn names_in(dir: &Path) -> Vec<String> {
-    let paths = contents(dir).into_iter().map(|(path, _)| path);
+    let paths = contents(dir).into_keys();
     paths
         .map(|it| it.strip_prefix(dir).unwrap().to_str().unwrap().to_owned())
         .collect()

@@ -364,16 +364,17 @@ fn a_lone_members_ledger_verifies_without_its_records() {
 #[test]
 fn a_damaged_log_is_in_its_members_row_and_the_auditor_is_not_told_to_repair_it() {
     let group = two_copies();
+    group.hand_over("bea", "rogue", 1, "later");
     let log = group
         .place
-        .path("river/records/ledger/00000000000000000001.jsonl");
+        .path("later/records/ledger/00000000000000000001.jsonl");
     let whole = fs::read_to_string(&log).unwrap();
     for damaged in [
         whole.replacen("rogue", "rouge", 1),
         whole[..whole.len() - 20].to_owned(),
     ] {
         fs::write(&log, damaged).unwrap();
-        let verified = group.examine("new", "verify --ledger north --also river --json");
+        let verified = group.examine("new", "verify --ledger north --also later --json");
         assert_ne!(verified.code, 0);
         let copy = verified.json()["copy"].take();
         assert_eq!(rows(&copy)[1], json!(["bea", "failed", null, null]));
