@@ -10,6 +10,9 @@ use crate::wording::names::Names;
 use crate::wording::{findings, group_audit};
 use althing::records::CallCounts;
 
+/// Stands for the member of the reader's own log, until an anchor names one.
+pub(super) const OWN_LOG: &str = "this installation";
+
 const LOG_HEADINGS: [&str; 7] = [
     "Member",
     "Log",
@@ -48,7 +51,11 @@ fn log_row(row: &LogSummary, names: &Names<'_>) -> Markup {
     html! {
         tr data-log-of=(row.member.as_deref().unwrap_or_default()) {
             th scope="row" {
-                @match &row.member { Some(member) => (said(&names.person_named(member))), None => "unknown" }
+                @match &row.member {
+                    Some(member) => (said(&names.person_named(member))),
+                    None if row.directory.is_some() => "unknown",
+                    None => (OWN_LOG),
+                }
             }
             td {
                 @if let Some(log) = &row.log { (said(log.as_str())) }

@@ -202,7 +202,8 @@ impl Report<'_> {
         html! {
             @match log.owner() {
                 Some(owner) => (said(&self.names.person(owner))),
-                None => { "unknown" @if log.is_copy { small { "in " (said(&log.dir.display().to_string())) } } },
+                None if log.is_copy => { "unknown" small { "in " (said(&log.dir.display().to_string())) } },
+                None => (super::completeness::OWN_LOG),
             }
         }
     }

@@ -27,6 +27,7 @@ fn a_process_that_the_wrapper_ran_is_in_the_report_with_its_approvers() {
     let (first_page, usage) = report_of(&place, &place.now()[..10]);
     assert!(first_page.contains(r#"data-ran="1" data-may-have-run="0""#));
     assert!(usage.contains(">Processes<") && usage.contains("ada, bea, dan"));
+    assert!(usage.contains("<td>this installation</td>"));
 
     place.ok("export --records audit");
     let verified = place.json("verify --ledger audit");
