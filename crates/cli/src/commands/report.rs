@@ -27,7 +27,7 @@ const RESTORE: &str = "the report says so too. If another machine of this member
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing report --since 2027-01-01 --until 2027-03-31 --out first-quarter.html
-  althing report --group ID --ledger north --also river --since 2027-01-01 --out report.html
+  althing report --group c2fe1f… --ledger north --also river --since 2027-01-01 --out report.html
 
 The report has the inventory, decisions with their voters, revocations with the time to stop, every
 member's logs, use and unauthorized use from those that were read, and the head to verify against."

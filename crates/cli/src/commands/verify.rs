@@ -31,7 +31,7 @@ use copy::VerifiedCopy;
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing verify
-  althing verify --group ID --ledger north --also river --also hill
+  althing verify --group c2fe1f… --ledger north --also river --also hill
   althing verify --json | jq .problems
   althing verify --explain 12
   althing verify --checkpoint checkpoint.txt
