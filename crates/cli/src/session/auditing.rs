@@ -8,7 +8,7 @@ use crate::error::CliError;
 use crate::options::GlobalArgs;
 use althing::ledger::LedgerView;
 use althing::records::Finding;
-use althing::storage::LedgerFiles;
+use althing::storage::{LedgerFiles, forbid_writes};
 use althing::{KeyStore, Member, PublicKey, State};
 use althing_app::copy;
 use althing_views::wording::findings;
@@ -38,6 +38,8 @@ impl CliSession {
     pub fn only_display(&self) {
         if self.is_copy() {
             self.pinning.set(Pinning::DisplayedCopy);
+            // A copy is evidence, so not even a lock or a cache may be left in it.
+            forbid_writes(&self.ledger);
         }
     }
 

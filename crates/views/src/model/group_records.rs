@@ -188,6 +188,12 @@ impl GroupRecords {
         self.logs.iter().any(|log| log.integrity.failure.is_some())
     }
 
+    /// Returns whether a log is known to exist, and could not be counted.
+    pub fn lacks_log(&self) -> bool {
+        let mut statuses = self.rows.iter().map(|row| row.status);
+        statuses.any(|status| matches!(status, LogStatus::Absent | LogStatus::Failed))
+    }
+
     fn summary(&self, row: &LogRow, state: &State, period_end: Timestamp) -> Option<LogSummary> {
         let mut summary = LogSummary {
             member: None,

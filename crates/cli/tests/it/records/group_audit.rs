@@ -383,12 +383,27 @@ fn a_damaged_log_is_in_its_members_row_and_the_auditor_is_not_told_to_repair_it(
 }
 
 #[test]
-fn reading_the_records_of_a_copy_leaves_no_note_in_it() {
+fn reading_a_copy_leaves_no_file_in_it() {
     let group = two_copies();
-    for line in ["records verify", "records export"] {
+    let files = || fs::read_dir(group.place.path("north")).unwrap().count();
+    let before = files();
+    for line in ["records verify", "records export", "grants list", "log"] {
         group
             .as_auditor("new", &format!("{line} --ledger north"))
             .exits(0);
-        assert!(!group.place.path("north/former-anchors.json").exists());
+        assert_eq!(files(), before, "{line}");
+    }
+}
+
+#[test]
+fn a_system_has_no_count_of_zero_while_a_log_is_absent() {
+    let group = two_copies();
+    for (also, is_unknown) in [("", true), ("--also north", false)] {
+        let line = format!("report --ledger river {also} --since 2020-01-01 --out -");
+        let report = group.examine("new", &line).exits(0).stdout;
+        assert_eq!(
+            report.contains("none in the logs that were read"),
+            is_unknown
+        );
     }
 }

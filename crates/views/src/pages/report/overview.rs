@@ -164,6 +164,7 @@ impl Report<'_> {
         let mut stops = decided.iter().rev();
         let last_stop = stops.find(|(_, vote)| self.has_stopped(vote, &grants));
         let processes = self.processes_of(id);
+        let lacks_log = self.records.iter().any(GroupRecords::lacks_log);
 
         html! {
             tr {
@@ -171,6 +172,9 @@ impl Report<'_> {
                 td { @match dates.min() { Some(at) => (parts::day(at)), None => "never" } }
                 td { @for system in uses { (table::statuses(system)) " " } }
                 @match calls {
+                    Some(calls) if calls.all == 0 && processes.0.is_empty() && lacks_log => {
+                        td colspan="3" { "none in the logs that were read" }
+                    },
                     Some(calls) => {
                         td { (calls.all) @if !processes.0.is_empty() { div { (processes) } } }
                         td { (calls.not_allowed) }
