@@ -19,7 +19,7 @@ class Watched(Protocol):
 
 
 class Watchlist:
-    """What is not slow yet. Only whoever removes an entry acts on it, so this needs no lock."""
+    """What is not slow yet. Only the thread that removes an entry acts on it, so this needs no lock."""
 
     def __init__(self) -> None:
         # The references are weak, so that a call drops out if an interruption has kept it from ending.
