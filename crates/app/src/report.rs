@@ -8,7 +8,7 @@ use crate::audit::Audit;
 use crate::situation::{CopiedEvidence, RecordCache, Situation};
 use althing::records::{RecordLog, UseCounts};
 use althing_views::model::group_records::{GroupRecords, ReadLog};
-use althing_views::pages::report::{Period, Report};
+use althing_views::pages::report::{Period, Report, UnenforcedUses};
 
 impl<'a> Audit<'a> {
     /// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
@@ -71,7 +71,7 @@ impl<'a> Audit<'a> {
             outcomes: stops.has_confirmations.then(|| outcomes.collect()),
             is_copy: self.is_of_copy(),
             authorizer,
-            unenforced,
+            unenforced: UnenforcedUses::new(unenforced),
             switch_offs,
             unenforced_now: situation.unenforced(None),
             names: situation.names,

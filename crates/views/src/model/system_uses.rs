@@ -6,9 +6,11 @@
 
 mod identity;
 mod index;
+mod lifetimes;
 mod proposing;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -16,8 +18,9 @@ use serde_json::{Map, Value};
 use self::identity::Choice;
 pub use self::identity::Identity;
 pub use self::index::UseIndex;
+use self::lifetimes::Lifetimes;
 use super::defeat::Settlement;
-use super::facts::{SystemFacts, system_name};
+use super::facts::{SYSTEM, SystemFacts, system_name};
 use super::standing::ARTIFACT;
 use super::subjects::slug;
 use super::subjects::{short_name, system_kind};
@@ -57,8 +60,16 @@ impl Use {
         let is_later = |id: &GrantId| deciding_entry(state, *id) > Some(settled.entry);
         if self.grants.last().is_some_and(is_later) {
             self.facts = SystemFacts::default();
-            let earlier = self.grants.iter().filter(|id| !is_later(id));
-            for approval in earlier.filter_map(|id| state.proposals.get(*id)) {
+            // A use can have thousands of renewals, of which only those with parameters can state facts.
+            let mut earlier =
+                Vec::from_iter(state.proposals.described_about(self.subject.as_str()));
+            earlier.retain(|approval| {
+                approval.content.parameters.contains_key(SYSTEM)
+                    && !is_later(&approval.id)
+                    && self.grants.contains(&approval.id)
+            });
+            earlier.sort_by_key(|approval| deciding_entry(state, approval.id));
+            for approval in earlier {
                 self.facts
                     .update(SystemFacts::of(&approval.content.parameters));
             }
@@ -116,6 +127,7 @@ pub struct Uses {
     by_grant: BTreeMap<GrantId, usize>,
     by_name: BTreeMap<String, usize>,
     by_name_and_owner: BTreeMap<(String, String), usize>,
+    lifetimes: OnceLock<Lifetimes>,
 }
 
 /// Whether two names of a use differ at most in capitals and spacing.
@@ -205,6 +217,24 @@ impl Uses {
 
     pub fn containing(&self, grant: GrantId) -> Option<&Use> {
         self.all.get(*self.by_grant.get(&grant)?)
+    }
+
+    /// The grants of the same use as `grant` that were live just before `vote` ended.
+    pub(crate) fn live_beside(
+        &self,
+        state: &State,
+        grant: GrantId,
+        vote: &ProposalState,
+    ) -> Vec<GrantId> {
+        let lifetimes = self
+            .lifetimes
+            .get_or_init(|| Lifetimes::of(state, self.by_grant.keys().copied()));
+        let at = vote.ended.as_ref().map_or(state.now, |end| end.at);
+        let own = self.by_grant.get(&grant);
+        lifetimes
+            .around(at)
+            .filter(|id| self.by_grant.get(id) == own && was_live(state, *id, Some(vote)))
+            .collect()
     }
 
     /// The use that has, or once had, this name.

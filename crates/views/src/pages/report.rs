@@ -2,6 +2,7 @@
 
 mod overview;
 mod processes;
+mod unenforced;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -32,7 +33,9 @@ use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, GrantId, ProposalId, ProposalStatus, Subject, Timestamp};
+use althing::{Action, GrantId, ProposalId, ProposalStatus, Timestamp};
+
+pub use unenforced::UnenforcedUses;
 
 /// Whole days in UTC, because uses are counted by day.
 #[derive(Debug, Clone, Copy)]
@@ -85,7 +88,7 @@ pub struct Report<'a> {
     /// What the members have confirmed of each stop in the period; `None` if no copy holds confirmations.
     pub outcomes: Option<BTreeMap<ProposalId, GroupOutcome>>,
     /// The uses that ended in the period, where no software is known to enforce the ending.
-    pub unenforced: Vec<StoppedUse>,
+    pub unenforced: UnenforcedUses,
     /// The unenforced stops that are still in force, from any period.
     pub unenforced_now: Vec<StoppedUse>,
     /// The switch-offs that were recorded in the period.
@@ -151,7 +154,7 @@ impl Report<'_> {
 
         html! {
             div.report {
-                (self.overview(&systems, &decided))
+                (self.overview(&systems))
 
                 h3.next-page { "Summary" }
                 (self.summary(&systems, &decided))
@@ -247,7 +250,7 @@ impl Report<'_> {
     }
 
     fn is_unconfirmed(&self, stop: ProposalId, outcome: &GroupOutcome) -> bool {
-        let is_unenforced = self.unenforced.iter().any(|one| one.decision == stop);
+        let is_unenforced = !self.unenforced.ended_by(stop).is_empty();
         lacks_confirmation(outcome, is_unenforced)
     }
 
@@ -307,11 +310,10 @@ impl Report<'_> {
     fn stops(&self, decided: &[Decided<'_>]) -> Markup {
         let standings = self.authorizer.standings();
         let mut rows = Vec::new();
-        for (index, &(at, proposal)) in decided
-            .iter()
-            .enumerate()
-            .filter(|(_, (_, proposal))| proposal.status == ProposalStatus::Passed)
-        {
+        for &(at, proposal) in decided {
+            if proposal.status != ProposalStatus::Passed {
+                continue;
+            }
             let action = &proposal.content.action;
             let (target, cause, end) = match (action, action.revokes()) {
                 (_, Some((kind, terms))) => {
@@ -342,23 +344,12 @@ impl Report<'_> {
             };
 
             let revoked = revoked_version(self.authorizer.state(), action);
-            let undoes = |later: &Action| match (later, later.grants()) {
-                (Action::LiftFreeze { target: lifted }, _) => {
-                    action.revokes().is_none() && *lifted == target
-                }
-                (_, Some((_, terms))) => {
-                    action.revokes().is_some() && target.covers(&terms.subject)
-                }
-                _ => false,
-            };
-            let undone = decided[index..].iter().find(|(_, later)| {
-                later.status == ProposalStatus::Passed && undoes(&later.content.action)
-            });
-            let end = undone.map_or(end, |(undone, _)| end.min(*undone));
+            let undone_at = self.undone_at(at, proposal, &target);
+            let end = undone_at.map_or(end, |undone_at| end.min(undone_at));
 
             let denied = match revoked_grant(self.authorizer.state(), action) {
                 Some((id, _)) => self.denied_for_want_of(id),
-                None => self.denied(|subject| target.covers(subject), at, end),
+                None => self.denied(&target, at, end),
             };
             rows.push(html! {
                 tr {
@@ -380,17 +371,44 @@ impl Report<'_> {
             });
         }
 
-        let others = self.unenforced.iter();
+        let others = self.unenforced.all.iter();
         let mut others = Vec::from_iter(others.filter(|one| !one.cause.is_stop()));
         others.sort_by_key(|one| one.decided_at);
 
         html! {
             @for row in rows { (row) }
             @for one in others { (self.other_ending(one)) }
-            @for sentence in endings::other_switch_offs(&self.names, &self.switch_offs, &self.unenforced) {
+            @for sentence in endings::other_switch_offs(&self.names, &self.switch_offs, &self.unenforced.all) {
                 tr { td colspan="6" { (escaped(&sentence)) } }
             }
         }
+    }
+
+    /// A vote with the time of its decision, if it has passed in the period.
+    fn passed_in_period<'p>(&self, vote: &'p ProposalState) -> Option<Decided<'p>> {
+        let at = vote.ended.as_ref()?.at;
+        (vote.status == ProposalStatus::Passed && self.period.contains(at)).then_some((at, vote))
+    }
+
+    /// When in the period a stop that was decided at `at` was undone: a freeze by a lift, or a revocation by a grant.
+    fn undone_at(
+        &self,
+        at: Timestamp,
+        stop: &ProposalState,
+        target: &FreezeTarget,
+    ) -> Option<Timestamp> {
+        let is_revocation = stop.content.action.revokes().is_some();
+        let undoes = |later: &Action| match later {
+            Action::LiftFreeze { .. } => !is_revocation,
+            _ => is_revocation && later.grants().is_some(),
+        };
+        let votes = self.authorizer.state().proposals.about_target(target);
+        votes
+            .filter_map(|vote| self.passed_in_period(vote))
+            .filter(|(later_at, later)| (*later_at, later.entry) > (at, stop.entry))
+            .filter(|(_, later)| undoes(&later.content.action))
+            .map(|(later_at, _)| later_at)
+            .min()
     }
 
     /// The row of a use that has ended without a freeze or revocation, and that someone has to switch off.
@@ -420,7 +438,7 @@ impl Report<'_> {
 
     /// The members' confirmations of a stop, and the stopped uses that no software is known to enforce.
     fn enforcement(&self, stop: &ProposalState) -> Markup {
-        let by_hand = Vec::from_iter(self.unenforced.iter().filter(|one| one.decision == stop.id));
+        let by_hand = self.unenforced.ended_by(stop.id);
         let outcome = self.outcomes.as_ref().and_then(|all| all.get(&stop.id));
         let confirmed = outcome.and_then(|outcome| {
             members::confirmations_beside(&self.names, outcome, !by_hand.is_empty())
@@ -434,11 +452,19 @@ impl Report<'_> {
     }
 
     /// The number of calls between two times that the counted logs show as denied.
-    fn denied(&self, covers: impl Fn(&Subject) -> bool, from: Timestamp, end: Timestamp) -> u64 {
-        let logs = self.counted_logs().filter_map(|log| log.uses.as_ref());
-        let all = logs.flat_map(UseCounts::enforcements);
-        all.filter(|(subject, _)| covers(subject))
-            .map(|(_, events)| events.denied_since(from) - events.denied_since(end))
+    fn denied(&self, target: &FreezeTarget, from: Timestamp, end: Timestamp) -> u64 {
+        let mut covered = Vec::new();
+        for uses in self.counted_logs().filter_map(|log| log.uses.as_ref()) {
+            match target {
+                FreezeTarget::Subject(subject) => covered.extend(uses.enforcement(subject)),
+                FreezeTarget::Everything => {
+                    covered.extend(uses.enforcements().map(|(_, events)| events));
+                }
+            }
+        }
+        covered
+            .iter()
+            .map(|events| events.denied_since(from) - events.denied_since(end))
             .fold(0, u64::saturating_add)
     }
 

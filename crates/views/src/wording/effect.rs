@@ -16,7 +16,7 @@ use crate::model::review::is_review;
 use crate::model::standing::{KINDS, covers, end_through_parent};
 use crate::model::subjects::subject_for;
 use crate::model::switch_off::is_in_use;
-use crate::model::system_uses::{Use, was_live};
+use crate::model::system_uses::Use;
 use crate::model::versions::Version;
 use crate::text::plural;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -381,14 +381,11 @@ impl Effect {
                 "Only the facts change. As before, it may {does} {} ",
                 period.start
             );
-            let own = names
-                .use_of_vote(vote)
-                .map(|own| own.grants)
-                .unwrap_or_default();
-            let is_other = |id: &GrantId| {
-                !terms.replaces.contains(id) && was_live(names.state(), *id, Some(vote))
-            };
-            if names.is_for_people() && own.iter().any(is_other) {
+            let uses = names.uses(kind, &terms.subject);
+            let own = names.use_of_vote(vote);
+            let live = own.map(|own| uses.live_beside(names.state(), own.id, vote));
+            let is_other = |id: &GrantId| !terms.replaces.contains(id);
+            if names.is_for_people() && live.iter().flatten().any(is_other) {
                 self.append(" Its other approvals stay as they are.");
             }
             return;
@@ -449,14 +446,10 @@ impl Effect {
                 ("every use, at once", "for every use".to_owned())
             }
             Some(id) => {
-                let own = names
-                    .use_of_grant(id)
-                    .map(|own| own.grants)
-                    .unwrap_or_default();
-                if own
-                    .iter()
-                    .any(|other| *other != id && was_live(state, *other, Some(vote)))
-                {
+                let live = names
+                    .uses(kind, &terms.subject)
+                    .live_beside(state, id, vote);
+                if live.iter().any(|other| *other != id) {
                     effect.note("This use keeps another approval.".to_owned());
                     let limits = state
                         .grants

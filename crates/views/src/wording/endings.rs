@@ -1,5 +1,7 @@
 //! Describes how a use has ended. Pages, mail and the report share this wording.
 
+use std::collections::BTreeMap;
+
 use super::names::Names;
 use super::owners::OWNER_UNTOLD;
 use super::words::shortened;
@@ -71,12 +73,15 @@ pub(crate) fn other_switch_offs(
     records: &[RecordEvent],
     shown: &[StoppedUse],
 ) -> Vec<String> {
+    let mut mentioned = BTreeMap::<_, Vec<_>>::new();
+    for record in shown.iter().filter_map(|one| one.switched_off.as_ref()) {
+        mentioned.entry(record.grant()).or_default().push(record);
+    }
     records
         .iter()
         .filter(|record| {
-            shown
-                .iter()
-                .all(|one| one.switched_off.as_ref() != Some(record))
+            let of_grant = mentioned.get(&record.grant());
+            !of_grant.is_some_and(|all| all.contains(record))
         })
         .filter_map(|record| {
             let id = record.grant()?;

@@ -1,6 +1,6 @@
 //! The report's first page: what it covers, what was found, each system in one row, and what it can't show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
@@ -16,7 +16,7 @@ use crate::wording::group_audit::UNDETECTABLE;
 use crate::wording::words;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, ProposalStatus, Timestamp};
+use althing::{Action, GrantId, Timestamp};
 
 const HEADINGS: [&str; 7] = [
     "System",
@@ -52,7 +52,7 @@ impl Calls {
 }
 
 impl Report<'_> {
-    pub(super) fn overview(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
+    pub(super) fn overview(&self, systems: &[System<'_>]) -> Markup {
         html! {
             (self.coverage())
 
@@ -65,7 +65,7 @@ impl Report<'_> {
             }
 
             h3 { "Systems" }
-            (self.system_table(systems, decided))
+            (self.system_table(systems))
 
             h3 { "What this report can't show" }
             (self.limits())
@@ -123,12 +123,14 @@ impl Report<'_> {
         logs.filter_map(|log| log.integrity.pruned_until()).max()
     }
 
-    fn system_table(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
+    fn system_table(&self, systems: &[System<'_>]) -> Markup {
         let calls = self.uses.as_ref().map(Calls::by_system);
         // Records name a system, and not one of its uses, so its uses share a row.
         let mut rows = Vec::<(&str, Vec<&System<'_>>)>::new();
+        let mut positions = BTreeMap::new();
         for system in systems {
-            match rows.iter_mut().find(|(id, _)| *id == system.id) {
+            let position = *positions.entry(system.id).or_insert(rows.len());
+            match rows.get_mut(position) {
                 Some((_, uses)) => uses.push(system),
                 None => rows.push((system.id, vec![system])),
             }
@@ -139,7 +141,12 @@ impl Report<'_> {
             (calls.not_allowed == 0, calls.after_stop == 0)
         });
 
-        let rows = html! { @for (id, uses) in &rows { (self.system_row(id, uses, calls_of(*id), decided)) } };
+        let mut processes = self.processes_by_system();
+        let rows = html! {
+            @for (id, uses) in &rows {
+                (self.system_row(id, uses, calls_of(*id), &processes.remove(id).unwrap_or_default()))
+            }
+        };
         super::listed("Systems", &HEADINGS, &rows)
     }
 
@@ -148,7 +155,7 @@ impl Report<'_> {
         id: &str,
         uses: &[&System<'_>],
         calls: Option<Calls>,
-        decided: &[Decided<'_>],
+        processes: &Markup,
     ) -> Markup {
         let state = self.authorizer.state();
         let live = uses
@@ -161,9 +168,7 @@ impl Report<'_> {
         let dates = grants
             .iter()
             .filter_map(|id| Some(state.grants.get(*id)?.granted_at));
-        let mut stops = decided.iter().rev();
-        let last_stop = stops.find(|(_, vote)| self.has_stopped(vote, &grants));
-        let processes = self.processes_of(id);
+        let last_stop = self.last_stop(&grants);
         let lacks_log = self.records.iter().any(GroupRecords::lacks_log);
 
         html! {
@@ -182,22 +187,31 @@ impl Report<'_> {
                     },
                     None => td colspan="3" { "unknown" },
                 }
-                td { @if let Some((at, stop)) = last_stop { (parts::day(*at)) small { (self.confirmation(stop)) } } }
+                td { @if let Some((at, stop)) = last_stop { (parts::day(at)) small { (self.confirmation(stop)) } } }
             }
         }
     }
 
-    /// Whether a vote froze or revoked one of these grants.
-    fn has_stopped(&self, vote: &ProposalState, grants: &[GrantId]) -> bool {
+    /// The last vote in the period that froze or revoked one of these grants.
+    fn last_stop(&self, grants: &[GrantId]) -> Option<Decided<'_>> {
+        let state = self.authorizer.state();
+        let lineages = grants.iter().flat_map(|id| state.grants.lineage(*id));
+        let holders = BTreeSet::from_iter(lineages.map(|grant| &grant.terms.subject));
+        let votes = state.proposals.bearing_on(&holders).into_iter();
+        let mut passed = Vec::from_iter(votes.filter_map(|vote| self.passed_in_period(vote)));
+        passed.sort_by_key(|(at, _)| *at);
+        let mut latest_first = passed.into_iter().rev();
+        latest_first.find(|(at, vote)| self.has_stopped(vote, *at, grants))
+    }
+
+    /// Whether a vote that passed at `at` froze or revoked one of these grants.
+    fn has_stopped(&self, vote: &ProposalState, at: Timestamp, grants: &[GrantId]) -> bool {
         let (state, action) = (self.authorizer.state(), &vote.content.action);
-        let Some(end) = vote.ended.as_ref() else {
-            return false;
-        };
-        if vote.status != ProposalStatus::Passed || !action.is_stop() {
+        if !action.is_stop() {
             return false;
         }
         let standings = self.authorizer.standings();
-        let mut then = grants.iter().filter_map(|id| standings.grant(*id, end.at));
+        let mut then = grants.iter().filter_map(|id| standings.grant(*id, at));
         then.any(|standing| match (action, state.grants.get(standing.id)) {
             (Action::EmergencyFreeze { target, .. }, Some(grant)) => {
                 target.covers(&grant.terms.subject) && !standing.is_over()
@@ -208,7 +222,7 @@ impl Report<'_> {
 
     fn confirmation(&self, stop: &ProposalState) -> &'static str {
         let outcome = self.outcomes.as_ref().and_then(|all| all.get(&stop.id));
-        let by_hand = Vec::from_iter(self.unenforced.iter().filter(|it| it.decision == stop.id));
+        let by_hand = self.unenforced.ended_by(stop.id);
         match outcome {
             None => "confirmation unknown",
             Some(outcome) if self.is_unconfirmed(stop.id, outcome) => "not confirmed by all",

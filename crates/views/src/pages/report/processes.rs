@@ -1,5 +1,7 @@
 //! What the report says of the processes under `althing run`.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 
 use super::Report;
@@ -39,12 +41,15 @@ fn counted<'a>(versions: impl Iterator<Item = &'a VersionProcesses>) -> Markup {
 }
 
 impl Report<'_> {
-    fn processes(&self) -> impl Iterator<Item = &VersionProcesses> {
-        self.counted_logs().flat_map(|log| &log.integrity.processes)
-    }
-
-    pub(super) fn processes_of(&self, system: &str) -> Markup {
-        counted(self.processes().filter(|it| it.name.name == system))
+    pub(super) fn processes_by_system(&self) -> BTreeMap<&str, Markup> {
+        let mut systems = BTreeMap::<&str, Vec<_>>::new();
+        for version in self.counted_logs().flat_map(|log| &log.integrity.processes) {
+            systems.entry(&version.name.name).or_default().push(version);
+        }
+        systems
+            .into_iter()
+            .map(|(system, versions)| (system, counted(versions.into_iter())))
+            .collect()
     }
 
     pub(super) fn processes_by_version(&self) -> Markup {
