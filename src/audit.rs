@@ -363,7 +363,7 @@ fn contradicted(evidence: &Evidence, proposal: Option<&ProposalState>) -> Value 
             // vote, if either is.
             let recorded = proposal.and_then(|it| it.electorate.get(&evidence.node())?.last_vote());
             let (mut prior, mut conflicting) = (&found.first, &found.second);
-            if recorded.is_some_and(|vote| vote.ballot.statement == conflicting.statement) {
+            if recorded.is_some_and(|vote| vote.ballot == conflicting.statement) {
                 std::mem::swap(&mut prior, &mut conflicting);
             }
             json!({

@@ -2,15 +2,14 @@
 //!
 //! Every remaining command is decided again without them, and dropped if the rules then refuse it.
 
-use std::io::Read;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::state_differences::{StateDifferences, state_differences};
 use crate::chain::entry::Entry;
-use crate::chain::lines::{LineEnding, LineReader};
-use crate::replay::{Replay, ReplayError, ReplayProblem, UncheckedSignatures};
+use crate::chain::lines::LineEnding;
+use crate::replay::{ReplayError, ReplayProblem, ReplaySource, UncheckedSignatures};
 use crate::rules::{Command, State, decide, due};
 use crate::values::id::NodeId;
 use crate::values::key::SignatureVerifier;
@@ -77,13 +76,14 @@ impl CounterfactualError {
 /// # Errors
 /// [`CounterfactualError`] if the history is refused, or `without` names nothing that could be
 /// left out.
-pub fn counterfactual(
-    source: impl Read,
+pub fn counterfactual<'a>(
+    source: impl Into<ReplaySource<'a>>,
     verifier: &dyn SignatureVerifier,
     without: OmittedCause,
 ) -> Result<Counterfactual, CounterfactualError> {
-    let mut lines = LineReader::new(source);
-    let mut replay = Replay::new(verifier);
+    let source = source.into();
+    let mut other_pager = (source.new_pager)();
+    let (mut lines, mut replay) = source.start(verifier);
     let mut other: Option<OtherHistory> = None;
 
     loop {
@@ -96,6 +96,11 @@ pub fn counterfactual(
         match &mut other {
             Some(other) => other.decide_again(&entry, without),
             None => other = replay.state().map(OtherHistory::from),
+        }
+        if let (Some(other), Some(pager)) = (&mut other, &mut other_pager)
+            && let Some(paged) = pager.after_entry(&other.state)
+        {
+            other.state = paged;
         }
     }
 

@@ -1,13 +1,12 @@
 //! Compares two states by their proposals, grants and members.
 
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::chain::lines::{LineEnding, LineReader};
-use crate::replay::{Replay, ReplayError, ReplayProblem};
+use crate::chain::lines::LineEnding;
+use crate::replay::{ReplayError, ReplayProblem, ReplaySource};
 use crate::rules::State;
 use crate::rules::grants::CheckReason;
 use crate::rules::state::ProposalStatus;
@@ -19,13 +18,12 @@ use crate::values::key::SignatureVerifier;
 ///
 /// # Errors
 /// [`ReplayError`] for the first invalid line, or if the replay ends within a batch or has no entries.
-pub fn state_at(
-    source: impl Read,
+pub fn state_at<'a>(
+    source: impl Into<ReplaySource<'a>>,
     verifier: &dyn SignatureVerifier,
     last: u64,
 ) -> Result<Arc<State>, ReplayError> {
-    let mut lines = LineReader::new(source);
-    let mut replay = Replay::new(verifier);
+    let (mut lines, mut replay) = source.into().start(verifier);
     for seq in 1..=last {
         let unreadable = |error| ReplayError::new(seq, 0, ReplayProblem::Read(error));
         match lines.next_line().map_err(unreadable)? {
@@ -76,9 +74,9 @@ pub fn state_differences(a: Option<&State>, b: Option<&State>) -> StateDifferenc
     StateDifferences {
         proposals: differences(
             [a, b],
-            |state| state.proposals.iter().map(|it| it.id).collect(),
+            |state| state.proposals.ids().collect(),
             |state, id| {
-                let found = state.proposals.get(id)?;
+                let found = state.proposals.peek(id)?;
                 Some((found.content.title.to_string(), found.status))
             },
         ),

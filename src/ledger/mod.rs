@@ -27,11 +27,13 @@ pub use crate::ledger_files::dating::{
 };
 pub use crate::ledger_files::history::replay_on_all_cores;
 pub use crate::ledger_files::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
+#[doc(hidden)]
+pub use crate::ledger_files::{
+    Cancellation, OnProgress, Pager, Progress, REPLAY_WINDOW, ViewLoader, reading_pages,
+};
 pub use crate::ledger_files::{
     LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs,
 };
-#[doc(hidden)]
-pub use crate::ledger_files::{OnProgress, Progress, ViewLoader, reading_pages};
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

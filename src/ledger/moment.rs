@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::past::{AsOf, HistoryPoint, NoSuchPoint, PastReplay};
-use super::{Ledger, LedgerError};
+use super::{Cancellation, Ledger, LedgerError};
 use crate::authorization::{Authorizer, Unavailable};
 use crate::chain::line::Head;
 use crate::replay::UncheckedSignatures;
@@ -80,7 +80,11 @@ impl Moment {
 impl Ledger {
     /// The group as of `asked`; `Ok(None)` if the history has no such point.
     #[doc(hidden)]
-    pub fn moment(&self, asked: AsOf) -> Result<Option<Moment>, Unavailable> {
+    pub fn moment(
+        &self,
+        asked: AsOf,
+        cancellation: &Cancellation,
+    ) -> Result<Option<Moment>, Unavailable> {
         let view = self.view()?;
         let is_all = match asked.known {
             None => true,
@@ -102,7 +106,9 @@ impl Ledger {
             }
             (known, at) => {
                 let known = known.unwrap_or(HistoryPoint::Seq(view.head.seq));
-                let replay = self.replay_to(known, view.head.seq).map_err(Arc::new)?;
+                let replay = self
+                    .replay_to(known, view.head.seq, cancellation)
+                    .map_err(Arc::new)?;
                 Ok(Moment::past(replay, at).ok())
             }
         }
@@ -112,10 +118,12 @@ impl Ledger {
         &self,
         point: HistoryPoint,
         last: u64,
+        cancellation: &Cancellation,
     ) -> Result<PastReplay<'static>, LedgerError> {
         // The signatures were verified when these entries were first read.
         let mut replay = PastReplay::new(&UncheckedSignatures, point);
         for line in self.live().files.range(1, last)? {
+            cancellation.check()?;
             if !replay.line(&line?)? {
                 break;
             }

@@ -117,7 +117,7 @@ impl<'v> PastReplay<'v> {
     /// Starts a replay from the first line.
     #[must_use]
     pub fn new(verifier: &'v dyn SignatureVerifier, at: HistoryPoint) -> Self {
-        let replay = Replay::new(verifier);
+        let replay = Replay::new(verifier).paged();
         Self { replay, at }
     }
 

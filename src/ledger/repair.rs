@@ -114,7 +114,7 @@ fn examine(
         pieces: Vec::new(),
     };
 
-    let mut replay = Replay::new(verifier);
+    let mut replay = Replay::new(verifier).paged();
     let mut lines = LineReader::new(reader.reader());
     loop {
         let line = match lines.next_line() {

@@ -45,10 +45,10 @@ pub fn replay_on_all_cores<R: Read>(
     verifier: &(dyn SignatureVerifier + Sync),
     checked: Option<Head>,
 ) -> Result<ReplayResult, LedgerError> {
-    replay_with_pager(open, verifier, checked, &mut Pager::in_memory())
+    replay_with_pager(open, verifier, checked, &mut Pager::temporary())
 }
 
-/// As [`replay_on_all_cores`], and lets `pager` move the state out of memory.
+/// As [`replay_on_all_cores`], with a given pager.
 pub(super) fn replay_with_pager<R: Read>(
     open: impl Fn() -> io::Result<R>,
     verifier: &(dyn SignatureVerifier + Sync),
@@ -59,8 +59,9 @@ pub(super) fn replay_with_pager<R: Read>(
         return Ok(replayed);
     }
     // This replay pages out too, or a damaged ledger could exhaust the memory before the damage is reported.
-    let replay = Replay::new(verifier);
-    Ok(replay.finish_calling(open()?, &mut |replay| pager.after_entry(replay))?)
+    pager.restart();
+    let replay = Replay::new(verifier).with_pager(Box::new(pager));
+    Ok(replay.finish_with(open()?)?)
 }
 
 /// A signature that is assumed to be valid until a worker thread has verified it.
@@ -148,7 +149,7 @@ fn replay_deferred(
     pager: &mut Pager<'_>,
     threads: usize,
 ) -> Option<ReplayResult> {
-    let mut replay = match start {
+    let replay = match start {
         Start::Founding => Replay::new(deferred),
         Start::After(known, offset) => {
             let tip = DatedHead {
@@ -158,12 +159,13 @@ fn replay_deferred(
             Replay::after(deferred, known.state, known.merkle, tip, offset)
         }
     };
+    pager.restart();
+    let mut replay = replay.with_pager(Box::new(pager));
 
     decoding::for_each_line(source, threads, |line| {
         replay.trust_records(deferred.is_checked.get());
         deferred.is_evidence.set(line.is_evidence());
         replay.decoded(line)?;
-        pager.after_entry(&mut replay);
         if Some(replay.head()) == checked {
             deferred.is_checked.set(false);
         }

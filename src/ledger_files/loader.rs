@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::history::{Start, replay_if_good, replay_with_pager};
-use super::pager::{Pager, Pages, WINDOW};
+use super::pager::{Pager, Pages, REPLAY_WINDOW};
 use super::progress::{OnProgress, Progress, Watched, Watcher};
 use super::snapshot::{
-    BackgroundWrite, Draft, Manifest, Rebuild, SnapshotDir, measure, reading_pages,
+    BackgroundWrite, Draft, Manifest, PageFile, Rebuild, SnapshotDir, measure, reading_pages,
 };
 use super::{LedgerError, LedgerView, SharedVerifier};
 use crate::chain::line::Head;
@@ -55,7 +55,7 @@ impl ViewLoader {
             background: Arc::default(),
             is_read_only: false,
             on_progress: None,
-            window: WINDOW,
+            window: REPLAY_WINDOW,
         }
     }
 
@@ -117,13 +117,12 @@ impl ViewLoader {
                 LedgerView::open_watched(&self.dir, verifier, checked, watcher, pager)
             })
         };
-        let Some(stamps) = self.writable().and_then(|_| Stamps::of(&self.files()).ok()) else {
-            return open(&mut Pager::in_memory());
-        };
+        // Without stamps, the next opening checks the hashes of all segments.
+        let stamps = Stamps::of(&self.files()).unwrap_or_default();
 
         let (view, pages) = self.paging_out(open)?;
         let published = match pages {
-            Pages::InMemory if is_small(&view) => {
+            Pages::InMemory if is_small(&view) || self.writable().is_none() => {
                 self.create(&view, stamps);
                 return Ok(view);
             }
@@ -132,6 +131,7 @@ impl ViewLoader {
                 return Ok(view);
             }
             Pages::InDraft(draft) => self.publish(draft, &view, stamps),
+            Pages::InLog(_) => return Ok(view),
             Pages::Orphaned => None,
         };
         if let Some(published) = published {
@@ -152,7 +152,8 @@ impl ViewLoader {
             let ledger_bytes = UnreadLedger::list(&self.dir)?.bytes();
             Draft::begin(self.writable()?, self.files(), ledger_bytes).ok()
         };
-        let mut pager = Pager::new(self.window, &begin_draft);
+        let begin = || begin_draft().map_or_else(Pages::temporary, Pages::InDraft);
+        let mut pager = Pager::new(self.window, &begin);
         if let Ok(outcome) = reading_pages(|| replay(&mut pager)) {
             return Ok((outcome?, pager.into_pages()));
         }
@@ -162,8 +163,8 @@ impl ViewLoader {
 
     /// Makes `draft` the snapshot, and returns a view that equals `view` and can rebuild a damaged page.
     fn publish(&self, mut draft: Draft, view: &LedgerView, stamps: Stamps) -> Option<LedgerView> {
-        let manifest = draft.publish_paged(view, stamps).ok()?;
-        let pages = draft.open_pages(self.rebuild(&manifest)).ok()?;
+        let manifest = draft.publish(view, stamps).ok()?;
+        let pages = draft.log.open_pages(self.rebuild(&manifest)).ok()?;
         let replayed = manifest.replayed(&pages)?;
         Some(LedgerView::new(replayed, view.bookmark().clone()))
     }
@@ -193,7 +194,9 @@ impl ViewLoader {
             let checked = checked.filter(|checked| checked.seq > manifest.head.seq);
             let start = Start::After(replayed, offset);
             let verifier = self.verifier.as_ref();
-            let replay = || replay_if_good(start, tail, verifier, checked, &mut Pager::in_memory());
+            let begin = || self.pages_for_tail(&pages);
+            let mut pager = Pager::new(self.window, &begin);
+            let replay = || replay_if_good(start, tail, verifier, checked, &mut pager);
             replayed = reading_pages(replay).ok()??;
         }
         let bookmark = reader.bookmark(&self.dir).ok()?;
@@ -202,12 +205,29 @@ impl ViewLoader {
         }
         let view = LedgerView::new(replayed, bookmark);
 
-        if !self.is_read_only && view.head.seq >= manifest.head.seq + INTERVAL {
-            let _ = snapshot.advance(&view, &files, &pages, stamps);
+        let tail_entries = view.head.seq - manifest.head.seq;
+        if !self.is_read_only && tail_entries >= INTERVAL.min(self.window) {
+            let advanced = reading_pages(|| snapshot.advance(&view, &files, &pages, stamps));
+            if let Ok(Ok(advanced)) = advanced
+                && tail_entries >= self.window
+            {
+                // A state that was paged out can't rebuild a damaged page, so it is opened like any other snapshot.
+                let pages = snapshot.open_pages(self.rebuild(&advanced)).ok()?;
+                let replayed = advanced.replayed(&pages)?;
+                return Some(LedgerView::new(replayed, view.bookmark().clone()));
+            }
         } else if !self.is_read_only && !stamps.equals(&manifest.stamps) {
             let _ = snapshot.restamp(manifest, &pages, stamps);
         }
         Some(view)
+    }
+
+    /// A long tail is paged out to the snapshot's own file, which has all earlier pages already.
+    fn pages_for_tail(&self, pages: &PageFile) -> Pages {
+        match self.writable().map(|snapshot| snapshot.extend(pages)) {
+            Some(Ok(log)) => Pages::InLog(log),
+            _ => Pages::temporary(),
+        }
     }
 
     /// Updates the snapshot after this process has reached `view`. To stay quick, it writes a whole new snapshot only
@@ -272,12 +292,12 @@ impl ViewLoader {
                 }
             }
             Pages::InDraft(mut draft) => {
-                let bytes = draft.bytes().map(|bytes| bytes + bytes_in_memory);
+                let bytes = draft.log.bytes().map(|bytes| bytes + bytes_in_memory);
                 if bytes.is_ok_and(|bytes| self.needs_rewrite(view, bytes)) {
-                    let _ = draft.publish_paged(&replayed, stamps);
+                    let _ = draft.publish(&replayed, stamps);
                 }
             }
-            Pages::Orphaned => {}
+            Pages::InLog(_) | Pages::Orphaned => {}
         }
         Ok(())
     }
@@ -325,7 +345,8 @@ impl ViewLoader {
         Box::new(move || {
             loader.discard();
             let replayed = loader.watching(|watcher| {
-                loader.replay_up_to(head, bytes, Some(head), watcher, &mut Pager::in_memory())
+                let mut pager = Pager::new(loader.window, &Pages::temporary);
+                loader.replay_up_to(head, bytes, Some(head), watcher, &mut pager)
             });
             Some(replayed.ok()?.1.state)
         })

@@ -18,7 +18,8 @@ pub(crate) mod writer;
 
 pub use error::LedgerError;
 pub use loader::ViewLoader;
-pub use progress::{OnProgress, Progress};
+pub use pager::{Pager, REPLAY_WINDOW};
+pub use progress::{Cancellation, OnProgress, Progress};
 pub use snapshot::reading_pages;
 pub use view::LedgerView;
 pub use writer::{LedgerWriter, SharedVerifier};

@@ -1,7 +1,8 @@
-//! Progress reports for long reads of a ledger.
+//! Progress reports for long reads of a ledger, and their cancellation.
 
 use std::io::{self, Read};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The progress of a long operation. Not part of the stable API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,6 +22,33 @@ pub enum Progress {
 
 /// Receives progress. Not part of the stable API.
 pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
+
+/// Ends a long read whose result nobody is waiting for any more. Clones share the flag. Not part of the stable API.
+#[derive(Debug, Clone, Default)]
+pub struct Cancellation(Arc<AtomicBool>);
+
+impl Cancellation {
+    /// Makes every later [`check`](Self::check) fail.
+    pub fn cancel(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// Call this between the steps of the work.
+    ///
+    /// # Errors
+    /// If the work has been cancelled.
+    pub fn check(&self) -> io::Result<()> {
+        if self.0.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the work was cancelled"));
+        }
+        Ok(())
+    }
+
+    /// Returns a reader that fails once the work has been cancelled.
+    pub fn guard(&self, source: impl Read) -> impl Read {
+        Watched::new(source, u64::MAX, |_| self.check())
+    }
+}
 
 /// Receives a replay's progress, and can cancel the replay by returning an error.
 pub(super) type Watcher<'a> = &'a dyn Fn(Progress) -> io::Result<()>;

@@ -11,7 +11,8 @@ use crate::storage::LedgerFiles;
 use crate::storage::backend::Storage;
 use crate::values::digest::Digest;
 use crate::values::merkle::{
-    BLOCK_LEAVES, ConsistencyProof, LeafHash, MerkleAccumulator, TreeRoot, consistency_subtrees,
+    BLOCK_LEAVES, ConsistencyProof, InclusionProof, LeafHash, MerkleAccumulator, TreeRoot,
+    consistency_subtrees, inclusion_subtrees,
 };
 
 /// Returns the Merkle leaves of the first `size` entries, which the ledger must have.
@@ -59,6 +60,20 @@ impl LedgerView {
         Tree::new(files, self.merkle.blocks(), size).tree_root()
     }
 
+    /// Proves that the leaf at `index` is in the tree of the first `size` entries. It reads only the entries near those
+    /// two. Returns `None` if there is no such leaf, or they can't be read.
+    #[must_use]
+    pub fn inclusion<S: Storage>(
+        &self,
+        files: &LedgerFiles<S>,
+        index: u64,
+        size: u64,
+    ) -> Option<InclusionProof> {
+        let subtrees = inclusion_subtrees(index, size).ok()?;
+        let path = Tree::new(files, self.merkle.blocks(), size).roots(subtrees)?;
+        InclusionProof::new(index, size, path).ok()
+    }
+
     /// As [`consistency`], for this view's files. It reads only the entries near `from` and `to`.
     #[must_use]
     pub fn consistency<S: Storage>(
@@ -98,9 +113,13 @@ impl<'a, S: Storage> Tree<'a, S> {
     }
 
     fn consistency(mut self, from: u64) -> Option<ConsistencyProof> {
-        let subtrees = consistency_subtrees(from, self.size).ok()?.into_iter();
-        let path: io::Result<_> = subtrees.map(|subtree| self.root(subtree)).collect();
-        ConsistencyProof::new(from, self.size, path.ok()?).ok()
+        let path = self.roots(consistency_subtrees(from, self.size).ok()?)?;
+        ConsistencyProof::new(from, self.size, path).ok()
+    }
+
+    fn roots(&mut self, subtrees: Vec<Range<u64>>) -> Option<Vec<Digest>> {
+        let subtrees = subtrees.into_iter();
+        subtrees.map(|subtree| self.root(subtree).ok()).collect()
     }
 
     /// Returns a subtree's root. A subtree either lies within one block or starts at a block boundary, so its root can

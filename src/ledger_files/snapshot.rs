@@ -13,8 +13,10 @@
 
 mod background;
 mod draft;
+mod log;
 mod lost;
 mod pages;
+mod rebuilt;
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -39,12 +41,13 @@ use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
 pub(super) use background::BackgroundWrite;
 pub(super) use draft::Draft;
+pub(super) use log::PageLog;
 pub use lost::reading_pages;
 pub(crate) use pages::measure;
 pub(super) use pages::{PageFile, Rebuild};
 
 /// Raise the number when anything in the state or its encoding changes between two releases.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/2");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/3");
 
 /// Enough for a ledger of some hundred million entries.
 const MAX_MANIFEST_BYTES: u64 = 256 << 20;
@@ -149,8 +152,17 @@ impl SnapshotDir {
         stamps: Stamps,
     ) -> io::Result<()> {
         let mut draft = Draft::begin(self, ledger, view.bookmark().offset())?;
-        draft.publish_whole(view, stamps)?;
+        draft.publish(view, stamps)?;
         Ok(())
+    }
+
+    /// Opens the file of `pages` for appending. Fails if another process is writing a snapshot.
+    pub(super) fn extend(&self, pages: &PageFile) -> io::Result<PageLog> {
+        let _untimed = Receiving::suspend();
+        let lock = self.lock()?;
+        self.check_current(pages)?;
+        let file = files::open_append(&self.0.join(PAGES))?;
+        Ok(PageLog::of_snapshot(file, lock))
     }
 
     /// Advances the snapshot to `view`, whose state continues the one in `earlier`.
@@ -160,14 +172,13 @@ impl SnapshotDir {
         ledger: &LedgerFiles,
         earlier: &PageFile,
         stamps: Stamps,
-    ) -> io::Result<()> {
+    ) -> io::Result<Manifest> {
         let _untimed = Receiving::suspend();
         let place = place_of(view, ledger)?;
-        let _lock = self.lock()?;
-        self.check_current(earlier)?;
-        let mut file = files::open_append(&self.0.join(PAGES))?;
-        let state = pages::write_changed(&mut file, &view.state)?;
-        self.write_manifest(&Manifest::new(view, place, state, stamps))
+        let mut log = self.extend(earlier)?;
+        let manifest = Manifest::new(view, place, log.append(&view.state)?, stamps);
+        self.write_manifest(&manifest)?;
+        Ok(manifest)
     }
 
     /// Replaces the stamps of the snapshot in `pages`.

@@ -57,7 +57,7 @@ impl LedgerView {
         verifier: &(dyn SignatureVerifier + Sync),
         checked: Option<Head>,
     ) -> Result<Self, LedgerError> {
-        Self::open_watched(dir, verifier, checked, &|_| Ok(()), &mut Pager::in_memory())
+        Self::open_watched(dir, verifier, checked, &|_| Ok(()), &mut Pager::temporary())
     }
 
     pub(super) fn open_watched(

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use super::LedgerError;
 use super::dating::{ClockBaseline, ClockError, time_after};
 use super::history::replay_on_all_cores;
+use super::snapshot::PageLog;
 use crate::chain::entry::Entry;
 use crate::chain::line::{EncodedBatch, Head, NewEntry, encode_batch};
 use crate::keys::MlDsaVerifier;
@@ -39,6 +40,8 @@ pub struct LedgerWriter<L> {
     clock: ClockBaseline,
     /// True if the store has entries that could not be replayed, so that `state` lags it and nothing may be appended.
     is_out_of_step: bool,
+    /// The temporary file of [`page_out`](Self::page_out).
+    pages: Option<PageLog>,
 }
 
 /// Events that have been decided but not recorded yet. They result from commands, and from deadlines that have passed.
@@ -188,6 +191,20 @@ impl<S: Storage> LedgerWriter<FileStore<S>> {
         self.take(replayed);
         Ok(())
     }
+
+    /// Moves the state into a temporary file, so that a long download takes constant memory. If that fails, the state
+    /// stays in memory.
+    #[doc(hidden)]
+    pub fn page_out(&mut self) {
+        if self.pages.is_none() {
+            self.pages = PageLog::temporary().ok();
+        }
+        if let Some(pages) = &mut self.pages
+            && let Ok(state) = pages.page_out(&self.state)
+        {
+            self.state = Arc::new(state);
+        }
+    }
 }
 
 impl<L: EntryStore> LedgerWriter<L> {
@@ -222,6 +239,7 @@ impl<L: EntryStore> LedgerWriter<L> {
             verifier,
             clock: ClockBaseline::default(),
             is_out_of_step: false,
+            pages: None,
         })
     }
 
@@ -254,6 +272,7 @@ impl<L: EntryStore> LedgerWriter<L> {
             verifier,
             clock: ClockBaseline::default(),
             is_out_of_step: false,
+            pages: None,
         }
     }
 

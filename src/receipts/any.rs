@@ -1,7 +1,5 @@
 //! The file that auditors receive: a receipt for a grant, a record or a stop, in either version of the format.
 
-use std::io::Read;
-
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -13,6 +11,7 @@ use super::stop::{StopReceipt, StopReceiptError, VerifiedStop};
 use super::succession::TrustEvidence;
 use super::{ReceiptError, ReceiptTrust, SelectError, VerifiedReceipt, founding, read_entries};
 use crate::chain::checkpoint::{Checkpoint, CheckpointError};
+use crate::replay::ReplaySource;
 use crate::values::canonical;
 use crate::values::id::LedgerId;
 use crate::values::key::SignatureVerifier;
@@ -207,13 +206,13 @@ impl ReceiptFile {
     ///
     /// # Errors
     /// [`SelectError`] if the ledger can't be read, or does not match the receipt.
-    pub fn with_history(
+    pub fn with_history<'a>(
         self,
-        ledger: impl Read,
+        ledger: impl Into<ReplaySource<'a>>,
         kept: &[Checkpoint],
         verifier: &dyn SignatureVerifier,
     ) -> Result<Self, SelectError> {
-        let history = History::create(ledger, &self.checkpoint, kept, verifier)?;
+        let history = History::create(ledger.into(), &self.checkpoint, kept, verifier)?;
         let history = (!history.is_empty()).then_some(history);
         Ok(Self { history, ..self })
     }

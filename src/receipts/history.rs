@@ -1,7 +1,6 @@
 //! The part of a receipt that shows how the members changed (RCPT-6).
 
 use std::collections::BTreeMap;
-use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 
@@ -9,8 +8,8 @@ use super::file::ReceiptEntry;
 use super::{ReceiptFileError, SelectError, read_entries};
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::entry::Entry;
-use crate::chain::lines::{LineEnding, LineReader};
-use crate::replay::{Replay, UncheckedSignatures};
+use crate::chain::lines::LineEnding;
+use crate::replay::{ReplaySource, UncheckedSignatures};
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::rules::record::{GroupSummary, HeadSigner};
@@ -120,14 +119,13 @@ impl History {
     /// Collects the changes of members up to `last`, and the checkpoints in `kept` that belong to this history. The
     /// caller has verified the ledger, so `verifier` only checks the checkpoints.
     pub(super) fn create(
-        source: impl Read,
+        source: ReplaySource<'_>,
         last: &Checkpoint,
         kept: &[Checkpoint],
         verifier: &dyn SignatureVerifier,
     ) -> Result<Self, SelectError> {
         let size = last.head().tree.size;
-        let mut lines = LineReader::new(source);
-        let mut replay = Replay::new(&UncheckedSignatures);
+        let (mut lines, mut replay) = source.start(&UncheckedSignatures);
         let mut selection = HistorySelection::default();
         let mut leaves = Vec::new();
         let mut candidates = Vec::new();

@@ -1,12 +1,10 @@
 //! Creates a receipt by replaying a ledger and selecting the entries that the reader needs.
 
-use std::io::Read;
-
 use super::file::{Receipt, ReceiptEntry, ReceiptGrant};
 use crate::chain::checkpoint::Checkpoint;
-use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
+use crate::chain::lines::{LineEnding, ReadLineError};
 use crate::codes;
-use crate::replay::{Replay, ReplayError};
+use crate::replay::{ReplayError, ReplaySource};
 use crate::rules::record::HeldGrant;
 use crate::rules::revoked_agents::RevokedAgents;
 use crate::rules::statements::RecordsAnchor;
@@ -55,8 +53,8 @@ impl Receipt {
     ///
     /// # Errors
     /// [`SelectError`].
-    pub fn create(
-        source: impl Read,
+    pub fn create<'a>(
+        source: impl Into<ReplaySource<'a>>,
         grant: GrantId,
         record: Option<(ReceiptEntry, &RecordsAnchor)>,
         checkpoint: Checkpoint,
@@ -69,7 +67,7 @@ impl Receipt {
         };
         let is_wanted = |event: &Event| is_about(event, grant) || anchors(event);
 
-        let (entries, state) = select(source, &checkpoint, verifier, is_wanted)?;
+        let (entries, state) = select(source.into(), &checkpoint, verifier, is_wanted)?;
         if state.grants.get(grant).is_none() {
             return Err(SelectError::UnknownGrant(grant));
         }
@@ -87,14 +85,13 @@ impl Receipt {
 
 /// The founding, the wanted entries and the checkpoint's last entry, with their proofs, and the state at that point.
 pub(super) fn select(
-    source: impl Read,
+    source: ReplaySource<'_>,
     checkpoint: &Checkpoint,
     verifier: &dyn SignatureVerifier,
     is_wanted: impl Fn(&Event) -> bool,
 ) -> Result<(Vec<ReceiptEntry>, State), SelectError> {
     let size = checkpoint.head().tree.size;
-    let mut lines = LineReader::new(source);
-    let mut replay = Replay::new(verifier);
+    let (mut lines, mut replay) = source.start(verifier);
     let mut leaves = Vec::new();
     let mut chosen = Vec::new();
     let mut is_recorded = false;

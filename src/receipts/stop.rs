@@ -3,7 +3,6 @@
 //! This is shared between Althing's own crates and is not part of the stable API.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +13,7 @@ use super::select::select;
 use super::{ReceiptError, SelectError, founding, read_entries, read_line, record};
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::entry::Entry;
+use crate::replay::ReplaySource;
 use crate::rules::action::{Action, FreezeTarget, GrantTerms};
 use crate::rules::grants::CheckReason;
 use crate::rules::record::{GroupSummary, HeadSigner};
@@ -123,8 +123,8 @@ impl StopReceipt {
     ///
     /// # Errors
     /// [`SelectError`].
-    pub fn create(
-        source: impl Read,
+    pub fn create<'a>(
+        source: impl Into<ReplaySource<'a>>,
         proposal: ProposalId,
         mut confirmations: Vec<Signed<Confirmation>>,
         checkpoint: &Checkpoint,
@@ -135,7 +135,7 @@ impl StopReceipt {
             event => event.proposal() == Some(proposal),
         };
 
-        let (mut entries, state) = select(source, checkpoint, verifier, is_wanted)?;
+        let (mut entries, state) = select(source.into(), checkpoint, verifier, is_wanted)?;
         entries.retain(|entry| !is_unaffected_grant(entry, proposal, &state));
         confirmations.retain(|signed| state.members.present(signed.content().member).is_some());
 

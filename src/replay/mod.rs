@@ -5,6 +5,7 @@
 //! including the signature checks (REPLAY-1).
 
 mod error;
+mod source;
 mod state_records;
 
 use std::io::Read;
@@ -21,6 +22,8 @@ use crate::values::merkle::MerkleAccumulator;
 use state_records::RecordCache;
 
 pub use error::{IllegalEvent, ReplayError, ReplayProblem};
+pub(crate) use source::PageOut;
+pub use source::ReplaySource;
 
 /// An incremental replay, fed one line at a time.
 pub struct Replay<'v> {
@@ -33,6 +36,7 @@ pub struct Replay<'v> {
     /// `None` before the first state record.
     records: Option<RecordCache>,
     trusts_records: bool,
+    pager: Option<Box<dyn PageOut + 'v>>,
 }
 
 /// The result of replaying a complete history.
@@ -89,6 +93,7 @@ impl<'v> Replay<'v> {
             offset: 0,
             records: None,
             trusts_records: false,
+            pager: None,
         }
     }
 
@@ -110,6 +115,7 @@ impl<'v> Replay<'v> {
             offset,
             records: None,
             trusts_records: false,
+            pager: None,
         }
     }
 
@@ -118,9 +124,20 @@ impl<'v> Replay<'v> {
         self.trusts_records = trusts;
     }
 
-    /// Continues from `state`, which must equal the current state, and lets go of the memory that the latter holds.
-    pub(crate) fn replace_state(&mut self, state: State) {
-        self.state = Some(Arc::new(state));
+    pub(crate) fn with_pager(mut self, pager: Box<dyn PageOut + 'v>) -> Self {
+        self.pager = Some(pager);
+        self
+    }
+
+    /// Lets the pager replace the state with one that takes less memory.
+    fn page_out(&mut self) {
+        let (Some(pager), Some(state)) = (&mut self.pager, &mut self.state) else {
+            return;
+        };
+        let Some(paged) = pager.after_entry(state) else {
+            return;
+        };
+        *state = Arc::new(paged);
         if let Some(records) = &mut self.records {
             records.shrink();
         }
@@ -130,16 +147,7 @@ impl<'v> Replay<'v> {
     ///
     /// # Errors
     /// The same as [`replay`].
-    pub fn finish_with(self, rest: impl Read) -> Result<ReplayResult, ReplayError> {
-        self.finish_calling(rest, &mut |_| {})
-    }
-
-    /// As [`finish_with`](Self::finish_with), and calls `after_entry` after each entry.
-    pub(crate) fn finish_calling(
-        mut self,
-        rest: impl Read,
-        after_entry: &mut dyn FnMut(&mut Self),
-    ) -> Result<ReplayResult, ReplayError> {
+    pub fn finish_with(mut self, rest: impl Read) -> Result<ReplayResult, ReplayError> {
         let mut lines = LineReader::new(rest).starting_at(self.offset);
         loop {
             let (seq, offset) = (self.head().seq + 1, self.offset);
@@ -149,7 +157,6 @@ impl<'v> Replay<'v> {
                 None => return self.finish(),
                 Some(line) if line.ending == LineEnding::LineFeed => {
                     self.entry(line.bytes)?;
-                    after_entry(&mut self);
                 }
                 Some(_) => return Err(ReplayError::new(seq, offset, ReplayProblem::Incomplete)),
             }
@@ -165,6 +172,7 @@ impl<'v> Replay<'v> {
         let entry = self.take(raw);
         let entry = entry.map_err(|(seq, problem)| ReplayError::new(seq, offset, problem))?;
         self.offset += raw.len() as u64 + 1;
+        self.page_out();
         Ok(entry)
     }
 
@@ -174,6 +182,7 @@ impl<'v> Replay<'v> {
         self.enter(&next.entry).ok()?;
         self.merkle.push(&next.entry.hash);
         self.offset += next.bytes;
+        self.page_out();
         Some(())
     }
 

@@ -5,6 +5,8 @@
 
 mod lookup;
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use super::action::{Action, FreezeTarget};
@@ -118,6 +120,24 @@ impl Proposals {
     /// All proposals in the order in which they were opened.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &ProposalState> {
         self.all.iter().map(|(_, proposal)| proposal)
+    }
+
+    /// The ids of all proposals in the order in which they were opened. No proposal is read.
+    pub fn ids(&self) -> impl Iterator<Item = ProposalId> {
+        self.all.keys()
+    }
+
+    /// Like [`get`](Self::get), but a proposal that has to be read from a snapshot does not stay in memory.
+    pub(crate) fn peek(&self, proposal: ProposalId) -> Option<Arc<ProposalState>> {
+        self.all.peek(proposal)
+    }
+
+    /// See [`State::unread`](super::State::unread).
+    pub(super) fn unread(&self) -> Self {
+        Self {
+            all: self.all.unread(),
+            ..self.clone()
+        }
     }
 
     /// Iterates over the open proposals, oldest first.

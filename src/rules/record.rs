@@ -1,13 +1,15 @@
 //! Commitments to the state, which let a receipt prove a grant without the history (RCPT-1).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use super::State;
 use super::action::{FreezeTarget, GrantTerms};
 use super::grants::Grant;
 use super::kind::GrantKind;
+use super::proposals::Proposals;
 use crate::values::canonical::canonicalize;
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, NodeId};
@@ -115,7 +117,26 @@ impl State {
     /// SHA-256 of the canonical JSON of the whole state. Equal histories have equal hashes on every machine (EVENT-5).
     #[must_use]
     pub fn hash(&self) -> Digest {
-        Digest::of(text_of(self).as_bytes())
+        // The proposals are nearly all of the text, so they are hashed one at a time, in the place of an empty object.
+        // The fields after them can't contain this text, because an anchor is never empty.
+        const NO_PROPOSALS: &str = r#""proposals":{}"#;
+        let rest = text_of(&Self {
+            proposals: Proposals::default(),
+            ..self.clone()
+        });
+        let (before, after) = rest.rsplit_once(NO_PROPOSALS).unwrap_or_default();
+
+        let mut hash = Sha256::new_with_prefix(before);
+        hash.update(r#""proposals":{"#);
+        let mut separator = "";
+        for id in BTreeSet::from_iter(self.proposals.ids()) {
+            hash.update(format!(r#"{separator}"{id}":"#));
+            hash.update(text_of(&self.proposals.peek(id)));
+            separator = ",";
+        }
+        hash.update("}");
+        hash.update(after);
+        Digest::from_bytes(hash.finalize().into())
     }
 
     /// Returns the members who can currently cosign a checkpoint.

@@ -15,6 +15,7 @@ use super::evidence::EvidencePlace;
 use super::grants::Grants;
 use super::machine::due::due;
 use super::members::Members;
+use super::paging::paged::Paged;
 use super::policy::{Constitution, Policy, Rule};
 use super::preview::Preview;
 pub use super::proposals::Proposals;
@@ -22,6 +23,7 @@ use super::statement::{Signed, Statement};
 use super::statements::{Ballot, Founding, Host, Proposal, RecordsAnchor};
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId, ProposalId};
+use crate::values::key::Signature;
 use crate::values::label::Name;
 use crate::values::slug::Slug;
 use crate::values::text::named_enum;
@@ -148,7 +150,10 @@ impl Elector {
 pub struct CastVote {
     /// The ballot.
     #[serde(serialize_with = "statement_hash")]
-    pub ballot: Signed<Ballot>,
+    pub ballot: Statement<Ballot>,
+    /// It is most of a proposal's size and is seldom needed, so it has a page of its own.
+    #[serde(skip)]
+    pub(super) signature: Paged<Signature>,
     /// The entry that recorded it.
     pub entry: u64,
     /// How often the group had replaced the voter's keys when this vote was recorded. An approval stops counting after
@@ -159,9 +164,18 @@ pub struct CastVote {
     pub is_contradicted: bool,
 }
 
-/// Serializes a ballot as the hash of its statement, so that the state hash leaves out its text and signature.
-fn statement_hash<S: Serializer>(ballot: &Signed<Ballot>, out: S) -> Result<S::Ok, S::Error> {
-    Digest::of(ballot.statement.as_str().as_bytes()).serialize(out)
+impl CastVote {
+    /// The ballot with its signature.
+    #[must_use]
+    pub fn signed(&self) -> Signed<Ballot> {
+        let signature = Signature::clone(&self.signature.peek());
+        self.ballot.clone().with_signature(signature)
+    }
+}
+
+/// Serializes a ballot as the hash of its statement, so that the state hash leaves out its text.
+fn statement_hash<S: Serializer>(ballot: &Statement<Ballot>, out: S) -> Result<S::Ok, S::Error> {
+    Digest::of(ballot.as_str().as_bytes()).serialize(out)
 }
 
 named_enum! {
@@ -231,6 +245,17 @@ impl State {
             state.to_mut().apply(next.at, &next.event);
         }
         state
+    }
+
+    /// Returns an equal state for a pass over the history. The proposals that it reads from a snapshot are freed with it,
+    /// whereas those that this state reads stay in memory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unread(&self) -> Self {
+        Self {
+            proposals: self.proposals.unread(),
+            ..self.clone()
+        }
     }
 
     /// The rules and the deadline of a proposal that is opened at `at`.

@@ -62,7 +62,7 @@ proptest! {
 
             for judged in [None, Some(time_in(history, judged_time))] {
                 let asked = AsOf { known, judged };
-                let moment = ledger.moment(asked).unwrap().unwrap();
+                let moment = ledger.moment(asked, &Default::default()).unwrap().unwrap();
                 let at = judged.unwrap_or(time);
 
                 prop_assert_eq!((moment.head.seq, moment.at), (entries as u64, at), "{:?}", asked);

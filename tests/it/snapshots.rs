@@ -459,12 +459,14 @@ fn proofs_from_the_stored_blocks_equal_those_from_all_leaves() {
     let sizes = [1, 2, 255, 256, 257, 300, 512, 513, 768, 770, view.head.seq];
     for to in sizes {
         let leaves = &leaves[..to as usize];
-        let expected = WholeTree::over(leaves.iter().copied()).tree_root();
-        assert_eq!(view.root_at(&files, to).unwrap(), expected);
+        let tree = WholeTree::over(leaves.iter().copied());
+        assert_eq!(view.root_at(&files, to).unwrap(), tree.tree_root());
         for from in sizes.into_iter().filter(|from| *from <= to) {
             let mut prover = ConsistencyProver::new(from, to).unwrap();
             leaves.iter().for_each(|leaf| prover.push(*leaf));
             assert_eq!(view.consistency(&files, from, to), prover.finish().ok());
+            let index = from - 1;
+            assert_eq!(view.inclusion(&files, index, to), tree.prove(index).ok());
         }
     }
     flip(&segments(long.path())[0], 700);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::copy;
 use althing::authorization::Authorizer;
-use althing::ledger::OnProgress;
+use althing::ledger::{Cancellation, OnProgress};
 use althing::receipts::confirmation::Outcome;
 use althing::records::Finding;
 use althing::side_files::CONFIRMATIONS;
@@ -40,6 +40,7 @@ pub struct Audit<'a> {
     /// What was found in the ledgers, each with the directory that it is about, if any.
     pub ledger_findings: Vec<(Finding, Option<PathBuf>)>,
     pub on_progress: Option<OnProgress>,
+    pub cancellation: Cancellation,
 }
 
 /// The stops of a period, with what the members have confirmed.
@@ -80,6 +81,7 @@ impl<'a> Audit<'a> {
             }],
             ledger_findings: Vec::new(),
             on_progress: None,
+            cancellation: Cancellation::default(),
         }
     }
 
@@ -153,6 +155,7 @@ impl<'a> Audit<'a> {
                 period: period.clone(),
                 counts_versions,
                 on_progress: self.on_progress.clone(),
+                cancellation: self.cancellation.clone(),
             };
             ReadLog {
                 dir: source.dir.to_owned(),

@@ -21,6 +21,8 @@ impl<'a> Audit<'a> {
             Access::Own => Some(self.records(&range, &stops, true)),
             Access::Member | Access::Foreign => None,
         };
+        // Records whose verification was cancelled must not be reported as damaged.
+        self.cancellation.check()?;
         for log in records.iter_mut().flat_map(|it| &mut it.logs) {
             if log.is_counted(period.last) {
                 let until = period.last.next();
@@ -29,6 +31,7 @@ impl<'a> Audit<'a> {
                     state,
                     period.first,
                     until,
+                    &self.cancellation,
                 )?);
             }
         }
@@ -62,6 +65,7 @@ impl<'a> Audit<'a> {
         unenforced.extend(situation.unenforced_without_stop(|at| period.contains(at)));
         let mut switch_offs = situation.switch_offs(state.proposals.iter());
         switch_offs.retain(|record| period.contains(record.at()));
+        self.cancellation.check()?;
 
         let outcomes = stops
             .stops

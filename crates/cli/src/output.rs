@@ -134,7 +134,15 @@ impl CliOutput {
 
     fn write(&self, mut stream: impl io::Write, bytes: &[u8]) -> Result<(), CliError> {
         let written = stream.write_all(bytes);
-        match written.and_then(|()| stream.flush()) {
+        self.outcome(written.and_then(|()| stream.flush()))
+    }
+
+    /// The result of the command, after a write to standard output has ended in this way.
+    ///
+    /// # Errors
+    /// `output.io`, unless the write succeeded or the reader has left.
+    pub fn outcome(&self, written: io::Result<()>) -> Result<(), CliError> {
+        match written {
             Ok(()) => Ok(()),
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 self.is_cut_off.store(true, Ordering::Relaxed);

@@ -3,7 +3,7 @@
 //! Each is one JSON object. A file holds one, or several one after the other.
 
 use std::fs;
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::io::{self, BufWriter, ErrorKind, Read as _, Write};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
@@ -44,18 +44,36 @@ pub fn write_text(path: &Path, text: &str, output: &CliOutput) -> Result<(), Cli
     if path == Path::new("-") {
         return output.text(text);
     }
-    replace(path, text).map_err(|error| CliError::file(path, &error))?;
+    write_with(path, &|out| out.write_all(text.as_bytes()), output)
+}
+
+/// Writes the content of a file. It may be called again, if the first way of writing fails.
+pub type Content<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
+
+/// As [`write_text`], for content that is too long to hold in memory.
+pub fn write_with(path: &Path, content: Content<'_>, output: &CliOutput) -> Result<(), CliError> {
+    if path == Path::new("-") {
+        return output.outcome(write_buffered(io::stdout().lock(), content));
+    }
+    replace(path, content).map_err(|error| CliError::file(path, &error))?;
     output.note(&format!("Wrote {}.", escaped(&path.to_string_lossy())));
     Ok(())
 }
 
+pub fn write_buffered(out: impl Write, content: Content<'_>) -> io::Result<()> {
+    let mut out = BufWriter::new(out);
+    content(&mut out)?;
+    out.flush()
+}
+
 /// Writes a new file beside `path`, and renames it. A link is followed, and the earlier file's mode is kept.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
+fn replace(path: &Path, content: Content<'_>) -> io::Result<()> {
+    let write_in_place = || write_buffered(fs::File::create(path)?, content);
     let earlier = match fs::metadata(path) {
         Ok(found) if found.is_file() => Some(found),
         Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => None,
         // A pipe or a device has no content to lose.
-        _ => return fs::write(path, text),
+        _ => return write_in_place(),
     };
     if earlier.is_some() {
         // A rename would replace even a read-only file.
@@ -74,13 +92,13 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
             new.as_file()
                 .set_permissions(fs::Permissions::from_mode(mode))?;
         }
-        new.as_file_mut().write_all(text.as_bytes())?;
+        write_buffered(new.as_file_mut(), content)?;
         new.as_file().sync_all()?;
         new.persist(&real).map(drop).map_err(|failed| failed.error)
     };
     match write_beside() {
         // The file may be writable although its directory is not, or be mounted into a container.
-        Err(error) if cannot_be_replaced(&error) => fs::write(path, text),
+        Err(error) if cannot_be_replaced(&error) => write_in_place(),
         written => written,
     }
 }

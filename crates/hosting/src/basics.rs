@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::node::{Node, NodeBuilder, NodeError, Replication};
 use althing::authorization::{Answer, Authorizer, Question, Unavailable};
+use althing::ledger::Cancellation;
 use althing::ledger::past::{AsOf, NoSuchPoint};
 use althing::ledger::{Moment, reading_pages};
 use althing::{Context, Head, SubjectName, Subscription};
@@ -58,7 +59,8 @@ impl Node {
         if asked.known.is_none() && asked.judged.is_none() {
             Replication::of(self).authorizer_in_touch()?;
         }
-        Ok(self.ledger().moment(asked)?.ok_or(NoSuchPoint)?)
+        let moment = self.ledger().moment(asked, &Cancellation::default())?;
+        Ok(moment.ok_or(NoSuchPoint)?)
     }
 
     /// The entries after `after`, and then each new one. The cursor includes the hash, so the stream ends with

@@ -326,6 +326,6 @@ pub(crate) fn recorded_statements(vote: &ProposalState, files: &LedgerFiles) -> 
         .filter_map(|elector| elector.vote.as_ref());
     let ballots = ballots
         .filter(|cast| !cast.is_contradicted)
-        .map(|cast| Command::Vote(cast.ballot.clone()));
+        .map(|cast| Command::Vote(cast.signed()));
     proposal.into_iter().chain(ballots).collect()
 }

@@ -11,6 +11,7 @@ use std::task::{Context, Poll};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use crate::error::HttpError;
+use althing::ledger::Cancellation;
 
 type AnyResult = Box<dyn Any + Send>;
 
@@ -48,4 +49,48 @@ impl<T: 'static> Future for Blocking<T> {
 
 fn failed(cause: &dyn std::fmt::Display) -> HttpError {
     HttpError::internal("server.panic", cause)
+}
+
+/// Awaits `work`, and cancels it if the caller is dropped first. That happens to a handler when its client disconnects.
+pub(crate) async fn cancel_if_dropped<T: 'static>(
+    cancellation: &Cancellation,
+    work: Blocking<T>,
+) -> Result<T, HttpError> {
+    let mut guard = CancelOnDrop(Some(cancellation));
+    let outcome = work.await;
+    guard.0 = None;
+    outcome
+}
+
+struct CancelOnDrop<'a>(Option<&'a Cancellation>);
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(cancellation) = self.0 {
+            cancellation.cancel();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn work_is_cancelled_only_if_nobody_waits_for_it() {
+        let cancellation = Cancellation::default();
+        cancel_if_dropped(&cancellation, blocking(|| ()))
+            .await
+            .unwrap();
+        assert!(cancellation.check().is_ok());
+
+        let (_finish, finished) = channel::<()>();
+        let unfinished = cancel_if_dropped(&cancellation, blocking(move || finished.recv()));
+        assert!(unfinished.now_or_never().is_none());
+        assert!(cancellation.check().is_err());
+    }
 }

@@ -2,6 +2,7 @@
 //!
 //! The router joins `auth`, `api` and `pages`. Limits and logging are applied here, so that no handler can forget them.
 
+pub(crate) mod classes;
 pub(crate) mod connections;
 pub(crate) mod listen;
 pub(crate) mod methods;

@@ -1,26 +1,24 @@
-//! The state shared by all handlers, and the caller's identity.
+//! The state shared by all handlers.
+
+mod asker;
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::FromRequestParts;
-use axum::http::request::Parts;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Semaphore, oneshot, watch};
 use tokio::time::timeout;
-use uuid::Uuid;
 
 use crate::api::metrics::Metrics;
 use crate::api::records::RecordDesk;
-use crate::auth::access::{AccessMode, Client, TokenScope};
+use crate::auth::access::{AccessMode, TokenScope};
 use crate::auth::expiring::TokenUses;
 use crate::auth::tokens::{ApiToken, TokenFile};
 use crate::blocking::blocking;
-use crate::codes;
 use crate::error::HttpError;
-use crate::http::shares::{FairShares, ShareGuard};
+use crate::http::classes::Capacities;
 use crate::pages::LoginCookies;
 use crate::tasks::mail::{Outbox, SmtpRelay};
 use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig};
@@ -35,21 +33,11 @@ use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
 use althing_app::Access;
 use althing_app::situation::{RecordCache, Situation};
 use althing_app::status::Inquiry;
-use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Replication, Serving};
+use althing_hosting::internal::{Replication, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::wording::vocabulary::Vocabulary;
 
-/// The maximum number of concurrent requests that read part of the files or do CPU-bound work.
-const READS: usize = 8;
-
-/// The maximum number of concurrent requests that scan the whole ledger: historical queries, proofs and receipts.
-const LONG_READS: usize = 2;
-
-/// The maximum number of concurrent event streams and file streams.
-const STREAMS: usize = 256;
-
-/// The maximum total size of the request bodies and long responses in flight: 64 MiB.
-const BYTES: usize = 64 << 20;
+pub(crate) use asker::Asker;
 
 /// How long a request waits to read the entries that other processes have written.
 const NEWS: Duration = Duration::from_secs(2);
@@ -96,10 +84,7 @@ pub(crate) struct Service {
     pub(crate) record_cache: RecordCache,
     signer: Option<Mutex<JournaledKey>>,
     signer_key: Option<PublicKey>,
-    reads: FairShares,
-    long_reads: FairShares,
-    streams: FairShares,
-    bytes: FairShares,
+    capacities: Capacities,
 }
 
 /// Notifications of ledger changes, for streams, metrics and the log.
@@ -198,10 +183,7 @@ impl Service {
             gates: crate::api::leases::Gates::default(),
             signer_key: (config.signer.as_ref()).map(|it| it.key.public_key().clone()),
             signer: config.signer.map(Mutex::new),
-            reads: FairShares::new(READS),
-            long_reads: FairShares::new(LONG_READS),
-            streams: FairShares::new(STREAMS),
-            bytes: FairShares::new(BYTES),
+            capacities: Capacities::new(),
         })
     }
 
@@ -389,117 +371,6 @@ impl Service {
         (self.signer.as_ref()).ok_or_else(|| {
             off().hint("submit signed statements, or run `althing serve --sign-as MEMBER`")
         })
-    }
-}
-
-/// An authorized request: the service, and the client that is calling it.
-#[derive(Clone)]
-pub(crate) struct Asker {
-    pub(crate) service: Arc<Service>,
-    pub(crate) client: Client,
-}
-
-impl FromRequestParts<Arc<Service>> for Asker {
-    type Rejection = HttpError;
-
-    async fn from_request_parts(
-        parts: &mut Parts,
-        service: &Arc<Service>,
-    ) -> Result<Self, HttpError> {
-        let client = parts.extensions.get::<Client>().cloned();
-        let service = Arc::clone(service);
-        // Fail closed if a route lacks the middleware that identifies the client.
-        let client = client.ok_or_else(|| HttpError::internal("access.unasked", "nobody asked"));
-        client.map(|client| Self { service, client })
-    }
-}
-
-impl Asker {
-    /// Runs bounded file reads or CPU-bound work on a blocking thread, once the client's fair share has a free slot.
-    pub(crate) async fn read<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
-    ) -> Result<T, HttpError> {
-        let place = self.turn(&self.service.reads, 1).await?;
-        blocking(holding(place, work)).await?
-    }
-
-    /// Like [`read`](Self::read), but for work that scans the whole ledger.
-    pub(crate) async fn read_through<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
-    ) -> Result<T, HttpError> {
-        let place = self.turn(&self.service.long_reads, 1).await?;
-        blocking(holding(place, work)).await?
-    }
-
-    /// The member's recent use; `None` if the client may not see the member's records. This blocks on disk I/O.
-    pub(crate) fn uses(&self, authorizer: &Authorizer) -> Option<io::Result<Arc<UseCounts>>> {
-        self.client.is_own.then(|| self.service.uses(authorizer))
-    }
-
-    /// The open leases of the enforcement points. They name machines, so other members get an empty list. This blocks
-    /// on disk I/O.
-    pub(crate) fn leases(&self) -> Result<Vec<OpenLease>, HttpError> {
-        self.leases_where(|_| true)
-    }
-
-    /// Those of the [`leases`](Self::leases) whose whole ids `is_meant` accepts.
-    pub(crate) fn leases_where(
-        &self,
-        is_meant: impl Fn(Uuid) -> bool,
-    ) -> Result<Vec<OpenLease>, HttpError> {
-        if !self.client.is_own {
-            return Ok(Vec::new());
-        }
-        Ok(EnforcementPoints::of(&self.service.node).leases_where(is_meant)?)
-    }
-
-    pub(crate) const fn access(&self) -> Access {
-        if self.client.is_own {
-            Access::Own
-        } else {
-            Access::Foreign
-        }
-    }
-
-    /// The replica that sent this request, if the client is a member or has a token.
-    pub(crate) fn replica(&self) -> Option<ReplicaId> {
-        Some(match self.token().ok()? {
-            Some(token) => ReplicaId::Token {
-                id: token.id.to_string(),
-                name: token.name.to_string(),
-            },
-            None => ReplicaId::Member(self.client.id.parse().ok()?),
-        })
-    }
-
-    /// Reserves a slot for a stream.
-    pub(crate) async fn stream(&self) -> Result<ShareGuard, HttpError> {
-        self.turn(&self.service.streams, 1).await
-    }
-
-    /// Reserves `bytes` of the transfer budget. Hold the guard while the bytes are received or sent.
-    pub(crate) async fn room(&self, bytes: usize) -> Result<ShareGuard, HttpError> {
-        self.turn(&self.service.bytes, bytes).await
-    }
-
-    async fn turn(&self, shares: &FairShares, count: usize) -> Result<ShareGuard, HttpError> {
-        let patience = self.service.patience;
-        let place = shares.take(&self.client.id, count, patience).await;
-        place.ok_or_else(|| {
-            let seconds = patience.as_secs();
-            let message = format!("the server is overloaded: the request waited {seconds} s");
-            HttpError::busy(codes::LIMIT_TURN, message).hint("retry with fewer concurrent requests")
-        })
-    }
-}
-
-/// Holds the client's slot until `work` is done, even if the client has disconnected.
-fn holding<T>(place: ShareGuard, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
-    move || {
-        let _place = place;
-        work()
     }
 }
 

@@ -78,6 +78,11 @@ pub trait View: Serialize {
     fn to_json(&self) -> Value {
         json(Self::SCHEMA, self)
     }
+
+    /// The text of [`to_json`](Self::to_json).
+    fn to_json_text(&self) -> String {
+        self.to_json().to_string()
+    }
 }
 
 macro_rules! forms {
@@ -98,7 +103,6 @@ forms! {
     nodes::NodeView = "althing.node/1";
     nodes::NodeList = "althing.nodes/1";
     overview::StateView = "althing.replay/1";
-    proposals::ProposalList = "althing.proposals/1";
     proposals::ProposalView = "althing.proposal/1";
     status::StatusView = "althing.status/1";
     why::WhyView = "althing.authorization-why/1";

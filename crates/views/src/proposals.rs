@@ -1,6 +1,7 @@
 //! Proposals: what each would do, who voted how, what it lacks, and why it ended.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -8,6 +9,7 @@ use serde_json::{Map, Value};
 use super::SettledState;
 use super::nodes::NodeName;
 use super::text::failure;
+use crate::View;
 use crate::model::outcome::Outcome;
 use crate::model::voters::{Count, awaited, counts};
 use crate::wording::thresholds::{rules_of, total_note};
@@ -83,15 +85,39 @@ pub struct ProposalList {
     pub proposals: Vec<ProposalSummary>,
 }
 
+impl View for ProposalList {
+    const SCHEMA: &'static str = "althing.proposals/1";
+
+    /// A JSON value takes several times the memory of its text, so only one proposal at a time becomes one.
+    fn to_json_text(&self) -> String {
+        let mut text = r#"{"proposals":["#.to_owned();
+        for (index, proposal) in self.proposals.iter().enumerate() {
+            if index > 0 {
+                text.push(',');
+            }
+            text += &serde_json::json!(proposal).to_string();
+        }
+        text + &format!(r#"],"schema":"{}"}}"#, Self::SCHEMA)
+    }
+}
+
 impl ProposalList {
     /// All proposals, or those of one status.
     #[must_use]
     pub fn of(state: &SettledState<'_>, status: Option<ProposalStatus>) -> Self {
-        let proposals = state.proposals.iter();
-        let wanted = proposals.filter(|it| status.is_none_or(|status| status == it.status));
-        Self {
-            proposals: wanted.map(|it| ProposalSummary::of(state, it)).collect(),
+        let mut proposals = Vec::new();
+        if status == Some(ProposalStatus::Open) {
+            let open = state.proposals.open();
+            proposals.extend(open.map(|proposal| ProposalSummary::of(state, proposal)));
+            return Self { proposals };
         }
+        let Ok(()) = state.try_each_proposal::<Infallible>(|state, proposal| {
+            if status.is_none_or(|status| status == proposal.status) {
+                proposals.push(ProposalSummary::of(state, proposal));
+            }
+            Ok(())
+        });
+        Self { proposals }
     }
 }
 

@@ -10,7 +10,7 @@ use self::former_names::FormerNames;
 use althing::authorization::{Authorizer, Standings};
 use althing::plan::{Future, Prospect, reversals};
 use althing::rules::state::ProposalState;
-use althing::{ProposalId, ProposalStatus, State, Timestamp};
+use althing::{NodeId, ProposalId, ProposalStatus, State, Timestamp};
 
 /// A group's state at one time, with the deadlines up to that time applied.
 #[derive(Debug, Clone)]
@@ -28,6 +28,9 @@ pub struct SettledState<'a> {
 }
 
 impl<'a> SettledState<'a> {
+    /// How many proposals or entries a pass over the history reads in one call of [`briefly`](Self::briefly).
+    pub const PART: usize = 1_024;
+
     /// Applies the deadlines up to `at` to a recorded state.
     #[must_use]
     pub fn new(recorded: &'a State, at: Timestamp) -> Self {
@@ -76,6 +79,39 @@ impl<'a> SettledState<'a> {
             future: OnceLock::new(),
             reversals: OnceLock::new(),
             former_names: OnceLock::new(),
+        }
+    }
+
+    /// Calls `read` with an equal state, and then frees the proposals that it has read from the snapshot.
+    pub fn briefly<T>(&self, read: impl FnOnce(&SettledState<'_>) -> T) -> T {
+        let recorded = self.recorded.unread();
+        let settled = self.settled.unread();
+        read(&SettledState {
+            denials: self.denials.clone(),
+            former_names: OnceLock::from(self.former_names().clone()),
+            ..SettledState::at_hand(&recorded, &settled, self.at)
+        })
+    }
+
+    /// Calls `each` for every proposal, oldest first, without holding all of them in memory.
+    pub(crate) fn try_each_proposal<E>(
+        &self,
+        mut each: impl FnMut(&SettledState<'_>, &ProposalState) -> Result<(), E>,
+    ) -> Result<(), E> {
+        for part in Vec::from_iter(self.proposals.ids()).chunks(Self::PART) {
+            self.briefly(|state| {
+                let mut proposals = part.iter().filter_map(|id| state.proposals.get(*id));
+                proposals.try_for_each(|proposal| each(state, proposal))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// What a member was called when an entry was written.
+    pub fn name_at(&self, member: NodeId, entry: u64) -> String {
+        match self.former_names().at(member, entry) {
+            Some(former) => former.to_owned(),
+            None => self.members.name_of(member),
         }
     }
 

@@ -15,6 +15,7 @@ use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
 
 use super::*;
+use crate::analysis::counterfactual::{OmittedCause, counterfactual};
 use crate::authorization::PinnedHeads;
 use crate::ledger_files::history::replay_with_pager;
 use crate::ledger_files::snapshot::{SnapshotDir, measure};
@@ -23,13 +24,15 @@ use crate::rules::{Command, Event, State};
 use crate::storage::LedgerFiles;
 use crate::testing::strategies::stories;
 use crate::testing::{StandInVerifier, TestGroup, actions};
+use crate::values::canonical::canonicalize;
+use crate::values::digest::Digest;
 
 const SMALL_WINDOW: u64 = 8;
 
 /// Names the directory of the ledger that [`worker`] replays.
 const WORKER_DIR: &str = "ALTHING_TEST_PAGER_DIR";
 
-/// If this is set, [`worker`] stops for good once it has paged out.
+/// If this is set, [`worker`] hangs once it has paged out.
 const WORKER_HANGS: &str = "ALTHING_TEST_PAGER_HANGS";
 
 /// A ledger and a state directory below one root.
@@ -154,7 +157,8 @@ proptest! {
         let view = loader.replay(None).unwrap();
 
         site.assert_right(&view);
-        prop_assert_eq!(view.state.hash(), group.state.hash());
+        let text = canonicalize(&group.state).unwrap();
+        prop_assert_eq!(view.state.hash(), Digest::of(text.get().as_bytes()));
         prop_assert_eq!(is_in_memory(&view, group), view.head.seq < window);
         if view.head.seq >= window {
             site.assert_right(&loader.resume(None).expect("the replay has left a snapshot"));
@@ -168,17 +172,87 @@ proptest! {
 fn the_memory_of_a_replay_does_not_grow_with_the_history() {
     let group = group_with_models(100);
     let (_root, site) = Site::of(&group);
-    let begin_draft = || site.begin_draft(0);
-    let mut pager = Pager::new(SMALL_WINDOW, &begin_draft);
+    let in_draft = || Pages::InDraft(site.begin_draft(0).unwrap());
+    let places: [&dyn Fn() -> Pages; 2] = [&in_draft, &Pages::temporary];
 
-    let mut most = 0;
-    let replayed = Replay::new(&StandInVerifier).finish_calling(&*group.bytes(), &mut |replay| {
-        pager.after_entry(replay);
-        most = most.max(bytes_in_memory(replay.state().unwrap()));
-    });
-    assert!(replayed.unwrap().state == group.state);
-    let whole = bytes_in_memory(&group.state);
-    assert!(most < whole / 10, "{most} of {whole} bytes");
+    for begin in places {
+        let pager = Pager::new(SMALL_WINDOW, begin);
+        let mut replay = Replay::new(&StandInVerifier).with_pager(Box::new(pager));
+        let mut most = 0;
+        for line in group.bytes().lines() {
+            replay.entry(line.unwrap().as_bytes()).unwrap();
+            most = most.max(bytes_in_memory(replay.state().unwrap()));
+        }
+        assert!(replay.finish().unwrap().state == group.state);
+        let whole = bytes_in_memory(&group.state);
+        assert!(most < whole / 10, "{most} of {whole} bytes");
+    }
+}
+
+#[test]
+fn a_long_tail_after_a_snapshot_is_paged_out() {
+    for is_read_only in [false, true] {
+        let mut group = group_with_models(6);
+        let (_root, site) = Site::of(&group);
+        site.loader(SMALL_WINDOW).replay(None).unwrap();
+        let before = fs::read(site.pages()).unwrap();
+        decide_models(&mut group, 60);
+        fs::write(site.segment(), group.bytes()).unwrap();
+
+        let mut loader = site.loader(SMALL_WINDOW);
+        loader.set_read_only(is_read_only);
+        let view = loader.resume(None).unwrap();
+        assert!(bytes_in_memory(&view.state) < bytes_in_memory(&group.state) / 10);
+        let after = fs::read(site.pages()).unwrap();
+        assert!(after.starts_with(&before));
+        assert_eq!(after == before, is_read_only);
+
+        site.assert_right(&loader.resume(None).unwrap());
+        // The view still answers, from its temporary file or by rebuilding the snapshot's pages.
+        fs::write(site.pages(), "").unwrap();
+        site.assert_right(&view);
+    }
+}
+
+#[test]
+fn a_state_in_a_temporary_file_is_copied_whole_into_a_snapshot() {
+    let (_root, site) = Site::of(&group_with_models(6));
+    let mut loader = site.loader(SMALL_WINDOW);
+    loader.set_read_only(true);
+    let view = loader.replay(None).unwrap();
+
+    let loader = site.loader(SMALL_WINDOW);
+    loader.save(&view);
+    site.assert_right(&loader.resume(None).unwrap());
+    assert!(site.pages().exists(), "a page had to be rebuilt");
+}
+
+#[test]
+fn a_counterfactual_replay_that_pages_out_equals_one_in_memory() {
+    let bytes = group_with_models(6).bytes();
+    let paged = ReplaySource {
+        new_pager: || Some(Box::new(Pager::new(SMALL_WINDOW, &Pages::temporary))),
+        ..ReplaySource::from(&*bytes)
+    };
+    let without = OmittedCause::Entry(3);
+    let expected = counterfactual(&*bytes, &StandInVerifier, without).unwrap();
+    assert!(!expected.states.proposals.is_empty());
+    assert_eq!(
+        counterfactual(paged, &StandInVerifier, without).unwrap(),
+        expected
+    );
+}
+
+#[test]
+fn an_unread_state_keeps_what_it_reads_to_itself() {
+    let group = group_with_models(20);
+    let (_root, site) = Site::of(&group);
+    let view = site.loader(SMALL_WINDOW).replay(None).unwrap();
+    let unread = view.state.unread();
+    assert!(unread == *group.state);
+    for (own, other) in unread.proposals.iter().zip(view.state.proposals.iter()) {
+        assert!(!std::ptr::eq(own, other));
+    }
 }
 
 #[test]
@@ -200,8 +274,8 @@ fn a_forged_entry_is_reported_as_in_memory_by_a_replay_that_still_pages_out() {
     // The optimistic replay and the one that finds the error each begin a draft.
     let drafts = std::cell::Cell::new(0);
     let begin_draft = || {
-        site.begin_draft(0)
-            .inspect(|_| drafts.set(drafts.get() + 1))
+        drafts.set(drafts.get() + 1);
+        Pages::InDraft(site.begin_draft(0).unwrap())
     };
     let mut pager = Pager::new(SMALL_WINDOW, &begin_draft);
     replay_with_pager(|| Ok(&*bytes), &StandInVerifier, None, &mut pager).unwrap_err();
@@ -226,7 +300,7 @@ fn a_ledger_with_a_torn_write_is_paged_out_once() {
 }
 
 #[test]
-fn a_replay_stays_in_memory_if_it_cannot_write_a_snapshot() {
+fn a_replay_that_cannot_write_a_snapshot_pages_out_to_a_temporary_file() {
     type Obstacle = fn(&Site, &mut ViewLoader) -> Option<Draft>;
     let obstacles: [(&str, Obstacle); 4] = [
         ("the loader is read-only", |_, loader| {
@@ -253,7 +327,9 @@ fn a_replay_stays_in_memory_if_it_cannot_write_a_snapshot() {
 
         let view = loader.replay(None).unwrap();
         site.assert_right(&view);
-        assert!(is_in_memory(&view, &group), "{name}");
+        // A disk that fails at the very end is given back its space instead.
+        let has_failed_late = name.contains("manifest");
+        assert_eq!(is_in_memory(&view, &group), has_failed_late, "{name}");
         loader.verify(&view, &|| false).unwrap();
         assert!(loader.resume(None).is_none(), "{name}");
         assert_eq!(site.draft().exists(), other_draft.is_some(), "{name}");

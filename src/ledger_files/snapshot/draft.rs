@@ -1,15 +1,10 @@
 //! A new snapshot while it is being written. No other process reads it until it replaces the current one.
 
-use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
-use std::sync::Arc;
 
-use super::pages::{self, PageFile, Rebuild};
-use super::{DRAFT, Manifest, ORIGIN, PAGES, SnapshotDir, place_of};
+use super::{DRAFT, Manifest, ORIGIN, PAGES, PageLog, SnapshotDir, place_of};
 use crate::ledger_files::LedgerView;
-use crate::rules::State;
-use crate::rules::paging::paged::PageRef;
 use crate::storage::stalls::Receiving;
 use crate::storage::stamps::Stamps;
 use crate::storage::{LedgerFiles, files};
@@ -18,8 +13,7 @@ use crate::storage::{LedgerFiles, files};
 pub(crate) struct Draft {
     dir: SnapshotDir,
     ledger: LedgerFiles,
-    file: File,
-    _lock: File,
+    pub(crate) log: PageLog,
 }
 
 impl Draft {
@@ -42,52 +36,13 @@ impl Draft {
         Ok(Self {
             dir: dir.clone(),
             ledger,
-            file: files::create_new(&path, 0o600)?,
-            _lock: lock,
+            log: PageLog::of_snapshot(files::create_new(&path, 0o600)?, lock),
         })
     }
 
-    /// The size of the pages so far.
-    pub(crate) fn bytes(&self) -> io::Result<u64> {
-        Ok(self.file.metadata()?.len())
-    }
-
-    /// Appends the pages of `state` that are in memory, and returns an equal state that reads them from this draft.
-    /// All other pages of `state` must be in this draft already.
-    pub(crate) fn page_out(&mut self, state: &State) -> io::Result<State> {
-        let root = pages::write_changed(&mut self.file, state)?;
-        // A lost page is not rebuilt here, because the caller then repeats the whole replay in memory.
-        let pages = self.open_pages(Box::new(|| None))?;
-        let state = pages.read_state(&root);
-        state.ok_or_else(|| io::Error::other("a new page can't be read back"))
-    }
-
-    /// Opens the pages that have been written so far. They stay readable after the draft is published or removed.
-    pub(crate) fn open_pages(&self, rebuild: Rebuild) -> io::Result<Arc<PageFile>> {
-        PageFile::new(self.file.try_clone()?, rebuild).map(Arc::new)
-    }
-
-    /// Makes this the snapshot of `view`, whose state was [paged out](Self::page_out) to this draft.
-    pub(crate) fn publish_paged(
-        &mut self,
-        view: &LedgerView,
-        stamps: Stamps,
-    ) -> io::Result<Manifest> {
-        let root = pages::write_changed(&mut self.file, &view.state)?;
-        self.publish(view, root, stamps)
-    }
-
-    /// Makes this the snapshot of `view`, and writes all pages of its state.
-    pub(super) fn publish_whole(
-        &mut self,
-        view: &LedgerView,
-        stamps: Stamps,
-    ) -> io::Result<Manifest> {
-        let root = pages::write_all(&mut self.file, &view.state)?;
-        self.publish(view, root, stamps)
-    }
-
-    fn publish(&self, view: &LedgerView, root: PageRef, stamps: Stamps) -> io::Result<Manifest> {
+    /// Appends the pages that are missing, and makes this the snapshot of `view`.
+    pub(crate) fn publish(&mut self, view: &LedgerView, stamps: Stamps) -> io::Result<Manifest> {
+        let root = self.log.append(&view.state)?;
         let _untimed = Receiving::suspend();
         let manifest = Manifest::new(view, place_of(view, &self.ledger)?, root, stamps);
         files::rename(&self.dir.0.join(DRAFT), &self.dir.0.join(PAGES))?;

@@ -7,18 +7,18 @@
     reason = "a failed repair is retried after a pause"
 )]
 
-use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
+use super::rebuilt::RebuiltPages;
 use crate::rules::State;
 use crate::rules::paging::paged::{
-    Location, Page, PageRef, PageSink, PageSource, read_page, write_page,
+    Location, Page, PageFileId, PageRef, PageSink, PageSource, read_page, write_page,
 };
 use crate::storage::hard_links::is_same_file;
 use crate::values::digest::Digest;
@@ -32,18 +32,21 @@ pub(crate) type Rebuild = Box<dyn Fn() -> Option<Arc<State>> + Send + Sync>;
 /// The pages of an open snapshot. If one is damaged, the ledger is replayed to get it back.
 pub(crate) struct PageFile {
     file: File,
+    id: PageFileId,
     length: u64,
     /// Asserting unwind safety is sound, because this is only called to fill `rebuilt`, which a panic leaves empty.
     rebuild: AssertUnwindSafe<Rebuild>,
-    rebuilt: OnceLock<InMemory>,
+    rebuilt: OnceLock<RebuiltPages>,
     /// When to try again after a failed replay. The lock is held during a replay, so that only one runs at a time.
     retry_at: Mutex<Option<Instant>>,
 }
 
 impl PageFile {
     pub(super) fn new(file: File, rebuild: Rebuild) -> io::Result<Self> {
+        let found = file.metadata()?;
         Ok(Self {
-            length: file.metadata()?.len(),
+            id: id_of(&found),
+            length: found.len(),
             file,
             rebuild: AssertUnwindSafe(rebuild),
             rebuilt: OnceLock::new(),
@@ -80,9 +83,8 @@ impl PageFile {
         (Digest::of(&content) == wanted.hash).then_some(Page { content, children })
     }
 
-    /// Rebuilds all pages in memory by replay, once. Replay is deterministic, so they have the same hashes as in the
-    /// file.
-    fn rebuilt(&self) -> Option<&InMemory> {
+    /// Rebuilds all pages by replay, once.
+    fn rebuilt(&self) -> Option<&RebuiltPages> {
         let mut retry_at = self.retry_at.lock().unwrap_or_else(PoisonError::into_inner);
         let started = Instant::now();
         if self.rebuilt.get().is_some() || retry_at.is_some_and(|at| started < at) {
@@ -94,9 +96,7 @@ impl PageFile {
             *retry_at = Some(started + started.elapsed() * 5);
             return None;
         };
-        let mut pages = InMemory::default();
-        write_page::<State>(&state, &mut pages);
-        Some(self.rebuilt.get_or_init(|| pages))
+        Some(self.rebuilt.get_or_init(|| RebuiltPages::of(&state)))
     }
 
     /// Returns whether `path` still names this file, and no damage has been found in it.
@@ -106,11 +106,15 @@ impl PageFile {
 }
 
 impl PageSource for PageFile {
+    fn id(&self) -> PageFileId {
+        self.id
+    }
+
     fn page(&self, wanted: &PageRef) -> Option<Page> {
         if let Some(page) = self.read(wanted) {
             return Some(page);
         }
-        self.rebuilt()?.0.get(&wanted.hash).cloned()
+        self.rebuilt()?.page(&wanted.hash)
     }
 
     fn abandon(&self) -> ! {
@@ -118,34 +122,29 @@ impl PageSource for PageFile {
     }
 }
 
-#[derive(Default)]
-struct InMemory(BTreeMap<Digest, Page>);
-
-impl PageSink for InMemory {
-    fn put(&mut self, hash: Digest, page: Page) -> Location {
-        self.0.insert(hash, page);
-        Location::default()
-    }
-
-    fn has_earlier_pages(&self) -> bool {
-        false
+/// A file's inode is not used again while the file is open, even if it has been removed.
+fn id_of(file: &Metadata) -> PageFileId {
+    PageFileId {
+        device: file.dev(),
+        inode: file.ino(),
     }
 }
 
 struct Appender<W> {
     out: W,
     offset: u64,
-    has_earlier_pages: bool,
+    /// The file that is appended to. `None` counts the pages of every file as written.
+    file: Option<PageFileId>,
     /// Nothing is written after the first failure.
     outcome: io::Result<()>,
 }
 
 impl<W: Write> Appender<W> {
-    const fn new(out: W, offset: u64, has_earlier_pages: bool) -> Self {
+    const fn new(out: W, offset: u64, file: Option<PageFileId>) -> Self {
         Self {
             out,
             offset,
-            has_earlier_pages,
+            file,
             outcome: Ok(()),
         }
     }
@@ -178,25 +177,21 @@ impl<W: Write> PageSink for Appender<W> {
         location
     }
 
-    fn has_earlier_pages(&self) -> bool {
-        self.has_earlier_pages
+    fn has_pages_of(&self, file: PageFileId) -> bool {
+        self.file.is_none_or(|own| own == file)
     }
 }
 
-/// Writes all pages of a state to an empty file, and returns the root page.
-pub(super) fn write_all(file: &mut File, state: &State) -> io::Result<PageRef> {
-    Appender::new(BufWriter::with_capacity(1 << 18, file), 0, false).write(state)
-}
-
-/// Appends the changed pages to the file that a state was read from, and returns the root page.
-pub(super) fn write_changed(file: &mut File, state: &State) -> io::Result<PageRef> {
-    let end = file.metadata()?.len();
-    Appender::new(BufWriter::with_capacity(1 << 18, file), end, true).write(state)
+/// Appends the pages of a state that the file does not have yet, and returns the root page.
+pub(super) fn append(file: &mut File, state: &State) -> io::Result<PageRef> {
+    let found = file.metadata()?;
+    let out = BufWriter::with_capacity(1 << 18, file);
+    Appender::new(out, found.len(), Some(id_of(&found))).write(state)
 }
 
 /// Returns the hash of a whole state, and the size of those pages that are not in a snapshot yet. No page is read.
 pub(crate) fn measure(state: &State) -> (Digest, u64) {
-    let mut nowhere = Appender::new(io::sink(), 0, true);
+    let mut nowhere = Appender::new(io::sink(), 0, None);
     let first = write_page(state, &mut nowhere);
     (first.hash, nowhere.offset)
 }

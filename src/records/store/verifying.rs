@@ -24,7 +24,7 @@ use super::search::reader;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
-use crate::ledger_files::progress::{OnProgress, Progress, Watched};
+use crate::ledger_files::progress::{Cancellation, OnProgress, Progress, Watched};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::processes::{ProcessTally, VersionProcesses};
 use crate::records::usage::tally::Tally;
@@ -125,6 +125,7 @@ pub struct ReviewOptions<'a> {
     pub period: RangeInclusive<Timestamp>,
     pub counts_versions: bool,
     pub on_progress: Option<OnProgress>,
+    pub cancellation: Cancellation,
 }
 
 impl Default for ReviewOptions<'_> {
@@ -135,6 +136,7 @@ impl Default for ReviewOptions<'_> {
             period: Timestamp::EARLIEST..=Timestamp::MAX,
             counts_versions: false,
             on_progress: None,
+            cancellation: Cancellation::default(),
         }
     }
 }
@@ -269,7 +271,7 @@ fn verify_once(
     };
     let watcher = |progress| {
         report(progress);
-        Ok(())
+        basis.options.cancellation.check()
     };
     let source = Watched::new(files.reader(), files.bytes(), watcher);
     let checked = check_lines(source, basis, &mut joined);

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::processes::ProcessTally;
 use super::refusals::{DeniedAttempts, Refusals};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
+use crate::ledger_files::Cancellation;
 use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
 use crate::records::store::completeness::Omissions;
@@ -204,7 +205,13 @@ impl UseCounts {
 
         let (older, newest) = segments.split_at(segments.len().saturating_sub(MOST_FILES));
         let days = first_day..Timestamp::MAX;
-        self.count_from(&files, newest, Timestamp::EARLIEST, &days)?;
+        self.count_from(
+            &files,
+            newest,
+            Timestamp::EARLIEST,
+            &days,
+            &Cancellation::default(),
+        )?;
         let mut assessed = 0;
         if let Some(state) = state {
             let first = newest.first().map_or(1, |segment| segment.first_seq);
@@ -231,6 +238,7 @@ impl UseCounts {
         state: &State,
         since: Timestamp,
         until: Timestamp,
+        cancellation: &Cancellation,
     ) -> io::Result<Self> {
         let (mut counts, files) = (Self::default(), LedgerFiles::of_dir(&records_dir(ledger)));
         let segments = match files.segments() {
@@ -240,7 +248,7 @@ impl UseCounts {
         // The clock of the program that wrote the log may be ahead of ours.
         let recorded_since = day_before(since, 1);
         let days = day_before(since, 0)..until;
-        counts.count_from(&files, &segments, recorded_since, &days)?;
+        counts.count_from(&files, &segments, recorded_since, &days, cancellation)?;
         let first = first_of(&files, &segments, recorded_since)?;
         counts.assess_from(first, &files, state)?;
         counts = counts.corrected(&days);
@@ -367,6 +375,7 @@ impl UseCounts {
         segments: &[SegmentInfo],
         day: Timestamp,
         days: &Range<Timestamp>,
+        cancellation: &Cancellation,
     ) -> io::Result<()> {
         loop {
             if self.next == 0 {
@@ -380,7 +389,7 @@ impl UseCounts {
             self.next = self.next.max(oldest);
 
             let known = self.retractions.len();
-            self.count(files, segments, days)?;
+            self.count(files, segments, days, cancellation)?;
             if self.retractions.len() == known {
                 return Ok(());
             }
@@ -400,11 +409,13 @@ impl UseCounts {
         files: &LedgerFiles,
         segments: &[SegmentInfo],
         days: &Range<Timestamp>,
+        cancellation: &Cancellation,
     ) -> io::Result<()> {
         let (mut batch, mut events) = (Vec::new(), Vec::new());
         let mut last = self.next.saturating_sub(1);
         // A read error means either the end of the log or damage. The check after the loop tells them apart.
         for line in files.range(self.next, u64::MAX)?.map_while(Result::ok) {
+            cancellation.check()?;
             let Some(record) = StoredRecord::unhashed(&line) else {
                 break;
             };

@@ -12,6 +12,7 @@ use crate::rules::action::MemberChange;
 use crate::rules::event::{Consensus, Event};
 use crate::rules::evidence::{ContradictingBallots, Evidence};
 use crate::rules::members::Expense;
+use crate::rules::paging::paged::Paged;
 use crate::rules::state::{
     CastVote, Elector, FoundEvidence, ProposalState, ProposalStatus, State, VoteEnd,
 };
@@ -225,7 +226,8 @@ impl State {
         let voter = signed.content().voter;
         let member = self.members.get(voter);
         let vote = CastVote {
-            ballot: signed.clone(),
+            ballot: signed.statement.clone(),
+            signature: Paged::new(signed.signature.clone()),
             entry: self.entries,
             replacements: member.map_or(0, |member| member.replacements),
             is_contradicted,

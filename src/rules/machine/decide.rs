@@ -261,21 +261,21 @@ impl Rules<'_> {
         let elector = elector.ok_or(Refusal::NotInElectorate { node })?;
 
         // A duplicate is recognized first, so that a retry succeeds even after the vote has ended.
-        let last = elector.last_vote().map(|vote| &vote.ballot);
-        if last.is_some_and(|last| last.statement == signed.statement) {
+        let last = elector.last_vote();
+        if last.is_some_and(|last| last.ballot == signed.statement) {
             return Ok(None);
         }
         if !self.takes_ballots(proposal) {
             return Err(Refusal::VoteOver);
         }
 
-        let latest = last.map(|last| last.content().cast_at);
+        let latest = last.map(|last| last.ballot.content().cast_at);
         if let Some(latest) = latest.filter(|latest| *latest > ballot.cast_at) {
             return Err(Refusal::OlderBallot { latest });
         }
         // Two different ballots with one timestamp are an equivocation, which is recorded instead of the vote (CON-11).
-        if let Some(last) = last.filter(|it| it.content().cast_at == ballot.cast_at) {
-            let found = ContradictingBallots::of((*last).clone(), signed.clone());
+        if let Some(last) = last.filter(|it| it.ballot.content().cast_at == ballot.cast_at) {
+            let found = ContradictingBallots::of(last.signed(), signed.clone());
             let found = found.ok_or(Refusal::NoContradiction)?;
             return self.accuse(&Evidence::Ballots(found));
         }

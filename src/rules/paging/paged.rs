@@ -1,8 +1,9 @@
 //! Parts of the state that may still be in a snapshot.
 //!
-//! A snapshot holds the same structures as memory does, cut into pages: one for each node of a map, each proposal and
-//! each grant. A page names its children by their SHA-256, so the root page determines all others. A [`Paged`] value is
-//! read on first use and equals the value that was written, so callers can't tell whether it came from a file.
+//! A snapshot holds the same structures as memory does, cut into pages: one for each node of a map, each proposal,
+//! each grant and each ballot's signature. A page names its children by their SHA-256, so the root page determines all
+//! others. A [`Paged`] value is read on first use and equals the value that was written, so callers can't tell whether
+//! it came from a file.
 
 use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -37,8 +38,17 @@ pub(crate) struct Page {
     pub(crate) children: Vec<Location>,
 }
 
+/// Tells the open files of pages apart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PageFileId {
+    pub(crate) device: u64,
+    pub(crate) inode: u64,
+}
+
 /// Provides the pages of one snapshot.
 pub(crate) trait PageSource: Send + Sync + UnwindSafe + RefUnwindSafe {
+    fn id(&self) -> PageFileId;
+
     /// Returns the page with this hash, or `None` if it can be neither read nor recovered.
     fn page(&self, wanted: &PageRef) -> Option<Page>;
 
@@ -50,9 +60,8 @@ pub(crate) trait PageSource: Send + Sync + UnwindSafe + RefUnwindSafe {
 pub(crate) trait PageSink {
     fn put(&mut self, hash: Digest, page: Page) -> Location;
 
-    /// Returns whether the sink already has the pages of the snapshot that the state was read from, so that unchanged
-    /// pages need not be written again.
-    fn has_earlier_pages(&self) -> bool;
+    /// Returns whether the sink already has the pages of this file, so that they need not be written again.
+    fn has_pages_of(&self, file: PageFileId) -> bool;
 }
 
 /// Encodes a value into `sink`, and returns its root page.
@@ -136,6 +145,31 @@ impl<T> Paged<T> {
         self.shared()
     }
 
+    /// Like [`get`](Self::get), but a page that has to be read does not stay in memory.
+    pub(in crate::rules) fn peek(&self) -> Arc<T> {
+        match self {
+            Self::InMemory(value) => Arc::clone(value),
+            Self::InSnapshot(stored) => match stored.value.get() {
+                Some(value) => Arc::clone(value),
+                None => stored.load(),
+            },
+        }
+    }
+
+    /// Returns an equal value that reads its page again, and keeps the result to itself. `copy` is called instead for a
+    /// value that has no page.
+    pub(in crate::rules) fn unread(&self, copy: impl FnOnce(&Arc<T>) -> Arc<T>) -> Self {
+        match self {
+            Self::InMemory(value) => Self::InMemory(copy(value)),
+            Self::InSnapshot(stored) => Self::InSnapshot(Arc::new(OnDemand {
+                page: stored.page,
+                source: Arc::clone(&stored.source),
+                decode: stored.decode,
+                value: OnceLock::new(),
+            })),
+        }
+    }
+
     fn shared(&self) -> &Arc<T> {
         match self {
             Self::InMemory(value) => value,
@@ -161,8 +195,8 @@ impl<T> Paged<T> {
 impl<T: Stored> Stored for Paged<T> {
     fn write(&self, out: &mut PageWriter<'_>) {
         let child = match self {
-            Self::InSnapshot(stored) if out.sink.has_earlier_pages() => stored.page,
-            _ => write_page(self.get(), out.sink),
+            Self::InSnapshot(stored) if out.sink.has_pages_of(stored.source.id()) => stored.page,
+            _ => write_page::<T>(&self.peek(), out.sink),
         };
         child.hash.write(out);
         out.page.children.push(child.location);

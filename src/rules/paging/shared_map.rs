@@ -5,6 +5,7 @@
 //! a lookup reads only the path to its key, and a later snapshot writes only the paths that changed.
 
 use std::borrow::Borrow;
+use std::sync::Arc;
 use std::{fmt, slice};
 
 use serde::{Serialize, Serializer};
@@ -126,6 +127,27 @@ impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
             }
         }
     }
+}
+
+/// Returns an equal subtree that shares nothing that it reads from a snapshot. `unread_value` does that for a value.
+fn unread<K: Clone, V>(
+    node: &Paged<TreeNode<K, V>>,
+    unread_value: fn(&V) -> V,
+) -> Paged<TreeNode<K, V>> {
+    node.unread(|node| {
+        Arc::new(match &**node {
+            TreeNode::Leaf(entries) => TreeNode::Leaf(Vec::from_iter(
+                entries
+                    .iter()
+                    .map(|(key, value)| (key.clone(), unread_value(value))),
+            )),
+            TreeNode::Branch(children) => TreeNode::Branch(Vec::from_iter(
+                children
+                    .iter()
+                    .map(|(bound, child)| (bound.clone(), unread(child, unread_value))),
+            )),
+        })
+    })
 }
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
@@ -333,6 +355,31 @@ impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
             .iter()
             .map(|(_, (key, value))| (*key, value.get()))
     }
+
+    /// The keys in insertion order. No value is read.
+    pub(in crate::rules) fn keys(&self) -> impl Iterator<Item = K> {
+        self.values.iter().map(|(_, (key, _))| *key)
+    }
+
+    /// Like [`get`](Self::get), but a value that has to be read from a snapshot does not stay in memory.
+    pub(in crate::rules) fn peek(&self, key: K) -> Option<Arc<V>> {
+        let (_, value) = self.values.get(&self.position(key)?)?;
+        Some(value.peek())
+    }
+
+    /// Returns an equal log that reads its values from the snapshot again, and frees them when it is dropped.
+    pub(in crate::rules) fn unread(&self) -> Self {
+        let root = unread(&self.values.root, |(key, value)| {
+            (*key, value.unread(Arc::clone))
+        });
+        Self {
+            positions: self.positions.clone(),
+            values: SharedMap {
+                root,
+                len: self.values.len,
+            },
+        }
+    }
 }
 
 impl<K: Ord + Copy, V> Default for SharedLog<K, V> {
@@ -399,7 +446,6 @@ impl<K: Ord + Copy + Stored, V: Stored> Stored for SharedLog<K, V> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::Arc;
 
     use proptest::collection::vec;
     use proptest::proptest;

@@ -21,7 +21,7 @@ use crate::rules::preview::{Preview, PreviewedChange};
 use crate::rules::state::{
     CastVote, Elector, FoundEvidence, ProposalState, ProposalStatus, State, VoteEnd,
 };
-use crate::rules::statement::{Signed, Statement};
+use crate::rules::statement::Statement;
 use crate::rules::statements::{Ballot, Host, Proposal, RecordsAnchor};
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
@@ -81,7 +81,7 @@ stored_fields! {
     FoundEvidence { at, entry, node, place }
     ProposalState { id, hash, content, entry, opened_at, deadline, rules, electorate, status, ended }
     Elector { weight, roles, vote, late_vote }
-    CastVote { ballot, entry, replacements, is_contradicted }
+    CastVote { ballot, signature, entry, replacements, is_contradicted }
     VoteEnd { at, entry, decision, failure, preview }
     Preview { sentence, changes, warnings }
     PreviewedChange { what, today, after }
@@ -223,15 +223,23 @@ impl Stored for Arc<str> {
     }
 }
 
-impl Stored for Signed<Ballot> {
+impl Stored for Statement<Ballot> {
     fn write(&self, out: &mut PageWriter<'_>) {
-        write_bytes(self.statement.as_str().as_bytes(), out);
-        write_bytes(self.signature.as_bytes(), out);
+        write_bytes(self.as_str().as_bytes(), out);
     }
 
     fn read(page: &mut PageReader<'_>) -> Option<Self> {
-        let statement = Statement::parse(read_text(page)?).ok()?;
-        Some(statement.with_signature(Signature::new(read_bytes(page)?).ok()?))
+        Self::parse(read_text(page)?).ok()
+    }
+}
+
+impl Stored for Signature {
+    fn write(&self, out: &mut PageWriter<'_>) {
+        write_bytes(self.as_bytes(), out);
+    }
+
+    fn read(page: &mut PageReader<'_>) -> Option<Self> {
+        Self::new(read_bytes(page)?).ok()
     }
 }
 
@@ -297,7 +305,10 @@ impl<T: Stored> Stored for Vec<T> {
     }
 
     fn read(page: &mut PageReader<'_>) -> Option<Self> {
-        read_items::<T, _>(page)
+        // A page stays in memory once it is read, so its lists get no spare capacity.
+        let mut items: Self = read_items::<T, _>(page)?;
+        items.shrink_to_fit();
+        Some(items)
     }
 }
 
@@ -337,6 +348,8 @@ impl<K: Stored + Hash + Eq, V: Stored> Stored for IndexMap<K, V> {
     }
 
     fn read(page: &mut PageReader<'_>) -> Option<Self> {
-        read_items::<(K, V), _>(page)
+        let mut entries: Self = read_items::<(K, V), _>(page)?;
+        entries.shrink_to_fit();
+        Some(entries)
     }
 }

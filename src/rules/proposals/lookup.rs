@@ -270,11 +270,15 @@ impl Proposals {
 
     /// The proposals whose id starts with `prefix`, in the order of their ids.
     pub fn with_id_prefix(&self, prefix: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        self.ids_with_prefix(prefix).filter_map(|id| self.get(id))
+    }
+
+    /// The ids that start with `prefix`, in order. No proposal is read.
+    pub fn ids_with_prefix(&self, prefix: &str) -> impl Iterator<Item = ProposalId> + use<'_> {
         let prefix = prefix.to_owned();
         let ids = first_id(&prefix).into_iter();
         let ids = ids.flat_map(|first| self.all.keys_from(first));
-        let matching = ids.take_while(move |id| id.to_string().starts_with(&prefix));
-        matching.filter_map(|id| self.get(id))
+        ids.take_while(move |id| id.to_string().starts_with(&prefix))
     }
 
     /// The proposals that were opened after `at`, newest first. That includes all whose statements are dated after it.

@@ -13,10 +13,10 @@ use std::sync::Arc;
 
 use super::digest::Digest;
 
-pub(crate) use proof::consistency_subtrees;
 pub use proof::{
     ConsistencyProof, ConsistencyProver, InclusionProof, InclusionProver, ProofError, ProofSide,
 };
+pub(crate) use proof::{consistency_subtrees, inclusion_subtrees};
 pub use whole::WholeTree;
 
 /// The most leaves that a tree may have: as large as any integer that JSON carries exactly.

@@ -341,7 +341,7 @@ impl Subtrees {
 }
 
 /// `PATH(m, D[n])` of RFC 6962, section 2.1.1: the sibling subtrees on the path to a leaf, from the leaf up.
-fn inclusion_subtrees(index: u64, size: u64) -> Result<Vec<Range<u64>>, ProofError> {
+pub(crate) fn inclusion_subtrees(index: u64, size: u64) -> Result<Vec<Range<u64>>, ProofError> {
     check_size(size)?;
     if index >= size {
         return Err(ProofError::Index { size, found: index });

@@ -54,7 +54,8 @@ fn old_uses_are_counted_by_range_and_as_backfilled() {
     let [since, until] =
         ["2011-01-01", "2011-03-05"].map(|day| Timestamp::parse_rfc3339(day).unwrap());
     let state = &machine.ledger.view().unwrap().state;
-    let in_range = UseCounts::assessed_between(machine.path(), state, since, until);
+    let in_range =
+        UseCounts::assessed_between(machine.path(), state, since, until, &Default::default());
     assert_eq!(total(&in_range.unwrap()), 1);
     let (counts, now) = (counted(&machine), *machine.clock.lock().unwrap());
     assert_eq!(counts.backfilled(now).next().unwrap().1.days.len(), 2);

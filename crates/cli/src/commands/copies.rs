@@ -12,6 +12,7 @@ use crate::options::parse_ledger;
 use crate::session::CliSession;
 use althing::analysis::divergence::{HistoryComparison, compare};
 use althing::authorization::{Authorizer, Installation};
+use althing::ledger::Cancellation;
 use althing::ledger::LedgerView;
 use althing::records::Finding;
 use althing::{Checkpoint, LedgerId};
@@ -267,6 +268,7 @@ impl<'a> AgreeingCopies<'a> {
             sources,
             ledger_findings: self.findings.clone(),
             on_progress: command.on_progress("Verifying the records"),
+            cancellation: Cancellation::default(),
         })
     }
 }

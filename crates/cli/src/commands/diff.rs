@@ -18,6 +18,7 @@ use althing::analysis::state_differences::{
 };
 use althing::chain::line::Head;
 use althing::keys::MlDsaVerifier;
+use althing::replay::ReplaySource;
 use althing::rules::State;
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
@@ -112,7 +113,8 @@ pub fn run(diff: &DiffArgs, output: &CliOutput) -> Result<ExitReason, CliError> 
 
 /// Replays a ledger up to any damage. Returns the state, or the reason why the replay failed.
 fn state(reader: &LedgerReader, side: &HistorySide) -> Result<Arc<State>, String> {
-    state_at(reader.reader(), &MlDsaVerifier, side.head.seq).map_err(|error| error.to_string())
+    let history = ReplaySource::paged(reader.reader());
+    state_at(history, &MlDsaVerifier, side.head.seq).map_err(|error| error.to_string())
 }
 
 fn report(

@@ -3,7 +3,7 @@
 pub(super) mod actor;
 mod row;
 
-use std::collections::VecDeque;
+use std::io;
 use std::time::Duration;
 
 use clap::Args;
@@ -13,13 +13,16 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
-use crate::session::{CliSession, each_line};
+use crate::session::{CliSession, History};
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
 use althing::rules::event::OPERATIONS;
-use althing::rules::{Constitution, Event, State};
+use althing::rules::{Event, State};
+use althing::storage::LedgerFiles;
 use althing::values::time::Timestamp;
-use althing::{Subject, SubjectName};
+use althing::{Digest, LedgerError, Subject, SubjectName};
+use althing_hosting::internal::codes;
+use althing_views::SettledState;
 use althing_views::filter::EntryFilter;
 use althing_views::layout::Text;
 use row::{headings, row, what_happened};
@@ -69,136 +72,203 @@ pub struct LogArgs {
 /// How often `--follow` checks for new entries.
 const POLL: Duration = Duration::from_millis(500);
 
+/// How many entries are in memory at a time.
+const PART: u64 = 256;
+
 /// Runs `althing log`.
 pub fn run(
     log: &LogArgs,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let mut history = LoggedHistory::new(log, output.is_json());
-    if let Some(name) = &log.name {
-        let (_, subject) = resolve::subject(&session.view()?.state, name)?;
-        history.subject = Some(subject);
-    }
-    if let Some(member) = &log.actor {
-        history.filter.actor = Some(actor::id_of(member, session)?);
-    }
-
-    let mut entries = VecDeque::new();
-    let limit = log.limit.unwrap_or(usize::MAX);
-    history.read(session, |text| {
-        if log.reverse {
-            entries.push_front(text);
-        } else {
-            entries.push_back(text);
-        }
-        entries.truncate(limit);
-        log.reverse || entries.len() < limit
-    })?;
-
-    if entries.is_empty() {
+    let mut printer = LogPrinter::new(log, session, output)?;
+    let history = session.history()?;
+    printer.print(1, &history)?;
+    if printer.printed == 0 {
         // Without this note, a misspelt filter would look like an empty history.
         output.note("no entry matches");
-    } else if !output.is_json() {
-        output.text(&headings())?;
     }
-    for text in &entries {
-        output.text(text)?;
-    }
-
-    while log.follow && !output.is_cut_off() {
-        session.wait_for_more(POLL)?;
-        let mut news = String::new();
-        history.read(session, |text| {
-            news.push_str(&text);
-            true
-        })?;
-        output.text(&news)?;
+    if log.follow {
+        follow(printer, session)?;
     }
     Ok(ExitReason::Ok)
 }
 
-/// Reads the ledger incrementally, and filters and formats its entries for the log.
-struct LoggedHistory {
-    filter: EntryFilter,
-    subject: Option<Subject>,
-    is_json: bool,
-    /// The hashes of the entries read so far. A failover can replace entries, so sequence numbers are not enough.
-    seen: Vec<althing::Digest>,
-    /// The state, for looking up names and proposals. Opening a ledger checks its hash chain, so tampered entries are
-    /// never shown. Checking the entries against the rules is left to `verify`.
-    state: Option<State>,
+/// Prints new entries as they are added, and those that a failover puts in the place of printed ones.
+fn follow(mut printer: LogPrinter<'_>, session: &CliSession) -> Result<(), CliError> {
+    while !printer.output.is_cut_off() {
+        session.wait_for_more(POLL)?;
+        let seen = printer.hashes.len() as u64;
+        if printer.is_unchanged(seen) && printer.hash_of(seen + 1).is_none() {
+            continue;
+        }
+
+        let history = session.history()?;
+        let kept = (1..=seen).rev().find(|seq| printer.is_unchanged(*seq));
+        let kept = kept.unwrap_or(0);
+        if kept < seen {
+            session.warn(&format!("a failover has replaced the entries after {kept}"));
+            printer.hashes.truncate(kept as usize);
+        }
+        printer.print(kept + 1, &history)?;
+    }
+    Ok(())
 }
 
-impl LoggedHistory {
-    fn new(log: &LogArgs, is_json: bool) -> Self {
+/// Filters, formats and prints entries, a part at a time.
+struct LogPrinter<'a> {
+    log: &'a LogArgs,
+    output: &'a CliOutput,
+    files: LedgerFiles,
+    filter: EntryFilter,
+    subject: Option<Subject>,
+    printed: usize,
+    /// With `--follow`, the hashes of the entries read so far. A failover can replace entries, so their numbers are not
+    /// enough.
+    hashes: Vec<Digest>,
+}
+
+impl<'a> LogPrinter<'a> {
+    fn new(
+        log: &'a LogArgs,
+        session: &CliSession,
+        output: &'a CliOutput,
+    ) -> Result<Self, CliError> {
+        let mut subject = None;
+        if let Some(name) = &log.name {
+            subject = Some(resolve::subject(&session.view()?.state, name)?.1);
+        }
+        let actor = log.actor.as_ref().map(|name| actor::id_of(name, session));
         let filter = EntryFilter {
             operations: log.operation.clone(),
             proposal: log.proposal.clone(),
-            actor: None,
+            actor: actor.transpose()?,
             since: log.since,
             until: log.until,
         };
-        Self {
+        Ok(Self {
+            log,
+            output,
+            files: LedgerFiles::of_dir(session.ledger_dir()),
             filter,
-            subject: None,
-            is_json,
-            seen: Vec::new(),
-            state: None,
-        }
+            subject,
+            printed: 0,
+            hashes: Vec::new(),
+        })
     }
 
-    /// Formats each matching entry after the last one that was read, and passes it to `print` until that returns false.
-    /// The hash chain is always checked to its end, before the first entry is formatted.
-    fn read(
-        &mut self,
-        session: &CliSession,
-        mut print: impl FnMut(String) -> bool,
-    ) -> Result<(), CliError> {
-        let (reader, mut printed) = (session.reader()?, self.seen.len());
-        loop {
-            let (mut index, mut is_replaced) = (0, false);
-            each_line(&reader, |raw| {
-                let line = Line::decode(raw).map_err(|error| {
-                    CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
-                })?;
-                if let Some(seen) = self.seen.get(index) {
-                    is_replaced = *seen != line.entry_hash;
-                } else {
-                    self.seen.push(line.entry_hash);
-                    if let Some(said) = self.describe(&line).filter(|_| index >= printed) {
-                        let own = || format!("{}\n", String::from_utf8_lossy(raw));
-                        if !print(if self.is_json { own() } else { said }) {
-                            return Ok(false);
-                        }
-                    }
-                }
-                index += usize::from(!is_replaced);
-                Ok(!is_replaced)
-            })?;
-
-            if !is_replaced {
-                return Ok(());
-            }
-
-            session.warn(&format!(
-                "a failover has replaced the entries after {index}"
-            ));
-            (printed, self.seen, self.state) = (index, Vec::new(), None);
+    /// Prints the matching entries from `first` to the end of the history, or backwards.
+    fn print(&mut self, first: u64, history: &History) -> Result<(), CliError> {
+        let mut starts = Vec::from_iter((first..=history.entries).step_by(PART as usize));
+        if self.log.reverse {
+            starts.reverse();
         }
+        let state = history.state.as_ref();
+        let state = state.map(|state| SettledState::new(state, state.now));
+
+        for start in starts {
+            if self.is_done() {
+                break;
+            }
+            let lines = self.lines(start, history.entries.min(start + PART - 1))?;
+            let text = match &state {
+                Some(state) => state.briefly(|state| self.format(&lines, Some(state)))?,
+                None => self.format(&lines, None)?,
+            };
+            self.output.text(&text)?;
+        }
+        Ok(())
+    }
+
+    fn is_done(&self) -> bool {
+        self.output.is_cut_off() || self.log.limit.is_some_and(|limit| self.printed >= limit)
+    }
+
+    /// The lines from `first` to `last`, in the order of printing.
+    fn lines(&self, first: u64, last: u64) -> Result<Vec<Vec<u8>>, CliError> {
+        let lines = self.files.range(first, last);
+        let lines = lines.and_then(Iterator::collect::<io::Result<Vec<_>>>);
+        let mut lines = lines.map_err(LedgerError::from)?;
+        if self.log.reverse {
+            lines.reverse();
+        }
+        Ok(lines)
+    }
+
+    fn format(
+        &mut self,
+        lines: &[Vec<u8>],
+        state: Option<&SettledState<'_>>,
+    ) -> Result<String, CliError> {
+        let mut text = String::new();
+        for raw in lines {
+            if self.is_done() {
+                break;
+            }
+            let line = verified(raw)?;
+            if self.log.follow {
+                self.hashes.push(line.entry_hash);
+            }
+            let Some(row) = self.row(raw, &line, state) else {
+                continue;
+            };
+            if self.printed == 0 && !self.output.is_json() {
+                text += &headings();
+            }
+            text += &row;
+            self.printed += 1;
+        }
+        Ok(text)
     }
 
     /// Formats an entry if it matches the filters. An entry written by a newer version always matches.
-    fn describe(&mut self, line: &Line<'_>) -> Option<String> {
-        let Ok(entry) = Entry::read(line) else {
-            return Some(row(line, Text::of("written by a newer version")));
+    fn row(&self, raw: &[u8], line: &Line<'_>, state: Option<&SettledState<'_>>) -> Option<String> {
+        let entry = Entry::read(line).ok();
+        if let Some(entry) = &entry
+            && !self.wants(entry, state?)
+        {
+            return None;
+        }
+        if self.output.is_json() {
+            return Some(format!("{}\n", String::from_utf8_lossy(raw)));
+        }
+        let happened = match entry {
+            Some(entry) => what_happened(&entry, state?),
+            None => Text::of("written by a newer version"),
         };
-        let state = learn(&mut self.state, &entry)?;
-        let subject = self.subject.as_ref();
-        let is_wanted = self.filter.wants(&entry, state)
-            && subject.is_none_or(|subject| is_about(subject, &entry.event, state));
-        is_wanted.then(|| row(line, what_happened(&entry.event, state)))
+        Some(row(line, happened))
     }
+
+    fn wants(&self, entry: &Entry, state: &State) -> bool {
+        let subject = self.subject.as_ref();
+        self.filter.wants(entry, state)
+            && subject.is_none_or(|subject| is_about(subject, &entry.event, state))
+    }
+
+    fn hash_of(&self, seq: u64) -> Option<Digest> {
+        let (_, raw) = self.files.find(seq).ok()??;
+        Some(verified(&raw).ok()?.entry_hash)
+    }
+
+    /// Returns whether the ledger still has the entry that was read under this number.
+    fn is_unchanged(&self, seq: u64) -> bool {
+        let index = seq.saturating_sub(1) as usize;
+        self.hash_of(seq).as_ref() == self.hashes.get(index)
+    }
+}
+
+/// Decodes a line. Its hash is checked, because a disk can damage a file that the snapshot takes for unchanged.
+fn verified(raw: &[u8]) -> Result<Line<'_>, CliError> {
+    let broken = |code, message| {
+        CliError::new(ExitReason::ChainBroken, code, message)
+            .hint("`althing verify` lists everything that is wrong")
+    };
+    let line = Line::decode(raw).map_err(|error| broken(error.code(), error.to_string()))?;
+    if !line.hash_matches() {
+        let message = format!("entry {} is not what was written", line.seq);
+        return Err(broken(codes::CHAIN_HASH, message));
+    }
+    Ok(line)
 }
 
 /// Whether an event belongs to a vote on this subject, or on freezing everything.
@@ -206,20 +276,4 @@ fn is_about(subject: &Subject, event: &Event, state: &State) -> bool {
     let vote = event.proposal().and_then(|id| state.proposals.get(id));
     let about = vote.and_then(|vote| vote.content.action.subject());
     about.is_some_and(|about| about == subject.as_str() || about == "*")
-}
-
-fn learn<'s>(state: &'s mut Option<State>, entry: &Entry) -> Option<&'s State> {
-    match (&mut *state, &entry.event) {
-        (None, Event::LedgerCreated(genesis)) => {
-            let constitution = Constitution::default();
-            *state = Some(State::founded(
-                &genesis.statement,
-                entry.timestamp,
-                constitution,
-            ));
-        }
-        (Some(state), event) => state.apply(entry.timestamp, event),
-        (None, _) => {}
-    }
-    state.as_ref()
 }

@@ -11,7 +11,6 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::ProposalId;
-use althing::State;
 use althing::model_files::ProposedFiles;
 use althing::plan::Consequences;
 use althing::plan::outcome::ProposalOutcome;
@@ -25,7 +24,7 @@ use althing_views::layout::{self, Column, Table, Text, dim};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::stopped_work::{StoppedWork, WorkInUse as _};
 use althing_views::moment::MomentViews as _;
-use althing_views::proposals::{ProposalList, ProposalView};
+use althing_views::proposals::{ProposalList, ProposalSummary, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
 use althing_views::wording::progress;
@@ -79,45 +78,39 @@ pub struct ShowProposalArgs {
     past: PastArgs,
 }
 
-#[derive(Serialize)]
-struct ListedProposals<'a> {
-    #[serde(flatten)]
-    list: ProposalList,
-    #[serde(skip)]
-    state: &'a State,
+fn list_text(list: &ProposalList, state: &SettledState<'_>) -> String {
+    if list.proposals.is_empty() {
+        return "No proposals.\n".to_owned();
+    }
+
+    let mut table = Table::new([
+        Column::fixed("proposal"),
+        Column::fixed("status"),
+        Column::number("for"),
+        Column::number("against"),
+        Column::wrapped("effect"),
+    ]);
+
+    for part in list.proposals.chunks(SettledState::PART) {
+        state.briefly(|state| add_rows(&mut table, state, part));
+    }
+    table.to_string()
 }
 
-impl CommandReport for ListedProposals<'_> {
-    const SCHEMA: &'static str = <ProposalList as View>::SCHEMA;
-
-    fn text(&self) -> String {
-        if self.list.proposals.is_empty() {
-            return "No proposals.\n".to_owned();
-        }
-
-        let mut table = Table::new([
-            Column::fixed("proposal"),
-            Column::fixed("status"),
-            Column::number("for"),
-            Column::number("against"),
-            Column::wrapped("effect"),
+fn add_rows(table: &mut Table, state: &SettledState<'_>, summaries: &[ProposalSummary]) {
+    let names = Names::of(state).for_terminal();
+    for summary in summaries {
+        let Some(vote) = state.proposals.get(summary.proposal_id) else {
+            continue;
+        };
+        table.row([
+            dim(&layout::id(state, vote.id)),
+            Outcome::of_summary(summary).name().to_owned(),
+            format!("{}/{}", summary.approve_weight, summary.total_weight),
+            summary.reject_weight.to_string(),
+            terminal::named_effect_of(&names, vote, Detail::Brief),
         ]);
-
-        let names = Names::of(self.state).for_terminal();
-        for summary in &self.list.proposals {
-            let Some(vote) = self.state.proposals.get(summary.proposal_id) else {
-                continue;
-            };
-            table.row([
-                dim(&layout::id(self.state, vote.id)),
-                Outcome::of_summary(summary).name().to_owned(),
-                format!("{}/{}", summary.approve_weight, summary.total_weight),
-                summary.reject_weight.to_string(),
-                terminal::named_effect_of(&names, vote, Detail::Brief),
-            ]);
-            table.below(quotes::byline(&summary.proposer.name, &vote.content));
-        }
-        table.to_string()
+        table.below(quotes::byline(&summary.proposer.name, &vote.content));
     }
 }
 
@@ -166,10 +159,12 @@ pub fn run(
         ProposalCommand::List(list) => {
             let found = session.state(list.past)?;
             let state = found.settled();
-            output.show(&ListedProposals {
-                list: ProposalList::of(&state, list.status),
-                state: &state,
-            })?;
+            let list = ProposalList::of(&state, list.status);
+            if output.is_json() {
+                output.text(&(list.to_json_text() + "\n"))?;
+            } else if !output.is_quiet() {
+                output.text(&list_text(&list, &state))?;
+            }
         }
         ProposalCommand::Show(show) => {
             let found = session.state(show.past)?;

@@ -32,7 +32,7 @@ use althing::receipts::{
 };
 use althing::records;
 use althing::records::{Assessment, Assessor, RecordKey, RecordLog, RecordMark, StoredRecord};
-use althing::replay::UncheckedSignatures;
+use althing::replay::{ReplaySource, UncheckedSignatures};
 use althing::rules::State;
 use althing::rules::action::GrantTerms;
 use althing::rules::grants::CheckReason;
@@ -261,7 +261,9 @@ fn create(
         None => create_for_grant(options, checkpoint, session)?,
     };
 
-    let completed = Receipts::of(session.node()?).complete(receipt, &session.reader()?);
+    let reader = session.reader()?;
+    let history = ReplaySource::paged(reader.reader());
+    let completed = Receipts::of(session.node()?).complete(receipt, history);
     let CompletedReceipt {
         file: receipt,
         verified,
@@ -400,7 +402,7 @@ fn create_for_grant(
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = Receipt::create(
-        reader.reader(),
+        ReplaySource::paged(reader.reader()),
         grant,
         record,
         checkpoint,

@@ -17,6 +17,7 @@ use althing::analysis::counterfactual::{
     Counterfactual, CounterfactualError, OmittedCause, counterfactual,
 };
 use althing::keys::MlDsaVerifier;
+use althing::replay::ReplaySource;
 use althing_views::View;
 use althing_views::layout::{Text, dim, escaped, fields};
 use althing_views::moment::MomentViews as _;
@@ -70,7 +71,8 @@ fn without(what: &str, session: &CliSession) -> Result<WithoutReport, CliError> 
     };
 
     let reader = session.reader()?;
-    let differences = counterfactual(reader.reader(), &MlDsaVerifier, without);
+    let history = ReplaySource::paged(reader.reader());
+    let differences = counterfactual(history, &MlDsaVerifier, without);
     let differences = differences.map_err(|error| match error {
         CounterfactualError::Replay(error) => CliError::from(error),
         other => CliError::new(ExitReason::Refused, other.code(), other.to_string()),

@@ -154,7 +154,7 @@ impl StatementReport {
             _ => None,
         };
         Ok(Self {
-            decision: ballot.map(|signed| signed.content().decision),
+            decision: ballot.map(|ballot| ballot.content().decision),
             recorded: !recorded.is_empty(),
             entries,
             remark,

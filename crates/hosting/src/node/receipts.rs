@@ -8,7 +8,7 @@ use crate::store::installation::guards::has_replicas;
 use crate::threads;
 use althing::receipts::confirmation::Confirmation;
 use althing::receipts::{ReceiptFile, ReceiptFileError, SelectError, VerifiedReceiptFile};
-use althing::storage::LedgerReader;
+use althing::replay::ReplaySource;
 use althing::{Checkpoint, GrantId, MlDsaVerifier, ProposalId, ProposalStatus, Seconds, Signed};
 
 /// How long a receipt waits in all for a stop's entry and its confirmations.
@@ -101,7 +101,7 @@ impl<'a> Receipts<'a> {
     pub fn complete(
         &self,
         receipt: ReceiptFile,
-        ledger: &LedgerReader,
+        ledger: ReplaySource<'_>,
     ) -> Result<CompletedReceipt, CompletionError> {
         let mut kept = self.node.kept_checkpoints();
         let mut warning = None;
@@ -109,7 +109,7 @@ impl<'a> Receipts<'a> {
             Ok(fetched) => kept.extend(fetched),
             Err(error) => warning = Some(error),
         }
-        let file = receipt.with_history(ledger.reader(), &kept, &MlDsaVerifier)?;
+        let file = receipt.with_history(ledger, &kept, &MlDsaVerifier)?;
         let verified = file.verify_as_maker(&MlDsaVerifier)?;
         Ok(CompletedReceipt {
             file,

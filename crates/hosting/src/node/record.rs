@@ -367,7 +367,7 @@ fn evidence_in(command: &Command, state: &State) -> Option<Evidence> {
         Command::Vote(signed) => {
             let vote = state.proposals.named(&signed.content().proposal)?;
             let last = vote.electorate.get(&signed.content().voter)?.last_vote()?;
-            ContradictingBallots::of(last.ballot.clone(), signed.clone()).map(Evidence::Ballots)
+            ContradictingBallots::of(last.signed(), signed.clone()).map(Evidence::Ballots)
         }
         _ => None,
     }

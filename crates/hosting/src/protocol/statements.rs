@@ -107,8 +107,7 @@ pub(crate) fn is_recorded(command: &Command, state: &State) -> bool {
             let last =
                 proposal.and_then(|proposal| proposal.electorate.get(&ballot.voter)?.last_vote());
             last.is_some_and(|last| {
-                last.ballot.statement == signed.statement
-                    || last.ballot.content().cast_at > ballot.cast_at
+                last.ballot == signed.statement || last.ballot.content().cast_at > ballot.cast_at
             })
         }
         Command::Withdraw(_) => {

@@ -112,7 +112,7 @@ impl Replica {
         if size >= view.head.seq || !contains(&view, &files, TreeRoot { size, root })? {
             return Ok(view.state);
         }
-        let mut replay = Replay::new(&UncheckedSignatures);
+        let mut replay = Replay::new(&UncheckedSignatures).paged();
         for raw in files.range(1, size)? {
             replay.entry(&raw?).map_err(LedgerError::from)?;
         }

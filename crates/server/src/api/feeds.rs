@@ -53,7 +53,7 @@ pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
     let text = asker.read(move || {
         let state = now.settled();
         let names = Invitations::new(&dir, &state, state.at).names();
-        Ok(feeds::calendar_of(&Timeline::of(&state), &names))
+        Ok(feeds::calendar_of(&Timeline::for_notices(&state), &names))
     });
     Ok(([(header::CONTENT_TYPE, CALENDAR)], text.await?).into_response())
 }

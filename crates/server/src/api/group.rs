@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::api::checks::note_yes;
 use crate::api::history::entry;
 use crate::api::shown::Shown;
+use crate::auth::access::{self, TokenScope};
 use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
@@ -19,14 +20,15 @@ use crate::service::Asker;
 use althing::SubjectName;
 use althing::authorization::Question;
 use althing::ledger::Moment;
-use althing::ledger::past::AsOf;
+use althing::ledger::past::{AsOf, NoSuchPoint};
 use althing::model_files::{ApprovedFiles, ProposedFiles};
 use althing::plan::outcome::ProposalOutcome;
-use althing::rules::state::ProposalState;
+use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, Policy, ProposalId, State, Subject};
 use althing_app::situation::Situation;
 use althing_app::status::{Status, StatusDocument};
+use althing_hosting::NodeError;
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantList};
 use althing_views::evidence::{EvidenceList, EvidenceView};
@@ -82,6 +84,13 @@ async fn take_past(
         return Ok(None);
     }
 
+    // A replay is far more work than a check.
+    if let Some(token) = asker.token()? {
+        access::require(&token, TokenScope::Read).map_err(|error| {
+            error.hint("a question about the past needs a token with the scope read")
+        })?;
+    }
+
     let now = asker.service.view().await?.time();
     if let Some(at) = asked.judged.filter(|at| *at > now) {
         return Err(bad(
@@ -90,10 +99,16 @@ async fn take_past(
         ));
     }
 
-    let node = Arc::clone(&asker.service.node);
-    asker
-        .read_through(move || Ok(Some(node.state_at(asked)?)))
-        .await
+    let reader = asker.clone();
+    let replay = move || state_at(&reader, asked).map(Some);
+    asker.scanning().read(replay).await
+}
+
+/// The group at a point in its history. This may replay the ledger, until the client leaves.
+pub(crate) fn state_at(asker: &Asker, asked: AsOf) -> Result<Moment, HttpError> {
+    let moment = asker.service.ledger.moment(asked, &asker.cancellation);
+    let moment = moment.map_err(NodeError::from)?;
+    Ok(moment.ok_or(NodeError::from(NoSuchPoint))?)
 }
 
 /// Returns a view as JSON. It is built on a blocking thread, because a large view takes time.
@@ -347,6 +362,10 @@ pub(crate) async fn proposals(
     mut parameters: Parameters,
 ) -> Result<Shown<ProposalList>, HttpError> {
     let status = parameters.take("status")?;
+    let asker = match status {
+        Some(ProposalStatus::Open) => asker,
+        _ => asker.scanning(),
+    };
     shown(&asker, parameters, move |state| {
         Ok(ProposalList::of(state, status))
     })

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -10,6 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use crate::api::shown::Serialized;
 use crate::api::stored::StoredEntry;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
@@ -192,7 +192,7 @@ pub(crate) struct HistoryView {
 pub(crate) async fn list(
     asker: Asker,
     mut parameters: Parameters,
-) -> Result<Json<HistoryView>, HttpError> {
+) -> Result<Serialized<HistoryView>, HttpError> {
     let mut query = HistoryQuery::take(&mut parameters, HistoryCursor::After(0))?;
     if let Some(limit) = parameters.number("limit")? {
         let limit = usize::try_from(limit)
@@ -214,15 +214,15 @@ pub(crate) async fn list(
             let value = RawValue::from_string(line?);
             value.map_err(|error| HttpError::internal("ledger.damaged", error))
         });
-        Ok(HistoryView {
+        Ok(Serialized::of(&HistoryView {
             schema: LOG_SCHEMA,
             entries: entries.collect::<Result<_, _>>()?,
             first: part.looked_at.map(|(first, _)| first),
             last: part.looked_at.map(|(_, last)| last),
             head: view.head.seq,
-        })
+        }))
     });
-    Ok(Json(found.await?))
+    found.await
 }
 
 fn damaged(seq: u64, problem: &str) -> HttpError {

@@ -108,7 +108,7 @@ impl View for Restored {
 pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Shown<Restored>, HttpError> {
     let (offered, node): (RestoredEntries, _) = (body.parse()?, Arc::clone(&asker.service.node));
     let entries = asker
-        .read_through(move || Ok(Replication::of(&node).restore(&offered)?))
+        .read(move || Ok(Replication::of(&node).restore(&offered)?))
         .await?;
     Ok(Shown::of(&Restored { entries }))
 }

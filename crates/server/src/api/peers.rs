@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use crate::api::description::{Endpoint, get, post};
 use crate::api::hosting::MAX_WAIT;
 use crate::api::schemas;
+use crate::api::shown::Serialized;
 use crate::auth::access::TokenScope::Read;
 use crate::codes;
 use crate::error::HttpError;
@@ -42,17 +43,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn exchange(
     State(service): State<Arc<Service>>,
     request: Request,
-) -> Result<Json<SyncMessage>, HttpError> {
+) -> Result<Serialized<SyncMessage>, HttpError> {
     let body = whole_body(request.into_body(), MAX_BODY).await?;
 
     let _turn = EXCHANGES.acquire().await;
     let request: PeerRequest = serde_json::from_slice(&body)
         .map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
-    Ok(Json(
-        service
-            .on_node(move |node| Replication::of(node).exchange(&request))
-            .await?,
-    ))
+    service
+        .on_node(move |node| Ok(Serialized::of(&Replication::of(node).exchange(&request)?)))
+        .await
 }
 
 async fn news(
@@ -82,7 +81,10 @@ fn poll_token(headers: &HeaderMap) -> Option<Digest> {
     value.strip_prefix("Bearer ")?.parse().ok()
 }
 
-async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed>, HttpError> {
+async fn stops(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Serialized<StopFeed>, HttpError> {
     let version = parameters.take::<Label>("version")?;
     let clock = parameters.take::<Timestamp>("clock")?;
     let poll = Poll::take(&mut parameters)?;
@@ -108,11 +110,9 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
 
     asker.client.check_again(service)?;
     let node = Arc::clone(&service.node);
-    Ok(Json(
-        asker
-            .read(move || Ok(Replication::of(&node).stop_feed()?))
-            .await?,
-    ))
+    asker
+        .read(move || Ok(Serialized::of(&Replication::of(&node).stop_feed()?)))
+        .await
 }
 
 /// A long poll: the tag that the client last saw, and how long it waits for a change.

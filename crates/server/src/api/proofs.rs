@@ -1,5 +1,6 @@
 //! Proofs for clients that don't trust the server: inclusion, consistency and receipts for grants.
 
+use std::io;
 use std::sync::Arc;
 
 use axum::http::header;
@@ -11,12 +12,12 @@ use crate::api::history::entry;
 use crate::api::shown::Shown;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody, bad};
-use crate::service::{Asker, Service};
+use crate::service::Asker;
 use althing::keys::MlDsaVerifier;
-use althing::ledger::proofs::{leaves, root_at};
+use althing::ledger::LedgerView;
 use althing::receipts::stop::StopReceipt;
 use althing::receipts::{ReceiptFile, ReceiptTrust, SelectError};
-use althing::replay::UncheckedSignatures;
+use althing::replay::{ReplaySource, UncheckedSignatures};
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerReader;
 use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
@@ -30,10 +31,14 @@ fn refused(error: ProofError) -> HttpError {
     HttpError::bad_request("proof.range", error)
 }
 
+fn unreadable() -> HttpError {
+    io::Error::other("the entries of the proof can't be read").into()
+}
+
 /// Takes the tree size from the parameters. The default is the whole ledger.
-async fn size(asker: &Asker, parameters: &mut Parameters) -> Result<u64, HttpError> {
+fn size(view: &LedgerView, parameters: &mut Parameters) -> Result<u64, HttpError> {
     let size = parameters.number("size")?;
-    let head = asker.service.view().await?.head.seq;
+    let head = view.head.seq;
     match size {
         Some(size) if size > head => Err(bad("size", format!("expected at most {head}"))),
         size => Ok(size.unwrap_or(head)),
@@ -62,19 +67,18 @@ pub(crate) async fn inclusion(
     mut parameters: Parameters,
 ) -> Result<Shown<Inclusion>, HttpError> {
     let entry = parameters.number("entry")?.unwrap_or(0);
-    let size = size(&asker, &mut parameters).await?;
+    let view = asker.service.view().await?;
+    let size = size(&view, &mut parameters)?;
     parameters.end()?;
     let index = entry
         .checked_sub(1)
         .ok_or_else(|| bad("entry", "expected 1 or more"))?;
-    let mut prover = InclusionProver::new(index, size).map_err(refused)?;
+    InclusionProver::new(index, size).map_err(refused)?;
 
     let service = Arc::clone(&asker.service);
-    let proof = asker.read_through(move || {
-        leaves(&service.files, size)?
-            .into_iter()
-            .for_each(|leaf| prover.push(leaf));
-        prover.finish().map_err(refused)
+    let proof = asker.read(move || {
+        view.inclusion(&service.files, index, size)
+            .ok_or_else(unreadable)
     });
     let path = proof.await?.path().to_vec();
     Ok(Shown::of(&Inclusion { index, size, path }))
@@ -102,16 +106,15 @@ pub(crate) async fn consistency(
     mut parameters: Parameters,
 ) -> Result<Shown<Consistency>, HttpError> {
     let from = parameters.number("from")?.unwrap_or(0);
-    let size = size(&asker, &mut parameters).await?;
+    let view = asker.service.view().await?;
+    let size = size(&view, &mut parameters)?;
     parameters.end()?;
-    let mut prover = ConsistencyProver::new(from, size).map_err(refused)?;
+    ConsistencyProver::new(from, size).map_err(refused)?;
 
     let service = Arc::clone(&asker.service);
-    let proof = asker.read_through(move || {
-        leaves(&service.files, size)?
-            .into_iter()
-            .for_each(|leaf| prover.push(leaf));
-        prover.finish().map_err(refused)
+    let proof = asker.read(move || {
+        view.consistency(&service.files, from, size)
+            .ok_or_else(unreadable)
     });
     let path = proof.await?.path().to_vec();
     Ok(Shown::of(&Consistency { from, size, path }))
@@ -147,8 +150,8 @@ pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
     };
 
     let service = Arc::clone(&asker.service);
-    let tree = asker.read_through(move || Ok(root_at(&service.files, size)?));
     let origin = view.tree_head().origin;
+    let tree = asker.read(move || Ok(view.root_at(&service.files, size)?));
     let tree = tree.await?;
     note(TreeHead { origin, tree })
 }
@@ -216,6 +219,11 @@ fn not_completed(error: CompletionError) -> HttpError {
     }
 }
 
+/// The ledger for a replay that ends if the client leaves.
+fn history_of<'a>(ledger: &'a LedgerReader, asker: &'a Asker) -> ReplaySource<'a> {
+    ReplaySource::paged(asker.cancellation.guard(ledger.reader()))
+}
+
 /// Makes a receipt.
 pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response, HttpError> {
     let ReceiptRequest {
@@ -226,8 +234,9 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
     let checkpoint = Checkpoint::parse(checkpoint.as_bytes());
     let checkpoint = checkpoint.map_err(|error| HttpError::bad_request(error.code(), error))?;
 
-    let service = Arc::clone(&asker.service);
-    let receipt = asker.read_through(move || {
+    let reader = asker.clone();
+    let receipt = asker.read(move || {
+        let service = &reader.service;
         let receipts = Receipts::of(&service.node);
         receipts.check_provable(grant)?;
         let ledger = LedgerReader::open(&service.dir).map_err(LedgerError::from);
@@ -235,7 +244,7 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
 
         // The entries' signatures were verified when the ledger was opened. The checkpoint's are verified below.
         let receipt = Receipt::create(
-            ledger.reader(),
+            history_of(&ledger, &reader),
             grant,
             None,
             checkpoint,
@@ -246,7 +255,7 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
         let receipt = if history {
             // Without the followed server's checkpoints the receipt may rely on ballots, and its verifier says so.
             receipts
-                .complete(receipt.into(), &ledger)
+                .complete(receipt.into(), history_of(&ledger, &reader))
                 .map_err(not_completed)?
                 .file
         } else {
@@ -265,7 +274,8 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
 }
 
 /// The receipt of a freeze or revocation. It waits a few seconds for the other members' signatures.
-pub(crate) fn stop_receipt(service: &Service, stop: ProposalId) -> Result<String, HttpError> {
+pub(crate) fn stop_receipt(asker: &Asker, stop: ProposalId) -> Result<String, HttpError> {
+    let service = &asker.service;
     let receipts = Receipts::of(&service.node);
     let recorded = receipts.await_stop(stop)?;
     // A recorded stop remains a fact, so any state record after it will do.
@@ -277,7 +287,7 @@ pub(crate) fn stop_receipt(service: &Service, stop: ProposalId) -> Result<String
     let ledger = LedgerReader::open(&service.dir)
         .map_err(|error| HttpError::from(&LedgerError::from(error)))?;
     let receipt = StopReceipt::create(
-        ledger.reader(),
+        history_of(&ledger, asker),
         stop,
         confirmations,
         &checkpoint,
@@ -286,7 +296,9 @@ pub(crate) fn stop_receipt(service: &Service, stop: ProposalId) -> Result<String
     .map_err(not_selected)?;
     let file = ReceiptFile::try_from(receipt)
         .map_err(|error| HttpError::internal("receipt.unwritable", error))?;
-    let completed = receipts.complete(file, &ledger).map_err(not_completed)?;
+    let completed = receipts
+        .complete(file, history_of(&ledger, asker))
+        .map_err(not_completed)?;
     completed
         .file
         .to_text()

@@ -3,25 +3,55 @@
 use std::marker::PhantomData;
 
 use axum::Json;
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde_json::Value;
+use serde::Serialize;
 
 use crate::api::schemas;
 use crate::error::HttpError;
 use althing_app::status::StatusDocument;
 use althing_views::View;
 
+/// A value's JSON. Make it where the value is made, so that a large one is not serialized on the thread that answers
+/// checks.
+pub(crate) struct Serialized<T> {
+    json: serde_json::Result<String>,
+    value: PhantomData<fn() -> T>,
+}
+
+impl<T: Serialize> Serialized<T> {
+    pub(crate) fn of(value: &T) -> Self {
+        Self {
+            json: serde_json::to_string(value),
+            value: PhantomData,
+        }
+    }
+}
+
+impl<T> IntoResponse for Serialized<T> {
+    fn into_response(self) -> Response {
+        match self.json {
+            Ok(json) => json_response(json),
+            Err(error) => HttpError::internal("server.answer", error).into_response(),
+        }
+    }
+}
+
+fn json_response(json: String) -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], json).into_response()
+}
+
 /// A view as the command line prints it: its fields in alphabetical order, with `schema` among them.
 pub(crate) struct Shown<V> {
-    json: Value,
+    json: String,
     view: PhantomData<fn() -> V>,
 }
 
 impl<V: View> Shown<V> {
     pub(crate) fn of(view: &V) -> Self {
         Self {
-            json: view.to_json(),
+            json: view.to_json_text(),
             view: PhantomData,
         }
     }
@@ -39,7 +69,7 @@ impl Shown<StatusDocument<'_>> {
 
 impl<V> IntoResponse for Shown<V> {
     fn into_response(self) -> Response {
-        Json(self.json).into_response()
+        json_response(self.json)
     }
 }
 
@@ -55,6 +85,12 @@ impl<V: View + JsonSchema> Described for Shown<V> {
 }
 
 impl<T: JsonSchema> Described for Json<T> {
+    fn schema(generator: &mut SchemaGenerator) -> Schema {
+        schemas::of::<T>(generator)
+    }
+}
+
+impl<T: JsonSchema> Described for Serialized<T> {
     fn schema(generator: &mut SchemaGenerator) -> Schema {
         schemas::of::<T>(generator)
     }

@@ -1,5 +1,7 @@
 //! Accepts signed statements, and signs statements for the server's own member.
 
+use std::sync::Arc;
+
 use axum::extract::Path;
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
@@ -182,21 +184,21 @@ pub(crate) async fn preview(
     body: RequestBody,
 ) -> Result<Shown<PreviewView>, HttpError> {
     let draft: ProposalDraft = body.parse()?;
-    let action = draft.action.clone();
     let now = asker.service.now().await?;
-    let state = now.settled();
-    let rules = state.constitution.rules(&state.policy, &action);
-    let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
+    let node = Arc::clone(&asker.service.node);
+    let view = move || {
+        let state = now.settled();
+        let action = &draft.action;
+        let rules = state.constitution.rules(&state.policy, action);
+        let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
 
-    let mut preview = state.preview(&action);
-    preview.warnings =
-        block_in_place(|| Warnings::of_draft(&state, &Names::of(&state), &draft).texts());
-    let node = &asker.service.node;
-    (preview.warnings).extend(block_in_place(|| {
-        ClusterRole::of(node).cluster_warning(&state, &action)
-    }));
-
-    Ok(Shown::of(&PreviewView { preview, needs }))
+        let mut preview = state.preview(action);
+        preview.warnings = Warnings::of_draft(&state, &Names::of(&state), &draft).texts();
+        let cluster_warning = ClusterRole::of(&node).cluster_warning(&state, action);
+        preview.warnings.extend(cluster_warning);
+        Ok(Shown::of(&PreviewView { preview, needs }))
+    };
+    asker.read(view).await
 }
 
 pub(super) fn log_signature(

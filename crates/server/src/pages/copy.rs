@@ -2,13 +2,13 @@
 //! cosign a receipt uses it as proof.
 
 use std::io::{self, Cursor, Write as _};
-use std::sync::Arc;
 
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
+use crate::api::group::state_at;
 use crate::error::HttpError;
 use crate::service::Asker;
 use althing::Checkpoint;
@@ -25,13 +25,11 @@ pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
     // The confirmations have to verify under the keys of the entries that are copied.
     let end = HistoryPoint::Seq(checkpoint.head().tree.size);
     let end = AsOf::new(None, Some(end)).map_err(io::Error::other)?;
-    let then = asker
-        .service
-        .on_node(move |node| node.state_at(end))
-        .await?;
 
-    let service = Arc::clone(&asker.service);
-    let archive = asker.read_through(move || {
+    let reader = asker.clone();
+    let archive = asker.read(move || {
+        let service = &reader.service;
+        let then = state_at(&reader, end)?;
         let others = copy::files(&service.dir, &then.state, Some(&checkpoint))?;
         archive(&service.files, &checkpoint, &others)
     });

@@ -409,7 +409,9 @@ async fn show(
 
     let it = asker.clone();
     let html = asker.read(move || {
-        let Asker { service, client } = &it;
+        let Asker {
+            service, client, ..
+        } = &it;
         let (view, person) = (authorizer.view(), &client.person);
 
         // Someone who logged in with their own key votes as themselves, never as the server's member.
@@ -457,11 +459,10 @@ async fn show(
             warning: authorizer.health().warning(),
         };
 
-        let body = if content.has_own_title {
-            content.body
-        } else {
-            pages::titled(&shell, &content.body)
-        };
+        let mut body = content.body;
+        if !content.has_own_title {
+            body = pages::titled(&shell, &body);
+        }
         Ok(pages::served_to(&reader, &shell, &body))
     });
 

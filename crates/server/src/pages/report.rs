@@ -29,7 +29,10 @@ fn requested<'a>(
     let period = Period::new(since, until, SettledState::of(authorizer).at)
         .map_err(|error| bad("since", error))?;
     let state_directory = asker.service.state_directory.as_deref();
-    let audit = Audit::of_installation(&asker.service.node, authorizer, state_directory);
+    let audit = Audit {
+        cancellation: asker.cancellation.clone(),
+        ..Audit::of_installation(&asker.service.node, authorizer, state_directory)
+    };
     Ok(audit.report(period, asker.access())?)
 }
 
@@ -57,7 +60,7 @@ pub(super) async fn download(
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
     let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
-    let file = asker.read_through(move || {
+    let file = asker.read(move || {
         let file = requested(&reader, &authorizer, &mut parameters)?.file();
         parameters.end().map(|()| file)
     });

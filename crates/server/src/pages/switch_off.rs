@@ -1,7 +1,5 @@
 //! Follow-ups to a stop: a person's confirmation that a use is switched off, and the stop's receipt.
 
-use std::sync::Arc;
-
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
@@ -73,7 +71,9 @@ pub(super) async fn record(
     }
 
     let authorizer = asker.service.authorizer().await?;
-    let Asker { service, client } = asker.clone();
+    let Asker {
+        service, client, ..
+    } = asker.clone();
     let write = move || {
         let Situation { state, names, .. } = service.situation(&authorizer);
         let stopped = match (state.grants.get(id), state.proposals.get(id)) {
@@ -115,10 +115,8 @@ pub(super) async fn receipt(
     Path(id): Path<ProposalId>,
 ) -> Result<Response, HttpError> {
     asker.require_preparer()?;
-    let service = Arc::clone(&asker.service);
-    let text = asker
-        .read_through(move || stop_receipt(&service, id))
-        .await?;
+    let reader = asker.clone();
+    let text = asker.read(move || stop_receipt(&reader, id)).await?;
 
     let headers = [
         (header::CONTENT_TYPE, "application/json".to_owned()),

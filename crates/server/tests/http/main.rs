@@ -10,6 +10,7 @@
 
 mod access;
 mod board;
+mod capacity;
 mod checks;
 mod conformance;
 mod decisions;

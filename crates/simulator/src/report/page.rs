@@ -1,13 +1,13 @@
 //! A report as a page: the verdict and the votes, the whole run, the unusual rounds, the story and the ledger.
 
+use std::io;
+
 use althing::Digest;
 use althing::values::merkle::MerkleAccumulator;
 use althing_views::SettledState;
-use althing_views::filter::EntryFilter;
 use althing_views::pages::parts::{prose, said};
 use althing_views::pages::{self, LedgerDocument, RunSection};
 use althing_views::text::plural;
-use althing_views::timeline::TimelineReader;
 use maud::{Markup, html};
 
 use super::heights::{self, Cell, Height, MemberCells, RoundTable, Trouble};
@@ -35,38 +35,32 @@ impl Report {
         ];
         sections.extend(rounds(self).map(|body| section("rounds", "Rounds", body)));
         sections.push(section("story", "What happened", story(self)));
-        pages::simulation_file(&document(self), &sections)
+        // The lines are in memory, and this program has written them.
+        file(self, &sections).unwrap_or_default()
     }
 }
 
-fn document(report: &Report) -> LedgerDocument {
+fn file(report: &Report, sections: &[RunSection]) -> io::Result<String> {
     let PlayedLedger {
         state,
         entries,
         signed_lines,
         ..
     } = &report.ledger;
-    let timeline = TimelineReader {
-        state,
-        filter: &EntryFilter::default(),
-        longest_line: 0,
-    };
     let lines = signed_lines
         .clone()
         .unwrap_or_else(|| replica::lines(entries));
-    let rows = lines.split(|byte| *byte == b'\n').zip(1..=report.entries);
-    let rows = rows.filter_map(|(line, seq)| timeline.row(seq, line));
 
     let mut tree = MerkleAccumulator::new();
     entries.iter().for_each(|it| tree.push(&it.hash));
     let head = entries.last().map_or(Digest::ZERO, |it| it.hash);
     let settled = SettledState::new(state, state.now);
 
-    let mut document = LedgerDocument::of(&settled, head, tree.root(), rows.collect(), None);
+    let mut document = LedgerDocument::of(&settled, head, tree.root(), &lines)?;
     document.state.name.clone_from(&report.scenario);
     // The outcome has a section of its own, so this only marks the ledger as simulated.
     document.simulation = Some(Vec::new());
-    document
+    pages::simulation_file(&document, sections)
 }
 
 fn result(report: &Report) -> Markup {

@@ -68,8 +68,8 @@ pub fn id(state: &State, id: ProposalId) -> String {
     let whole = id.to_string();
     let prefixes = (8..whole.len()).filter_map(|length| whole.get(..length));
     for prefix in prefixes {
-        let mut matching = state.proposals.with_id_prefix(prefix);
-        if matching.all(|proposal| proposal.id == id) {
+        let mut matching = state.proposals.ids_with_prefix(prefix);
+        if matching.all(|other| other == id) {
             return prefix.to_owned();
         }
     }

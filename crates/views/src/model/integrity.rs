@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use althing::ledger::OnProgress;
+use althing::ledger::{Cancellation, OnProgress};
 use althing::records::{
     CallCounts, Completeness, Finding, LogIdentity, RecordLog, RecordsError, ReviewOptions,
     VerifyLogError, VersionProcesses, VersionUse,
@@ -54,6 +54,7 @@ pub struct ReportedRecords<'a> {
     pub period: RangeInclusive<Timestamp>,
     pub counts_versions: bool,
     pub on_progress: Option<OnProgress>,
+    pub cancellation: Cancellation,
 }
 
 impl ReportedRecords<'_> {
@@ -92,6 +93,7 @@ impl ReportedRecords<'_> {
             period: self.period.clone(),
             counts_versions: self.counts_versions,
             on_progress: self.on_progress.clone(),
+            cancellation: self.cancellation.clone(),
         };
         let mut audit = log.review(self.ledger, self.owner().as_slice(), None, &options)?;
         self.count_spool(log, &mut audit.completeness);

@@ -1,78 +1,116 @@
 //! Everything that the pages show.
 
+use std::io;
+
 use crate::SettledState;
 use crate::checkpoint::CheckpointView;
 use crate::evidence::EvidenceView;
+use crate::filter::EntryFilter;
 use crate::overview::StateView;
-use crate::proposals::ProposalView;
 use crate::status::StatusView;
-use crate::timeline::TimelineRow;
+use crate::timeline::{TimelineReader, TimelineRow};
 use crate::why::WhyView;
-use althing::{Context, Digest};
+use althing::chain::line::Line;
+use althing::storage::LedgerFiles;
+use althing::{Context, Digest, Entry, Event};
 
-/// A ledger as the pages show it.
+/// A ledger as the pages show it. The proposals and entries are not part of it, because they are read while a file is
+/// written.
 #[derive(Debug)]
-pub struct LedgerDocument {
+pub struct LedgerDocument<'a> {
+    pub(super) source: &'a SettledState<'a>,
     /// The state.
     pub state: StateView,
     /// Everything that needs someone's attention.
     pub status: StatusView,
     /// The Merkle root of all entries.
     pub root: Digest,
-    /// The proposals, in the order in which they were opened.
-    pub proposals: Vec<ProposalView>,
     /// For every subject and kind that ever had a grant, why it may or may not act.
     pub authorizations: Vec<WhyView>,
     /// The evidence, in the order in which it was recorded.
     pub evidence: Vec<EvidenceView>,
-    /// All entries, the oldest first.
-    pub history: Vec<TimelineRow>,
+    /// Whether the file includes every stored line, so that it can be verified without the ledger's files.
+    pub has_lines: bool,
     /// The checkpoint that the ledger was verified against.
     pub checkpoint: Option<CheckpointView>,
     /// The outcome of the simulation that produced the ledger, line by line. `None` for a real group.
     pub simulation: Option<Vec<String>>,
+    pub(super) lines: &'a dyn LedgerLines,
 }
 
-impl LedgerDocument {
+/// Where a document gets its entries from.
+pub trait LedgerLines: std::fmt::Debug {
+    /// The lines of the entries from `first` to `last`, without their line feeds.
+    fn read(&self, first: u64, last: u64) -> io::Result<Vec<Vec<u8>>>;
+}
+
+impl LedgerLines for LedgerFiles {
+    fn read(&self, first: u64, last: u64) -> io::Result<Vec<Vec<u8>>> {
+        self.range(first, last)?.collect()
+    }
+}
+
+/// A whole ledger in memory.
+impl LedgerLines for Vec<u8> {
+    fn read(&self, first: u64, last: u64) -> io::Result<Vec<Vec<u8>>> {
+        let numbered = (1..=last).zip(self.split(|byte| *byte == b'\n'));
+        let wanted = numbered.filter(|(seq, _)| *seq >= first);
+        Ok(wanted.map(|(_, line)| line.to_vec()).collect())
+    }
+}
+
+impl<'a> LedgerDocument<'a> {
     /// Builds the document from a verified ledger: its state, the hash of its last entry, its Merkle root and its
-    /// history.
-    #[must_use]
+    /// lines.
     pub fn of(
-        state: &SettledState<'_>,
+        state: &'a SettledState<'a>,
         head: Digest,
         root: Digest,
-        history: Vec<TimelineRow>,
-        checkpoint: Option<CheckpointView>,
-    ) -> Self {
-        let proposals = state.proposals.iter();
-        let kept = history.iter().filter_map(|row| match row {
-            TimelineRow::Entry(entry) => entry.evidence.as_deref(),
-            TimelineRow::Damaged(_) => None,
-        });
+        lines: &'a dyn LedgerLines,
+    ) -> io::Result<Self> {
+        let mut evidence = Vec::new();
+        for found in &state.recorded.evidence {
+            for raw in lines.read(found.entry, found.entry)? {
+                let line = Line::decode(&raw).map_err(io::Error::other)?;
+                let entry = Entry::read(&line).map_err(io::Error::other)?;
+                if let Event::ByzantineDetected(found) = entry.event {
+                    evidence.extend(EvidenceView::of(state, *found));
+                }
+            }
+        }
 
-        Self {
-            state: StateView::of(state, head, true),
+        Ok(Self {
+            source: state,
+            state: state.briefly(|state| StateView::of(state, head, true)),
             status: StatusView::of(state, None, None),
             root,
-            proposals: proposals.map(|it| ProposalView::of(state, it)).collect(),
             authorizations: answers(state),
-            evidence: kept
-                .filter_map(|it| EvidenceView::of(state, it.clone()))
-                .collect(),
-            history,
-            checkpoint,
+            evidence,
+            has_lines: false,
+            checkpoint: None,
             simulation: None,
-        }
+            lines,
+        })
     }
 
-    /// Returns whether the document includes every stored line, so that it can be verified without the ledger's files.
-    #[must_use]
-    pub fn has_lines(&self) -> bool {
-        let has_line = |row: &TimelineRow| match row {
-            TimelineRow::Entry(entry) => entry.line.is_some(),
-            TimelineRow::Damaged(_) => false,
-        };
-        self.history.iter().all(has_line)
+    /// Passes the row of every entry to `each`, oldest first.
+    pub(super) fn for_each_entry(
+        &self,
+        mut each: impl FnMut(&TimelineRow) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let entries = self.state.entries;
+        for first in (1..=entries).step_by(SettledState::PART) {
+            let last = entries.min(first + SettledState::PART as u64 - 1);
+            let reader = TimelineReader {
+                state: &self.source.recorded.unread(),
+                filter: &EntryFilter::default(),
+                longest_line: if self.has_lines { usize::MAX } else { 0 },
+            };
+            for (seq, raw) in (first..).zip(self.lines.read(first, last)?) {
+                reader.row(seq, &raw).iter().try_for_each(&mut each)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -83,6 +121,18 @@ fn answers(state: &SettledState<'_>) -> Vec<WhyView> {
         all.first() == Some(id)
     });
     let anywhere = Context::default();
-    let answer = firsts.map(|(_, it)| WhyView::of(state, it.kind, &it.terms.subject, &anywhere));
-    answer.collect()
+    let mut answers = Vec::new();
+    for part in Vec::from_iter(firsts).chunks(SettledState::PART) {
+        state.briefly(|state| {
+            for (_, grant) in part {
+                answers.push(WhyView::of(
+                    state,
+                    grant.kind,
+                    &grant.terms.subject,
+                    &anywhere,
+                ));
+            }
+        });
+    }
+    answers
 }

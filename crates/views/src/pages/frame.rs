@@ -1,5 +1,7 @@
 //! All pages as one file, with its head, navigation and content security policy.
 
+use std::io::{self, Write};
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -8,8 +10,8 @@ use sha2::{Digest as _, Sha256};
 use super::links::{self, LinkStyle, NavItem};
 use super::verify::{LineSource, VerifyPage};
 use super::{
-    LedgerDocument, authorizations, evidence, icons, nodes, parts, proposals, timeline, today,
-    verify,
+    LedgerDocument, authorizations, evidence, icons, long_lists, nodes, parts, proposals, timeline,
+    today, verify,
 };
 
 /// The style of all pages.
@@ -57,11 +59,11 @@ pub fn csp() -> String {
     )
 }
 
-/// Renders all pages as one self-contained HTML file.
-#[must_use]
-pub fn file(document: &LedgerDocument) -> String {
+/// Writes all pages as one self-contained HTML file.
+pub fn write_file(document: &LedgerDocument<'_>, out: &mut dyn Write) -> io::Result<()> {
     let places = links::places(None, LinkStyle::Anchors);
-    frame(document, &places, &ledger(document)).into_string()
+    let outline = frame(document, &places, &ledger(document));
+    long_lists::fill(&outline, document, out)
 }
 
 /// A part of a simulation's report.
@@ -76,8 +78,10 @@ pub struct RunSection {
 }
 
 /// Renders a simulation's report as one file: its sections, and then the pages of its ledger, folded away.
-#[must_use]
-pub fn simulation_file(document: &LedgerDocument, sections: &[RunSection]) -> String {
+pub fn simulation_file(
+    document: &LedgerDocument<'_>,
+    sections: &[RunSection],
+) -> io::Result<String> {
     let places = html! {
         @for section in sections { li { a href={ "#" (section.id) } { (section.title) } } }
         li { a href="#ledger" { "Ledger" } }
@@ -97,10 +101,12 @@ pub fn simulation_file(document: &LedgerDocument, sections: &[RunSection]) -> St
             }
         }
     };
-    frame(document, &places, &body).into_string()
+    let mut file = Vec::new();
+    long_lists::fill(&frame(document, &places, &body), document, &mut file)?;
+    String::from_utf8(file).map_err(io::Error::other)
 }
 
-fn ledger(document: &LedgerDocument) -> Markup {
+fn ledger(document: &LedgerDocument<'_>) -> Markup {
     let links = LinkStyle::Anchors;
     html! {
         div.notice {
@@ -122,12 +128,12 @@ fn ledger(document: &LedgerDocument) -> Markup {
     }
 }
 
-fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
+fn page(place: NavItem, document: &LedgerDocument<'_>, links: LinkStyle) -> Markup {
     let state = &document.state;
     match place {
         NavItem::Today => today::page(&document.status, links),
-        NavItem::Timeline => timeline::page(&document.history, links),
-        NavItem::Proposals => proposals::page(&document.proposals, links),
+        NavItem::Timeline => timeline::page(),
+        NavItem::Proposals => proposals::page(document.source),
         NavItem::Nodes => nodes::page(&state.members, links),
         NavItem::Authorizations => {
             let (grants, trees) = (&state.authorizations, &document.authorizations);
@@ -145,7 +151,7 @@ fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
                 head: state.head,
                 root: document.root,
                 checkpoint: document.checkpoint.as_ref(),
-                lines: if document.has_lines() {
+                lines: if document.has_lines {
                     LineSource::Page
                 } else {
                     LineSource::Files
@@ -156,7 +162,7 @@ fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
     }
 }
 
-fn frame(document: &LedgerDocument, places: &Markup, body: &Markup) -> Markup {
+fn frame(document: &LedgerDocument<'_>, places: &Markup, body: &Markup) -> Markup {
     let (kind, source) = match document.simulation {
         Some(_) => ("simulation", "a simulated run"),
         None => ("governance history", "the group's signed history"),

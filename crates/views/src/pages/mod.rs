@@ -34,6 +34,7 @@ mod inputs;
 pub mod links;
 pub mod lists;
 mod login;
+mod long_lists;
 pub(crate) mod markdown;
 mod model_files;
 pub mod nodes;
@@ -60,8 +61,8 @@ pub mod uses;
 pub mod verify;
 mod votes;
 
-pub use document::LedgerDocument;
-pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, file};
+pub use document::{LedgerDocument, LedgerLines};
+pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, write_file};
 #[doc(hidden)]
 pub use frame::{RunSection, simulation_file};
 pub use links::{LinkStyle, NavItem};

@@ -4,36 +4,26 @@ use maud::{Markup, html};
 
 use super::decision;
 use super::links::{LinkStyle, proposal_anchor};
-
+use super::long_lists::LongList;
 use super::parts;
 use crate::model::outcome::Outcome;
 use crate::proposals::{ProposalSummary, ProposalView};
 
-use althing::ProposalStatus;
+use althing::{ProposalStatus, State};
 
 /// With more proposals than this, those that have ended are collapsed.
 const UNFOLDED: usize = 12;
 
 /// All proposals.
-#[must_use]
-pub fn page(proposals: &[ProposalView], links: LinkStyle) -> Markup {
-    let folds = proposals.len() > UNFOLDED;
+pub(super) fn page(state: &State) -> Markup {
     html! {
-        @if proposals.is_empty() { p { "Nothing has been proposed yet." } }
-        @else { (list(proposals.iter().map(|it| &it.summary), links)) }
-        @for proposal in proposals {
-            @let summary = &proposal.summary;
-            article.proposal id=(proposal_anchor(summary.proposal_id)) {
-                details open[!folds || summary.status == ProposalStatus::Open] {
-                    summary { h3 { (summary.preview.sentence) } " " (parts::outcome(Outcome::of_summary(summary))) }
-                    (decision::detail(proposal, &html! {}, links))
-                }
-            }
-        }
+        @if state.proposals.ids().next().is_none() { p { "Nothing has been proposed yet." } }
+        @else { (table()) }
+        (LongList::Proposals)
     }
 }
 
-fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkStyle) -> Markup {
+fn table() -> Markup {
     html! {
         div.scroll.card tabindex="0" role="group" aria-label="List of proposals" {
             table {
@@ -42,20 +32,39 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
                     th.number scope="col" { "Approve" } th.number scope="col" { "Reject" }
                     th.number scope="col" { "Of" }
                 } }
-                tbody {
-                    @for summary in summaries {
-                        tr {
-                            th scope="row" {
-                                a href=(links.proposal(summary.proposal_id)) { (crate::text::escaped(&summary.preview.sentence)) }
-                                br; small { (parts::said(&summary.title)) }
-                            }
-                            td { (parts::outcome(Outcome::of_summary(summary))) }
-                            td { (parts::day(summary.ended_at.unwrap_or(summary.deadline))) }
-                            td.number { (summary.approve_weight) } td.number { (summary.reject_weight) }
-                            td.number { (summary.total_weight) }
-                        }
-                    }
-                }
+                tbody { (LongList::ProposalRows) }
+            }
+        }
+    }
+}
+
+pub(super) fn row(summary: &ProposalSummary, links: LinkStyle) -> Markup {
+    html! {
+        tr {
+            th scope="row" {
+                a href=(links.proposal(summary.proposal_id)) { (crate::text::escaped(&summary.preview.sentence)) }
+                br; small { (parts::said(&summary.title)) }
+            }
+            td { (parts::outcome(Outcome::of_summary(summary))) }
+            td { (parts::day(summary.ended_at.unwrap_or(summary.deadline))) }
+            td.number { (summary.approve_weight) } td.number { (summary.reject_weight) }
+            td.number { (summary.total_weight) }
+        }
+    }
+}
+
+/// Returns whether the proposals that have ended are collapsed.
+pub(super) fn folds(state: &State) -> bool {
+    state.proposals.ids().count() > UNFOLDED
+}
+
+pub(super) fn article(proposal: &ProposalView, folds: bool, links: LinkStyle) -> Markup {
+    let summary = &proposal.summary;
+    html! {
+        article.proposal id=(proposal_anchor(summary.proposal_id)) {
+            details open[!folds || summary.status == ProposalStatus::Open] {
+                summary { h3 { (summary.preview.sentence) } " " (parts::outcome(Outcome::of_summary(summary))) }
+                (decision::detail(proposal, &html! {}, links))
             }
         }
     }

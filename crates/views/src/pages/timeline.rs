@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use super::links::{LinkStyle, NavItem, entry_anchor};
 use super::lists::steps;
+use super::long_lists::LongList;
 use super::parts;
 use crate::filter::EntryFilter;
 use crate::summary::{EventSummary, SummaryPart};
@@ -67,8 +68,7 @@ fn label(operation: &str) -> &str {
 }
 
 /// The whole timeline on one page.
-#[must_use]
-pub fn page(history: &[TimelineRow], links: LinkStyle) -> Markup {
+pub(super) fn page() -> Markup {
     html! {
         fieldset.filters {
             legend { "Show" }
@@ -81,9 +81,7 @@ pub fn page(history: &[TimelineRow], links: LinkStyle) -> Markup {
             }
             p #filter-count.quiet role="status" {}
         }
-        ol.timeline #timeline-rows {
-            @for row in history { (full(row, links)) }
-        }
+        ol.timeline #timeline-rows { (LongList::Entries) }
     }
 }
 
@@ -174,7 +172,7 @@ fn form(part: &TimelinePart<'_>, shown_name: &dyn Fn(&str) -> String, links: Lin
 }
 
 /// One row of the timeline, including its technical details.
-fn full(row: &TimelineRow, links: LinkStyle) -> Markup {
+pub(super) fn full(row: &TimelineRow, links: LinkStyle) -> Markup {
     match row {
         TimelineRow::Damaged(damaged) => self::damaged(damaged),
         TimelineRow::Entry(entry) => html! {

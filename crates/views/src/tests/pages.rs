@@ -8,30 +8,19 @@ use althing::testing::{TestGroup, actions};
 use proptest::prelude::*;
 
 use super::{propose_as, settled};
-use crate::filter::EntryFilter;
 use crate::pages::timeline::{GROUPS, group as group_of};
-use crate::pages::{LedgerDocument, STYLE, file};
-use crate::timeline::TimelineReader;
+use crate::pages::{LedgerDocument, STYLE, write_file};
 
 /// All pages of a group in one file.
 pub(super) fn of(group: &TestGroup) -> String {
     let state = settled(group);
-    let filter = EntryFilter::default();
-    let reader = TimelineReader {
-        state: &group.state,
-        filter: &filter,
-        longest_line: usize::MAX,
-    };
     let bytes = group.bytes();
-    let lines = bytes
-        .split(|byte| *byte == b'\n')
-        .filter(|line| !line.is_empty());
-    let rows = (1..)
-        .zip(lines)
-        .filter_map(|(seq, raw)| reader.row(seq, raw))
-        .collect();
     let head = group.entries().last().unwrap().hash;
-    file(&LedgerDocument::of(&state, head, Digest::ZERO, rows, None))
+    let mut document = LedgerDocument::of(&state, head, Digest::ZERO, &bytes).unwrap();
+    document.has_lines = true;
+    let mut file = Vec::new();
+    write_file(&document, &mut file).unwrap();
+    String::from_utf8(file).unwrap()
 }
 
 /// The values of an attribute in the markup; text can't hold a quote.

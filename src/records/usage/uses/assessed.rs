@@ -8,6 +8,7 @@ use std::path::Path;
 use super::corrections::{Correction, Source};
 use super::violations::Violation;
 use super::{OTHER_NAMES, USED_DAYS, UseCounts, UsedName, bounded_entry, day_before};
+use crate::ledger_files::Cancellation;
 use crate::records::Finding;
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::Series;
@@ -44,8 +45,9 @@ impl UseCounts {
         state: &State,
         since: Timestamp,
         until: Timestamp,
+        cancellation: &Cancellation,
     ) -> io::Result<Self> {
-        Self::in_range(ledger, state, since, until)
+        Self::in_range(ledger, state, since, until, cancellation)
     }
 
     /// Brings the corrections of the counted records from `first` on up to date. Returns how many records it has read.

@@ -1,6 +1,6 @@
 //! `althing export --format html`: the auditor's page as one file.
 
-use std::io::Write as _;
+use std::io::Write;
 use std::path::Path;
 
 use super::ExportLedgerArgs;
@@ -8,17 +8,15 @@ use crate::commands::checkpoint::{self, HeldCheckpoint};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
-use crate::session::{CliSession, each_line};
-use crate::statement_file;
-use althing::Context;
+use crate::session::CliSession;
+use crate::statement_file::{self, Content, write_buffered};
 use althing::authorization::Question;
-use althing::storage::files;
+use althing::storage::{LedgerFiles, files};
+use althing::{Context, LedgerError};
 use althing_views::SettledState;
 use althing_views::answer::AnswerView;
-use althing_views::filter::EntryFilter;
 use althing_views::layout::escaped;
 use althing_views::pages::{self, LedgerDocument};
-use althing_views::timeline::TimelineReader;
 
 /// The largest ledger whose lines are embedded in the page. The browser has to keep all of them in memory.
 const MAX_EMBEDDED_BYTES: u64 = 32 << 20;
@@ -50,31 +48,13 @@ pub(super) fn run(
         ));
     }
 
-    let timeline = TimelineReader {
-        state: &view.state,
-        filter: &EntryFilter::default(),
-        longest_line: if keeps_lines { usize::MAX } else { 0 },
-    };
-    let (mut history, mut seq) = (Vec::new(), 0);
-    each_line(&reader, |raw| {
-        seq += 1;
-        // The ledger may have grown since it was replayed.
-        if seq > view.head.seq {
-            return Ok(false);
-        }
-        history.extend(timeline.row(seq, raw));
-        Ok(true)
-    })?;
-
     let state = SettledState::at_hand(&view.state, authorizer.state(), authorizer.now())
         .with_denials(&authorizer);
-    let mut document = LedgerDocument::of(
-        &state,
-        view.head.hash,
-        view.merkle.root(),
-        history,
-        checkpoint,
-    );
+    let files = LedgerFiles::of_dir(session.ledger_dir());
+    let document = LedgerDocument::of(&state, view.head.hash, view.merkle.root(), &files);
+    let mut document = document.map_err(LedgerError::from)?;
+    document.has_lines = keeps_lines;
+    document.checkpoint = checkpoint;
 
     for why in &mut document.authorizations {
         let (subject, context) = (why.check.subject.clone(), Context::default());
@@ -90,20 +70,20 @@ pub(super) fn run(
         }
     }
 
-    let page = pages::file(&document);
+    let page = |out: &mut dyn Write| pages::write_file(&document, out);
     match export.out.as_deref() {
         Some(dir) if dir.is_dir() => write_into(dir, &page, output)?,
-        file => statement_file::write_text(file.unwrap_or(Path::new("-")), &page, output)?,
+        file => statement_file::write_with(file.unwrap_or(Path::new("-")), &page, output)?,
     }
     output.note(&format!("exported {} entries", view.head.seq));
     Ok(ExitReason::Ok)
 }
 
 /// Writes the page as `audit.html` in `dir`. An older file is replaced, but a symbolic link is never followed.
-fn write_into(dir: &Path, page: &str, output: &CliOutput) -> Result<(), CliError> {
+fn write_into(dir: &Path, page: Content<'_>, output: &CliOutput) -> Result<(), CliError> {
     let path = files::resolve(dir).join(FILE_NAME);
     files::remove_if_there(&path)
-        .and_then(|()| files::create_new(&path, 0o644)?.write_all(page.as_bytes()))
+        .and_then(|()| write_buffered(files::create_new(&path, 0o644)?, page))
         .map_err(|error| CliError::file(&path, &error))?;
     output.note(&format!("wrote {}", escaped(&path.to_string_lossy())));
     Ok(())

@@ -3,11 +3,12 @@
 use althing::chain::line::Line;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Event, ProposalStatus, State};
+use althing::{Entry, Event, ProposalStatus, State};
+use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::standing::end_of;
-use althing_views::summary::EventSummary;
+use althing_views::summary::{EventSummary, SummaryPart};
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::text::{contradiction, failure, time};
 
@@ -38,11 +39,18 @@ pub(super) fn row(line: &Line<'_>, happened: Text) -> String {
 
 /// Describes an event. Terms are spelled out where they are proposed and where they take effect; other entries only
 /// refer to the proposal.
-pub(super) fn what_happened(event: &Event, state: &State) -> Text {
+pub(super) fn what_happened(entry: &Entry, state: &SettledState<'_>) -> Text {
+    let event = &entry.event;
     let Some(vote) = event.proposal().and_then(|id| state.proposals.get(id)) else {
-        return Text::of(escaped(&EventSummary::of(event, state).to_string()));
+        let mut summary = EventSummary::of(event, state);
+        for part in &mut summary.0 {
+            if let SummaryPart::Node(member, name) = part {
+                *name = state.name_at(*member, entry.seq);
+            }
+        }
+        return Text::of(escaped(&summary.to_string()));
     };
-    let actor = event.actor().map(|node| state.members.name_of(node));
+    let actor = event.actor().map(|member| state.name_at(member, entry.seq));
     let actor = actor.unwrap_or_default();
 
     let id = layout::id(state, vote.id);

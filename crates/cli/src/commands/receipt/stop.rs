@@ -12,7 +12,7 @@ use crate::session::CliSession;
 use althing::receipts::ReceiptFile;
 use althing::receipts::confirmation::{COVERAGE, Outcome};
 use althing::receipts::stop::{StopReceipt, VerifiedStop};
-use althing::replay::UncheckedSignatures;
+use althing::replay::{ReplaySource, UncheckedSignatures};
 use althing::{Action, Checkpoint, ProposalStatus, Seconds, State};
 use althing_hosting::internal::{EnforcementPoints, Receipts};
 use althing_views::layout::{self, fields};
@@ -92,7 +92,7 @@ pub fn create(
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = StopReceipt::create(
-        reader.reader(),
+        ReplaySource::paged(reader.reader()),
         proposal,
         confirmations,
         &checkpoint,

@@ -191,6 +191,7 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
             },
             counts_versions: false,
             on_progress: None,
+            cancellation: Default::default(),
             period: view.state.now..=althing::Timestamp::MAX,
         };
         records.verify(&view.state, view.state.now)

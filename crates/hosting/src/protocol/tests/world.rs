@@ -513,7 +513,7 @@ impl World {
                 _ => None,
             });
         let ballots = vote.electorate.values().filter_map(|it| it.vote.as_ref());
-        let ballots = ballots.map(|cast| Command::Vote(cast.ballot.clone()));
+        let ballots = ballots.map(|cast| Command::Vote(cast.signed()));
         let proposal = proposal.cloned().map(Command::Propose);
         proposal.into_iter().chain(ballots).collect()
     }

@@ -91,7 +91,7 @@ impl SignedHistory {
     }
 }
 
-/// Downloads and replays the host's entries from `start` up to the checkpoint `shown`, in memory. Returns `None` unless
+/// Downloads and replays the host's entries from `start` up to the checkpoint `shown`, without storing them. Returns `None` unless
 /// the host's signature covers exactly those entries.
 fn read_signed(
     host: &dyn HostConnection,
@@ -101,7 +101,7 @@ fn read_signed(
     let head = *shown.head();
     let (mut replay, mut chain, mut merkle) = match start {
         None => (
-            Replay::new(&MlDsaVerifier),
+            Replay::new(&MlDsaVerifier).paged(),
             ChainVerifier::new(),
             MerkleAccumulator::new(),
         ),

@@ -14,7 +14,7 @@ use crate::transport::connection::{HostConnection, HostError, SeenSigners};
 use althing::authorization::quorum::vouched_at;
 use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;
-use althing::ledger::{LedgerError, LedgerView, LedgerWriter, Progress};
+use althing::ledger::{LedgerError, LedgerView, LedgerWriter, Progress, REPLAY_WINDOW};
 use althing::replay::ReplayProblem;
 use althing::storage::{FileStore, OpenError, Upstream};
 use althing::{Checkpoint, Entry, Event, LedgerId, Timestamp};
@@ -147,6 +147,7 @@ impl LedgerCopy {
     }
 
     fn fetch_batches(&mut self, host: &dyn HostConnection) -> Result<Fetched, CopyError> {
+        let mut entries_in_memory = 0;
         loop {
             let view = self.existing()?;
             self.check_group(view.as_ref().map(|view| view.state.ledger))?;
@@ -184,6 +185,14 @@ impl LedgerCopy {
 
             let entries = self.view.as_ref().map_or(0, |view| view.head.seq);
             self.loader.report(Progress::Fetched(entries));
+            entries_in_memory += entries.saturating_sub(head.seq);
+            if entries_in_memory >= REPLAY_WINDOW {
+                self.write(|writer| {
+                    writer.page_out();
+                    Ok(())
+                })?;
+                entries_in_memory = 0;
+            }
         }
     }
 
