@@ -18,9 +18,9 @@ subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
 usage = resource.getrusage(resource.RUSAGE_CHILDREN)
 print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss)";
 
-struct Usage {
-    cpu_seconds: f64,
-    peak_mebibytes: f64,
+pub struct Usage {
+    pub cpu_seconds: f64,
+    pub peak_mebibytes: f64,
 }
 
 /// `long-replay PROGRAM ENTRIES` selects the other build and the history's length.
@@ -73,7 +73,7 @@ fn round(build: Option<&Path>, dir: &Path) -> Outcome<[f64; 11]> {
     ])
 }
 
-fn run(build: Option<&Path>, dir: &Path, line: &str) -> Outcome<Usage> {
+pub fn run(build: Option<&Path>, dir: &Path, line: &str) -> Outcome<Usage> {
     let command = command_of(build, dir, line)?;
     let mut python = Process::new("python3");
     python.args(["-c", REPORT_USAGE]);

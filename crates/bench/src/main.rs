@@ -23,6 +23,7 @@ mod long_replay;
 mod members;
 mod pages;
 mod program;
+mod readers;
 mod records;
 mod replicas;
 mod sharing;
@@ -58,14 +59,14 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --release -p althing-bench [-- PART]
 
-PART is ledgers, start-up, long-replay, footprint, cedar, votes, enforcement, wrappers, clients, replicas, stops, urgent,
-plain-stop, idle, inventory, pages, records, recording, assessments, sharing, sharing-traffic or builds; all of them
-by default.
+PART is ledgers, start-up, long-replay, footprint, readers, cedar, votes, enforcement, wrappers, clients, replicas,
+stops, urgent, plain-stop, idle, inventory, pages, records, recording, assessments, sharing, sharing-traffic or builds;
+all of them by default.
 `builds PROGRAM...` compares other builds of althing with this one.
 `ledgers`, `stops`, `urgent`, `plain-stop`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure
 another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 `long-replay PROGRAM ENTRIES` compares with another build on a history of that length; both are optional.
-`recording PROGRAM LINES` does the same for a log of that length.
+`recording PROGRAM LINES` does the same for a log of that length. `readers PROGRAM` measures another build instead.
 Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -105,6 +106,7 @@ fn run() -> Outcome {
         ("start-up", start_up::measure),
         ("long-replay", long_replay::measure),
         ("footprint", footprint::measure),
+        ("readers", readers::measure),
         ("cedar", cedar::measure),
         ("votes", write),
         ("enforcement", enforcement::measure),

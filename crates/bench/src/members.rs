@@ -1,7 +1,7 @@
 //! A group in which every member runs `althing serve`, on loopback.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -224,6 +224,28 @@ impl Client {
 
     /// The body of the next response.
     pub fn receive(&mut self) -> Outcome<String> {
+        let (_, length) = self.receive_head()?;
+        let mut body = vec![0; length];
+        self.stream.read_exact(&mut body)?;
+        Ok(String::from_utf8(body)?)
+    }
+
+    /// The status of the next response, whose body is read and thrown away.
+    pub fn receive_status(&mut self) -> Outcome<u16> {
+        let (status, length) = self.receive_head()?;
+        io::copy(
+            &mut self.stream.by_ref().take(length as u64),
+            &mut io::sink(),
+        )?;
+        Ok(status)
+    }
+
+    /// The status and the length of the next response.
+    fn receive_head(&mut self) -> Outcome<(u16, usize)> {
+        let mut first = String::new();
+        self.stream.read_line(&mut first)?;
+        let status = first.split(' ').nth(1).ok_or("no response")?.parse()?;
+
         let mut length = None;
         for line in self.stream.by_ref().lines() {
             let line = line?;
@@ -234,9 +256,6 @@ impl Client {
                 length = Some(stated.parse()?);
             }
         }
-
-        let mut body = vec![0; length.ok_or("a response without a length")?];
-        self.stream.read_exact(&mut body)?;
-        Ok(String::from_utf8(body)?)
+        Ok((status, length.ok_or("a response without a length")?))
     }
 }

@@ -155,6 +155,29 @@ fn stop(dir: &Path) -> Outcome {
 
 /// A host's directory with roughly `entries` entries, three members' keys, and a snapshot.
 pub fn installation(entries: u64) -> Outcome<TempDir> {
+    installation_with(entries, |age, models| Pace {
+        start: 0,
+        pause: age.saturating_sub(Seconds::days(40).get()) / models,
+    })
+}
+
+/// As [`installation`], with a new model and a revocation every hour until now, or more often if they don't fit.
+pub fn hourly_installation(entries: u64) -> Outcome<TempDir> {
+    installation_with(entries, |age, models| {
+        let pause = Seconds::HOUR.get().min(age / (models + 1));
+        let start = age - (models + 1) * pause;
+        Pace { start, pause }
+    })
+}
+
+/// The seconds from the founding to the first model, and between two models.
+struct Pace {
+    start: u64,
+    pause: u64,
+}
+
+/// `pace` gets the group's age in seconds, and the number of models.
+fn installation_with(entries: u64, pace: fn(u64, u64) -> Pace) -> Outcome<TempDir> {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let mut group = TestGroup::signing(signatures, Policy::default(), &WEIGHTS);
     let dir = new_dir()?;
@@ -165,7 +188,8 @@ pub fn installation(entries: u64) -> Outcome<TempDir> {
         .as_micros()
         .saturating_sub(group.now.as_micros())
         / 1_000_000;
-    let pause = age.saturating_sub(Seconds::days(40).get()) / models.max(1);
+    let Pace { start, pause } = pace(age, models.max(1));
+    group.wait(start);
     for (number, proposer) in (0..models).zip((0..WEIGHTS.len()).cycle()) {
         group.wait(pause);
         let model = format!("model-{number}");
