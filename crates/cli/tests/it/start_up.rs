@@ -107,6 +107,9 @@ fn a_limited_log_shows_the_first_matches_and_still_finds_damage_at_the_end() {
     }
     let last = place.json_lines(&format!("{log} --reverse --limit 1"));
     assert_eq!(last, all[all.len() - 1..]);
+    let mut backwards = place.json_lines(&format!("{log} --reverse"));
+    backwards.reverse();
+    assert_eq!(backwards, all);
 
     let segment = place.path("ledger/ledger/00000000000000000001.jsonl");
     let original = fs::read_to_string(&segment).unwrap();

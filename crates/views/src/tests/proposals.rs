@@ -49,6 +49,16 @@ fn fate(of: &str, group: &mut TestGroup) -> ProposalId {
 }
 
 #[test]
+fn a_list_that_is_written_a_proposal_at_a_time_has_the_usual_json() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    for model in ["triage", "scribe", "fraud"] {
+        let list = ProposalList::of(&settled(&group), None);
+        assert_eq!(list.to_json_text(), list.to_json().to_string());
+        group.propose(0, actions::authorize(model));
+    }
+}
+
+#[test]
 fn a_vote_says_what_it_lacks_and_why_it_ended() {
     for (status, words, silent) in [
         (

@@ -93,6 +93,12 @@ fn old_votes_keep_the_name_of_the_time() {
         "{text}"
     );
 
+    for order in ["", "--reverse"] {
+        let log = place.ok(&format!("log --operation vote_cast {order}")).stdout;
+        let approved = |id: &str, name| log.says(&format!("{}: {name} approves", &id[..8]));
+        assert!(approved(old, "bea") && approved(&new, "eve"), "{log}");
+    }
+
     let report = place.ok("report --since 2020-01-01 --out -").stdout;
     for expected in [
         "ada, bea, dan",
