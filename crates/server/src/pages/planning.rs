@@ -28,7 +28,7 @@ use althing_views::pages::board::plan as markup;
 use althing_views::wording::plan::WordedPlan;
 use althing_views::wording::warnings::Warnings;
 
-/// One intent for each proposal on a full review page.
+/// One intent for each proposal on a full review page. `signing.js` signs more in several rounds.
 const MAX_INTENTS: usize = super::voting::REVIEWED;
 
 #[derive(Deserialize)]

@@ -139,11 +139,12 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
                 legend.unseen { "Your vote" }
                 @for decision in [Decision::Approve, Decision::Reject, Decision::Abstain] {
                     label.bad[decision == Decision::Approve && proposal.action.is_stop()] {
-                        input type="radio" name={ "decision" (id) } value=(decision) required;
+                        input type="radio" name={ "decision" (id) } value=(decision) required[!is_one_of_several];
                         (choice_label(&proposal.action, decision))
                     }
                 }
-                @if is_one_of_several { label { input type="radio" name={ "decision" (id) } value="" checked; " Later" } }
+                // It is not preselected, so that a vote that was put off differs from one that nobody has looked at.
+                @if is_one_of_several { label { input type="radio" name={ "decision" (id) } value=""; " Later" } }
             }
             // The style sheet shows this only while Reject is chosen.
             @if !if_rejected.is_empty() { p.if-rejected { (crate::text::escaped(if_rejected)) } }

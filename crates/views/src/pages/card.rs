@@ -189,10 +189,10 @@ impl Card {
         self
     }
 
-    /// Whether the proposal may be approved in bulk, unread. That excludes changes to members or the policy, and
-    /// proposals with a question, an objection or a warning that must be read.
+    /// Whether the proposal may be approved in bulk, unread. That is only an approval of a system, and only without
+    /// a question, an objection or a warning that must be read.
     pub fn allows_bulk_approval(&self) -> bool {
-        self.view.action.matter() != Matter::Order
+        self.view.action.matter() == Matter::Grant
             && !self.warnings.must_be_read()
             && self.reasons.iter().all(|reason| {
                 reason.decision != Decision::Reject && !is_question(reason.decision, &reason.text)

@@ -38,6 +38,7 @@ pub const SERVED_SCRIPT: &str = concat!(
     include_str!("assets/passkeys.js"),
     include_str!("assets/objections.js"),
     include_str!("assets/signing.js"),
+    include_str!("assets/review.js"),
     include_str!("assets/account.js"),
     include_str!("assets/forms.js")
 );

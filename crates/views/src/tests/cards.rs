@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
+use althing::rules::action::FreezeTarget;
 use althing::rules::statements::{Ballot, KeyRotation, Proposal};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
@@ -115,9 +116,18 @@ fn a_card_has_the_name_the_effect_and_objections_first() {
 }
 
 #[test]
-fn members_and_the_policy_are_never_approved_in_bulk() {
+fn only_approvals_of_systems_are_approved_in_bulk() {
     let mut group = TestGroup::of(&[1, 1, 1]);
+    for name in ["running", "frozen"] {
+        group.pass(&[0, 1], actions::authorize(name));
+    }
+    group.pass(&[0, 1], actions::freeze("frozen", 1));
     for action in [
+        actions::freeze("running", 1),
+        actions::revoke("running"),
+        Action::LiftFreeze {
+            target: FreezeTarget::Subject(actions::model("frozen")),
+        },
         group.add(1),
         group.remove(2),
         group.replace_key(1),

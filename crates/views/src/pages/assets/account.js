@@ -1,5 +1,5 @@
 // Founding, joining, logging in, and saving or changing a key.
-/* global home, votingKeys, passkeys, canonical, notice, postJson, whileBusy, inputIn */
+/* global home, votingKeys, passkeys, canonical, notice, postJson, fetchPage, whileBusy, inputIn */
 
 (() => {
   /**
@@ -185,16 +185,11 @@
     token.form.action += location.hash;
   }
 
-  /** The security policy forbids parsing HTML from text, but allows requesting a document. */
-  function updateFounders() {
-    const request = new XMLHttpRequest();
-    request.open("GET", location.href);
-    request.responseType = "document";
-    request.addEventListener("load", () => {
-      const founders = request.responseXML?.querySelector(".mine ul");
-      if (founders) document.querySelector(".mine ul")?.replaceWith(founders);
-    });
-    request.send();
+  async function updateFounders() {
+    // After a failure, the next poll tries again.
+    const page = await fetchPage(location.href).catch(() => null);
+    const founders = page?.querySelector(".mine ul");
+    if (founders) document.querySelector(".mine ul")?.replaceWith(founders);
   }
 
   /** @param {string} marker Text that the page has until something has happened. */

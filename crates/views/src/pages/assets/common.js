@@ -1,6 +1,6 @@
 // Helpers for the scripts of served pages.
 /* global home */
-/* exported utf8, toHex, toBase64, fromBase64, canonical, notice, postJson, whileBusy, inputIn, codeOf, timestamp, repost */
+/* exported utf8, toHex, toBase64, fromBase64, canonical, notice, postJson, fetchPage, whileBusy, inputIn, codeOf, timestamp, repost */
 
 /** @param {string} text */
 const utf8 = (text) => new TextEncoder().encode(text);
@@ -37,6 +37,9 @@ const inputIn = (parent, selector) => /** @type {HTMLInputElement | null} */ (pa
 const notice = (tone, text) =>
   Object.assign(document.createElement("p"), { className: `notice ${tone}`, textContent: text });
 
+const NO_ANSWER = "The server did not answer. Check your connection, then try again.";
+const LOGGED_OUT = "Your login has ended. Log in again in another tab, then retry here.";
+
 /**
  * Posts JSON or a form's fields to this server, which answers in JSON. A refusal becomes an error with a message for the user.
  * @param {string} path
@@ -45,16 +48,32 @@ const notice = (tone, text) =>
 async function postJson(path, body) {
   const headers = typeof body === "string" ? { "content-type": "application/json" } : undefined;
   const response = await fetch(home + path, { method: "POST", headers, body }).catch(() => {
-    throw new Error("The server did not answer. Check your connection, then try again.");
+    throw new Error(NO_ANSWER);
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer) return answer;
   const isLoggedOut = answer?.code?.startsWith("access.token-");
   const message = isLoggedOut
-    ? "Your login has ended. Log in again in another tab, then retry here."
+    ? LOGGED_OUT
     : `The server refused: ${answer?.detail ?? `status ${response.status}`}.${answer?.hint ? ` ${answer.hint}.` : ""}`;
   throw new Error(message, { cause: answer?.code });
 }
+
+/**
+ * Loads another page of this server. The security policy forbids parsing HTML from text, but allows requesting a document.
+ * @param {string} url
+ * @returns {Promise<Document>}
+ */
+const fetchPage = (url) => new Promise((resolve, reject) => {
+  const request = new XMLHttpRequest();
+  request.open("GET", url);
+  request.responseType = "document";
+  request.addEventListener("loadend", () => {
+    if (request.status === 200 && request.responseXML) resolve(request.responseXML);
+    else reject(new Error(request.status === 401 ? LOGGED_OUT : NO_ANSWER));
+  });
+  request.send();
+});
 
 /**
  * The server's code for a refusal that `postJson` threw.

@@ -35,15 +35,18 @@
    * @param {(file: File, part: Element) => Promise<void>} task
    */
   function onFile(selector, task) {
-    for (const part of document.querySelectorAll(selector)) {
-      const input = inputIn(part, "[type=file]");
-      input?.addEventListener("change", () => whileBusy(part, async () => {
+    // Review all adds cards after the page has loaded.
+    addEventListener("change", ({ target: input }) => {
+      if (!(input instanceof HTMLInputElement) || input.type !== "file") return;
+      const part = input.closest(selector);
+      if (!part) return;
+      whileBusy(part, async () => {
         const file = input.files?.[0];
         // The result must belong to the file that the input shows.
         input.inert = true;
         await (file ? task(file, part) : Promise.resolve()).finally(() => { input.inert = false; });
-      }));
-    }
+      });
+    });
   }
 
   onFile(".cite", async (file, part) => {
@@ -109,10 +112,4 @@
       part.querySelector("[role=alert]")?.append(notice("good", "Copied."));
     }));
   }
-
-  document.getElementById("approve-all")?.addEventListener("click", () => {
-    for (const choice of document.querySelectorAll("[data-bulk] .choice")) {
-      if (!inputIn(choice, ":checked")?.value) inputIn(choice, "[value=approve]")?.click();
-    }
-  });
 })();

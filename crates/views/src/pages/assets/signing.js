@@ -10,6 +10,8 @@
   const { ledger, now, members, proposals, proposals_from: source, block } = JSON.parse(form.dataset.signing ?? "");
   // Keeps each request well below the 1 MiB that the server and nginx accept.
   const PER_REQUEST = 20;
+  // The most ballots that the server plans in one request.
+  const PER_ROUND = 40;
   const loaded = Date.now();
 
   // The server's clock in microseconds. A statement from a device whose clock is ahead would be refused.
@@ -54,13 +56,16 @@
   /** @type {Map<string, Plan[]>} */
   const proposalPlans = new Map();
 
-  /** @param {string} member */
-  const plansOfForm = async (member) => {
+  /**
+   * @param {string} member
+   * @param {unknown[]} ballots Those of the chosen ballots that this round signs.
+   */
+  const plansOfForm = async (member, ballots) => {
     const fields = new FormData(form);
     const rationale = String(fields.get("rationale") ?? "");
     if (stoppedSubject) return plansFor(member, [{ stop: { subject: stoppedSubject, is_freeze_only: isFreezeOnly, rationale } }]);
     if (withdrawn) return plansFor(member, [{ withdraw: { proposal: withdrawn } }]);
-    if (!proposals.length) return plansFor(member, chosenBallots());
+    if (!proposals.length) return plansFor(member, ballots);
 
     const approval = fields.has("approve") ? rationale : null;
     const intents = proposals.map((draft) => ({ propose: { draft: { ...draft, ledger: undefined }, approval } }));
@@ -214,14 +219,23 @@
         const member = members[key.fingerprint];
         if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
 
-        const plans = await loggedIn(() => plansOfForm(member));
+        const ballots = chosenBallots();
+        /** @type {Plan[]} */
+        const plans = [];
+        const answers = [];
+        // Each round is submitted before the next is planned, so that the guards see the member's earlier ballots.
+        do {
+          const round = ballots.splice(0, PER_ROUND);
+          const planned = await loggedIn(() => plansOfForm(member, round));
+          plans.push(...planned);
+          const bodies = await signAll(key, planned.flatMap((plan) => plan.drafts ?? []));
+          await blocking;
+          // What an earlier attempt has left for the host goes first, because a new ballot may be on that proposal.
+          answers.push(...await loggedIn(() => submit([...planned.flatMap((plan) => plan.kept ?? []), ...bodies])));
+        } while (ballots.length);
+
         const refusals = plans.filter((plan) => !plan.drafts).map(({ detail, hint }) => `${detail}${hint ? `; ${hint}` : ""}.`);
         if (refusals.length === plans.length) throw new Error(`Nothing was signed: ${refusals[0]}`);
-
-        const bodies = await signAll(key, plans.flatMap((plan) => plan.drafts ?? []));
-        await blocking;
-        // What an earlier attempt has left for the host goes first, because a new ballot may be on that proposal.
-        const answers = await loggedIn(() => submit([...plans.flatMap((plan) => plan.kept ?? []), ...bodies]));
         if (!answers.length && !stoppedSubject) {
           // The ledger had it all, so answer as the server does to statements that it has already.
           answers.push({ recorded: [], proposals: plans.flatMap((plan) => plan.proposals ?? []).map((id) => ({ proposal_id: id })) });

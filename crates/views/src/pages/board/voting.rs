@@ -143,7 +143,7 @@ pub fn review_card(card: &Card) -> Markup {
     }
 }
 
-/// One page of the `waiting` votes. The following page starts at `next`.
+/// One page of the `waiting` votes. The following page starts at `next`, and `review.js` adds it to this one's form.
 pub fn review(
     signing: &Signing,
     cards: &[Markup],
@@ -153,10 +153,19 @@ pub fn review(
 ) -> Markup {
     let fields = html! {
         @for card in cards { (card) }
+        div #after-cards {
+            @if next < waiting {
+                p {
+                    a #more-votes href={ "/review?from=" (next) } { (waiting - next) " more" }
+                    small.without-script { br; "Sign first: the next page does not keep your choices." }
+                }
+            }
+            div role="alert" {}
+        }
         @if has_bulk && cards.len() > 1 {
-            p.needs-script hidden {
+            p.needs-script #bulk hidden {
                 button.second #approve-all type="button" { "Mark the rest as approved" } br;
-                small { "This leaves out members, the policy, and anything with a question, an objection or a warning." }
+                small { "This marks only approvals of systems that you have not touched, and that have no question, objection or warning." }
             }
         }
     };
@@ -166,7 +175,6 @@ pub fn review(
             p.card #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
         } @else {
             div.wide { (signing.ballot("/review", &fields)) }
-            @if next < waiting { p { a href={ "/review?from=" (next) } { (waiting - next) " more" } } }
         }
     }
 }
