@@ -34,7 +34,6 @@ use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::voting as markup;
 use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
-use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
 use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::warnings::Warnings;
@@ -74,7 +73,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         Markup::default()
     } else {
         let form = BallotForm::until_deadline(state, view, source.signer);
-        form.map(|form| ballot::form(&form.with_voter(source.member)))
+        form.map(|form| ballot::form(&form.with_voter(source.member, &source.names)))
             .unwrap_or_default()
     };
 
@@ -232,8 +231,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     }
 
     let next = from.saturating_add(cards.len());
-    let signing = Signing::new(state, source.signer);
-    let body = markup::review(&signing, &cards, has_bulk, next, waiting.len());
+    let body = markup::review(&source.signing(), &cards, has_bulk, next, waiting.len());
     Ok(PageContent::titled(
         "Waiting for your vote",
         NavItem::Proposals,

@@ -66,8 +66,12 @@ impl<'a> BallotForm<'a> {
 
     /// The form for the member who is logged in, if anyone is.
     #[must_use]
-    pub fn with_voter(self, voter: Option<NodeId>) -> Self {
-        Self { voter, ..self }
+    pub fn with_voter(self, voter: Option<NodeId>, names: &Names<'_>) -> Self {
+        Self {
+            voter,
+            signing: self.signing.for_member(voter, names),
+            ..self
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{links, parts};
 use crate::SettledState;
+use crate::wording::names::Names;
 use althing::ledger::signing::ProposalDraft;
 use althing::{Digest, LedgerId, NodeId, Subject};
 
@@ -20,6 +21,14 @@ pub struct ServerSigner {
     pub is_reader: bool,
 }
 
+/// The member that a page was made for. The browser signs with no other member's key.
+#[derive(Debug, Serialize)]
+struct LoggedIn {
+    member: NodeId,
+    /// Every member's name, to say whose key was chosen instead.
+    names: BTreeMap<NodeId, String>,
+}
+
 /// The data that `signing.js` needs to sign in the browser. The data for ballots is in the form's fields instead.
 #[doc(hidden)]
 #[derive(Debug, Serialize)]
@@ -28,6 +37,7 @@ pub struct Signing {
     now: u64,
     /// Members by the fingerprints of their voting keys.
     members: BTreeMap<Digest, NodeId>,
+    reader: Option<LoggedIn>,
     /// Proposals without their proposer and time.
     proposals: Vec<Value>,
     /// The path to fetch the proposals from, if they are too long to include in the page.
@@ -52,6 +62,7 @@ impl Signing {
             members: members
                 .filter_map(|(node, member)| Some((member.voting_key()?.fingerprint(), node)))
                 .collect(),
+            reader: None,
             proposals: Vec::new(),
             proposals_from: None,
             block: None,
@@ -59,6 +70,17 @@ impl Signing {
             server: signer.map(|signer| (signer, state.members.name_of(signer.node))),
             is_for_secretary: false,
         }
+    }
+
+    /// Accepts only the key of the member who is logged in, if one is.
+    #[must_use]
+    pub fn for_member(mut self, member: Option<NodeId>, names: &Names<'_>) -> Self {
+        let members = self.members.values();
+        self.reader = member.map(|member| LoggedIn {
+            member,
+            names: members.map(|node| (*node, names.person(*node))).collect(),
+        });
+        self
     }
 
     /// Marks the reader as the secretary, who has no vote and so can't sign.

@@ -6,8 +6,9 @@
   const panel = form?.closest(".signing");
   if (!(form instanceof HTMLFormElement) || !panel) return;
 
-  /** @type {{ledger: string, now: number, members: Record<string, string>, proposals: object[], proposals_from: string | null, block: string | null}} */
-  const { ledger, now, members, proposals, proposals_from: source, block } = JSON.parse(form.dataset.signing ?? "");
+  /** @typedef {{member: string, names: Record<string, string>}} Reader */
+  /** @type {{ledger: string, now: number, members: Record<string, string>, reader: Reader | null, proposals: object[], proposals_from: string | null, block: string | null}} */
+  const { ledger, now, members, reader, proposals, proposals_from: source, block } = JSON.parse(form.dataset.signing ?? "");
   // Keeps each request well below the 1 MiB that the server and nginx accept.
   const PER_REQUEST = 20;
   // The most ballots that the server plans in one request.
@@ -155,8 +156,9 @@
   /**
    * @param {Awaited<ReturnType<typeof submit>>} answers
    * @param {string[]} extras
+   * @param {"your" | "the uploaded"} whose A file may hold any member's signature.
    */
-  function showResult(answers, extras = []) {
+  function showResult(answers, extras, whose) {
     if (!answers.length) return location.reload();
     if (answers.includes(undefined)) {
       sessionStorage.setItem("kept", "The host can't add it now, so this server keeps what you signed and sends it on.");
@@ -165,9 +167,9 @@
     }
     const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
     const operation = answers[0].recorded[0]?.operation;
-    const what = { vote_cast: "your vote.", proposal_created: "your proposal.", proposal_withdrawn: "your withdrawal." }[String(operation)] ?? "what you signed.";
-    const text = operation ? what : "what you signed was there already.";
-    sessionStorage.setItem("recorded", [ids.length > 1 ? `your signature on ${ids.length} proposals.` : text, ...extras].join(" "));
+    const what = { vote_cast: "vote", proposal_created: "proposal", proposal_withdrawn: "withdrawal" }[String(operation)] ?? "signature";
+    const text = operation ? `${whose} ${what}.` : "what you signed was there already.";
+    sessionStorage.setItem("recorded", [ids.length > 1 ? `${whose} signature on ${ids.length} proposals.` : text, ...extras].join(" "));
     // Only the Stop page shows both a freeze and its revocation.
     if (stoppedSubject && ids.length > 1) return location.reload();
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
@@ -194,6 +196,21 @@
     return file ? votingKeys.fromFile(file) : passkeys.open();
   };
 
+  /**
+   * The member that a key signs for. The page shows the reader's votes and warnings, so it refuses another member's key.
+   * @param {VotingKey} key
+   */
+  const ownerOf = (key) => {
+    const member = members[key.fingerprint];
+    if (member && (!reader || member === reader.member)) return member;
+
+    // The next attempt asks for a key again.
+    const input = inputIn(panel, "#signing-key");
+    if (input) input.value = "";
+    if (!member || !reader) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
+    throw new Error(`Nothing was signed. This key belongs to ${reader.names[member]}, but you are logged in as ${reader.names[reader.member]}. Choose your own key, or log out first.`);
+  };
+
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
@@ -203,6 +220,7 @@
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
       });
       await votingKeys.use(openKey(), async (key) => {
+        const member = ownerOf(key);
         /** @type {<T>(request: () => Promise<T>) => Promise<T>} */
         const loggedIn = (request) => request().catch(async (error) => {
           // The login may have expired while the member was writing. The key that signed also logs in.
@@ -216,8 +234,6 @@
           const rows = new FormData(form).getAll("row").map((row) => `&row=${row}`).join("");
           proposals.splice(0, proposals.length, ...(await loggedIn(() => postJson(source + rows, "{}"))).proposals);
         }
-        const member = members[key.fingerprint];
-        if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
 
         const ballots = chosenBallots();
         /** @type {Plan[]} */
@@ -241,13 +257,13 @@
           answers.push({ recorded: [], proposals: plans.flatMap((plan) => plan.proposals ?? []).map((id) => ({ proposal_id: id })) });
         }
         if (refusals.length) sessionStorage.setItem("failed", `${refusals.length} of ${plans.length} were not signed: ${refusals[0]}`);
-        showResult(answers, await signExtras(key, plans));
+        showResult(answers, await signExtras(key, plans), "your");
       });
     });
   });
 
   document.getElementById("signed")?.addEventListener("submit", (event) => {
     event.preventDefault();
-    whileBusy(panel, async () => showResult(await submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""])));
+    whileBusy(panel, async () => showResult(await submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""]), [], "the uploaded"));
   });
 })();
