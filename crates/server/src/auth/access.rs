@@ -124,10 +124,10 @@ pub(crate) struct PeerAddress(pub(crate) SocketAddr, pub(crate) Arc<str>);
 pub(crate) struct Client {
     /// Identifies the client for its share of the server's capacity, for example by token id or by address.
     pub(crate) id: Arc<str>,
-    /// The token's id, and when a login with it ends.
-    token: Option<(String, Timestamp)>,
-    /// True if somebody logged in with a browser.
-    pub(crate) has_login: bool,
+    /// The token's id.
+    token: Option<String>,
+    /// The id and the expiry in the cookie, if somebody logged in with a browser.
+    pub(crate) login: Option<(String, Timestamp)>,
     /// True if the client may have the server sign for its member.
     pub(crate) may_sign: bool,
     /// True if the client may see the member's own records, for example because it has a token or is on the same
@@ -143,17 +143,20 @@ impl ApiToken {
 }
 
 impl Client {
-    /// Fails if the client's token or key has become invalid since the request began. Streams and long polls call this.
+    /// Fails if the client's token, key or login has ended since the request began. Streams and long polls call this.
     pub(crate) fn check_again(&self, service: &Service) -> Result<(), HttpError> {
         if self.person.has_lost_key(service) {
             return Err(invalid());
         }
-        let Some((id, end)) = &self.token else {
-            return Ok(());
-        };
-        let token = find(service, |it| it.id == *id)?;
-        let is_open = token.is_some() && system_time() < *end;
-        is_open.then_some(()).ok_or_else(invalid)
+        if let Some((id, end)) = &self.login
+            && !service.cookies.is_current(id, *end, system_time())
+        {
+            return Err(invalid());
+        }
+        if let Some(id) = &self.token {
+            find(service, |it| it.id == *id)?.ok_or_else(invalid)?;
+        }
+        Ok(())
     }
 }
 
@@ -279,7 +282,7 @@ pub(crate) fn client(
         return Ok(Client {
             id: session.member.to_string().into(),
             token: None,
-            has_login: false,
+            login: None,
             may_sign: false,
             is_own: false,
             person: Person::machine(session),
@@ -309,11 +312,11 @@ pub(crate) fn client(
         span.record("token", token.id.as_str());
         return Ok(Client {
             id: token.id.as_str().into(),
-            has_login: end < Timestamp::MAX,
+            login: (end < Timestamp::MAX).then(|| (token.id.clone(), end)),
             may_sign: bindings::may_sign(service, &token),
             is_own: true,
             person: Person::named(token.name.as_str()),
-            token: Some((token.id, end)),
+            token: Some(token.id),
         });
     }
 
@@ -339,7 +342,7 @@ pub(crate) fn client(
     Ok(Client {
         id: peer.map_or_else(Arc::default, |PeerAddress(_, owner)| Arc::clone(owner)),
         token: None,
-        has_login: false,
+        login: None,
         may_sign: false,
         is_own,
         person: Person::default(),

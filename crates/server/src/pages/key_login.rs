@@ -1,12 +1,11 @@
 //! Logging in by signing a challenge with a voting key, and unlocking passkeys.
 
-use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::json;
@@ -25,22 +24,10 @@ use althing::chain::line::Line;
 use althing::ledger::clock::system_time;
 use althing::values::key::Signature;
 use althing::values::time::Seconds;
-use althing::{Entry, Event, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _, Timestamp};
+use althing::{Entry, Event, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _};
 use althing_app::invitations::{Invitation, Invitations};
 
-const PREFIX: &str = "challenge-";
-
-/// Challenges that were answered and have not expired. Unanswered ones take no memory.
-#[derive(Default)]
-pub(super) struct UsedChallenges(Mutex<BTreeSet<(Timestamp, String)>>);
-
-impl UsedChallenges {
-    fn is_first_use(&self, id: String, end: Timestamp, now: Timestamp) -> bool {
-        let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *used = used.split_off(&(now, String::new()));
-        used.insert((end, id))
-    }
-}
+pub(super) const CHALLENGE_PREFIX: &str = "challenge-";
 
 fn stale() -> HttpError {
     let message = "this login attempt is invalid or has expired: try again";
@@ -49,7 +36,7 @@ fn stale() -> HttpError {
 
 impl LoginCookies {
     pub(super) fn challenge(&self) -> String {
-        let id = format!("{PREFIX}{}", uuid::Uuid::new_v4().simple());
+        let id = format!("{CHALLENGE_PREFIX}{}", uuid::Uuid::new_v4().simple());
         self.sign(&id, system_time().saturating_add(Seconds::FIVE_MINUTES))
     }
 
@@ -59,10 +46,10 @@ impl LoginCookies {
         let now = system_time();
         let (id, end) = self
             .open(challenge, now)
-            .filter(|(id, _)| id.starts_with(PREFIX))
+            .filter(|(id, _)| id.starts_with(CHALLENGE_PREFIX))
             .ok_or_else(stale)?;
-        self.used_challenges
-            .is_first_use(id, end, now)
+        self.spent
+            .spend(id, end, now)
             .then_some(())
             .ok_or_else(stale)
     }
@@ -165,6 +152,7 @@ pub(super) struct KeyLogin {
 /// only to their invitation.
 pub(super) async fn enter(
     State(service): State<Arc<Service>>,
+    headers: HeaderMap,
     Json(login): Json<KeyLogin>,
 ) -> Result<Response, HttpError> {
     let message = format!("althing/browser-login/v1\n{}", login.challenge);
@@ -205,6 +193,7 @@ pub(super) async fn enter(
         key,
         is_local: invited.is_some() || was_invited || runs_server,
     };
+    service.cookies.end_login(&headers);
     let cookie = [(header::SET_COOKIE, service.cookies.log_in(&session.id()))];
     Ok((
         cookie,

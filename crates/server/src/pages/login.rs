@@ -1,8 +1,8 @@
 //! Logging in with a token, and logging out.
 //!
 //! The cookie does not contain the token. It holds the token's id and an expiry, authenticated with a key that the
-//! service generates at startup. It has the token's permissions while the token is valid, for at most a day. Writes are
-//! accepted only from the service's own pages.
+//! service generates at startup. It has the token's permissions while the token is valid, until the logout and for at most a
+//! day. Writes are accepted only from the service's own pages.
 
 use std::sync::{Arc, OnceLock};
 
@@ -15,7 +15,8 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 
-use super::key_login::UsedChallenges;
+use super::key_login::CHALLENGE_PREFIX;
+use super::spent::SpentValues;
 use super::{Board, named};
 use crate::auth::access::{TokenScope, require, token_of};
 use crate::auth::tokens::ApiToken;
@@ -34,7 +35,7 @@ pub(crate) struct LoginCookies {
     key: hmac::Key,
     is_secure: bool,
     path: String,
-    pub(super) used_challenges: UsedChallenges,
+    pub(super) spent: SpentValues,
     pub(super) passkey_salt: OnceLock<String>,
 }
 
@@ -48,7 +49,7 @@ impl LoginCookies {
             key,
             is_secure,
             path,
-            used_challenges: UsedChallenges::default(),
+            spent: SpentValues::default(),
             passkey_salt: OnceLock::new(),
         })
     }
@@ -71,7 +72,7 @@ impl LoginCookies {
         format!("{text}.{}", tag.collect::<String>())
     }
 
-    /// Verifies a value that `sign` made, and returns its id and expiry. Returns `None` if it is invalid or has
+    /// Verifies a value that `sign` made, and returns its id and expiry. Returns `None` if it is invalid, spent or
     /// expired.
     pub(crate) fn open(&self, value: &str, now: Timestamp) -> Option<(String, Timestamp)> {
         let (text, tag) = value.rsplit_once('.')?;
@@ -79,7 +80,24 @@ impl LoginCookies {
         let end = Timestamp::from_micros(end.parse().ok()?)?;
         let tag: Digest = tag.parse().ok()?;
         hmac::verify(&self.key, text.as_bytes(), tag.as_bytes()).ok()?;
-        (now < end).then(|| (id.to_owned(), end))
+        self.is_current(id, end, now).then(|| (id.to_owned(), end))
+    }
+
+    /// Whether a value with this id and expiry still counts.
+    pub(crate) fn is_current(&self, id: &str, end: Timestamp, now: Timestamp) -> bool {
+        now < end && !self.spent.contains(id, end)
+    }
+
+    /// Ends the login in the request's cookie, also for anyone who has a copy. A new login does this too, because the
+    /// next logout would not reach the cookie that it replaces.
+    pub(super) fn end_login(&self, headers: &HeaderMap) {
+        let now = system_time();
+        // Anyone can get a challenge, and could fill the memory by sending challenges as cookies.
+        if let Some((id, end)) = self.read(headers, now)
+            && !id.starts_with(CHALLENGE_PREFIX)
+        {
+            self.spent.spend(id, end, now);
+        }
     }
 
     /// The `Set-Cookie` value that stores `value`, or deletes the cookie if `value` is empty.
@@ -105,7 +123,7 @@ impl LoginCookies {
         }
     }
 
-    /// The id and expiry in the request's login cookie; `None` if the cookie is missing, forged or expired.
+    /// The id and expiry in the request's login cookie; `None` if the cookie is missing, forged or has ended.
     pub(crate) fn read(&self, headers: &HeaderMap, now: Timestamp) -> Option<(String, Timestamp)> {
         let cookies = headers.get_all(header::COOKIE).iter();
         let cookies = cookies.filter_map(|cookies| cookies.to_str().ok());
@@ -142,18 +160,21 @@ pub(super) fn page(board: &Board, problem: Option<&str>, to: &str) -> Response {
 /// Exchanges a token for a login cookie.
 pub(super) async fn enter(
     State(service): State<Arc<Service>>,
+    headers: HeaderMap,
     Form(entered): Form<LoginForm>,
 ) -> Result<Response, HttpError> {
     let token = token_of(&service, &entered.token)?;
     require(&token, TokenScope::Read)?;
+    service.cookies.end_login(&headers);
     let cookie = service
         .cookies
         .give(&token, system_time().saturating_add(LASTS));
     Ok(([(header::SET_COOKIE, cookie)], see(path_of(&entered.to))).into_response())
 }
 
-/// Logs out by deleting the browser's cookie.
-pub(super) async fn leave(State(service): State<Arc<Service>>) -> Response {
+/// Ends the login, and deletes the browser's cookie.
+pub(super) async fn leave(State(service): State<Arc<Service>>, headers: HeaderMap) -> Response {
+    service.cookies.end_login(&headers);
     (
         [(header::SET_COOKIE, service.cookies.header(""))],
         see("/login"),

@@ -20,6 +20,7 @@ mod proposing;
 mod report;
 mod requests;
 mod running;
+mod spent;
 mod stop;
 mod switch_off;
 mod system;
@@ -418,7 +419,7 @@ async fn show(
         let signer = service
             .signs_for(&view.state)
             .filter(|_| person.member.is_none() && person.secretary.is_none());
-        let is_reader = client.may_sign && (client.has_login || person.is_from_proxy);
+        let is_reader = client.may_sign && (client.login.is_some() || person.is_from_proxy);
         let mut source = PageSource {
             asker: &it,
             files: &service.files,
@@ -445,7 +446,7 @@ async fn show(
             title: &content.title,
             place: Some(content.item),
             twin: content.twin,
-            can_leave: client.has_login,
+            can_leave: client.login.is_some(),
             assets: assets(),
         };
         let name = person.name.clone().map(|name| match source.member {

@@ -71,7 +71,7 @@ impl Asker {
 
     pub(crate) fn token(&self) -> Result<Option<ApiToken>, HttpError> {
         match &self.client.token {
-            Some((id, _)) => find(&self.service, |token| token.id == *id),
+            Some(id) => find(&self.service, |token| token.id == *id),
             None => Ok(None),
         }
     }

@@ -131,6 +131,7 @@ pub(super) fn client(
     headers: &HeaderMap,
     is_loopback: bool,
 ) -> Result<Option<Client>, HttpError> {
+    let login = service.cookies.read(headers, system_time());
     let (mut person, mut scopes) = (Person::default(), Vec::new());
     // Logging in must not hide what an open server shows to its own machine anyway.
     let mut is_own = service.access.admits(TokenScope::Record, is_loopback);
@@ -188,7 +189,7 @@ pub(super) fn client(
     Ok(Some(Client {
         id: format!("person {name}").into(),
         token: None,
-        has_login: person.key.is_some(),
+        login: person.key.and(login),
         may_sign: scopes.contains(&TokenScope::Sign),
         is_own,
         person,
