@@ -267,8 +267,7 @@ const CHANGED: &str = "changed their vote after the decision";
 const LEFT: &str = "does not count: the member has left";
 const OTHER_KEYS: &str =
     "does not count until it is given again: the group has replaced the member's key";
-const RESTING: &str =
-    "does not count: the member supported another minority freeze in the last 30 days";
+const RESTING: &str = "counts only towards a majority: the member supported another minority freeze in the last 30 days";
 
 impl ProposalEnd {
     fn of(state: &SettledState<'_>, proposal: &ProposalState, ended: &VoteEnd) -> Self {

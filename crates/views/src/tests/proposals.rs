@@ -135,7 +135,7 @@ fn a_vote_that_does_not_count_as_given_says_why() {
         ("approves after the decision", Some("had no effect"), false),
         (
             "approves a second freeze",
-            Some("another minority freeze"),
+            Some("counts only towards a majority"),
             false,
         ),
     ] {
