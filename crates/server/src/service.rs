@@ -75,6 +75,7 @@ pub(crate) struct Service {
     pub(crate) owner_token: Option<ApiToken>,
     pub(crate) token_uses: TokenUses,
     pub(crate) cookies: LoginCookies,
+    pub(crate) form_results: crate::pages::FormResults,
     pub(crate) patience: Duration,
     pub(crate) url: PublicUrl,
     /// `None` without TLS.
@@ -188,6 +189,7 @@ impl Service {
                 &config.url.prefix,
             )
             .map_err(io::Error::other)?,
+            form_results: crate::pages::FormResults::default(),
             url: config.url,
             patience: config.patience,
             certificate: None,

@@ -1,5 +1,6 @@
 //! The members and secretaries, the inviter's side of an invitation, and the reader's mail address.
 
+use super::forms::Reply;
 use super::{Content, PageContent, PageSource, proposing};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
@@ -94,7 +95,10 @@ fn shown(invitation: &Invitation) -> markup::Invitation<'_> {
     }
 }
 
-pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn invite(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_inviter()?;
 
     let (replaces_key, is_secretary) = (parameters.flag("replace"), parameters.flag("secretary"));
@@ -113,28 +117,36 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
 
     let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
-    let body = markup::invitation_link(name, &link, end, cancels_link, earlier);
-    Ok(PageContent::titled(
-        format!("Invitation for {name}"),
-        NavItem::Nodes,
-        body,
-    ))
+    let result = markup::invitation_link(name, &link, end, cancels_link, earlier);
+    Ok(Reply::Changed {
+        path: "/nodes",
+        result,
+    })
 }
 
-pub(super) fn cancel(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn cancel(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_inviter()?;
     invitations(source).cancel(&take_name(parameters)?)?;
-    page(source, parameters)
+    Ok(done("The invitation is cancelled."))
 }
 
-pub(super) fn dismiss(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn dismiss(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_appointer()?;
     invitations(source).dismiss(&take_name(parameters)?)?;
-    page(source, parameters)
+    Ok(done("The secretary is removed."))
 }
 
 /// If the fingerprint matches, appoints the secretary or shows the proposal that admits the member.
-pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn confirm(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     let invitations = invitations(source);
     let invitation = invitations.pending(&take_name(parameters)?)?;
     let typed = parameters.require::<String>("fingerprint")?;
@@ -143,29 +155,30 @@ pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> C
     {
         let body = markup::not_confirmed(&shown(&invitation), &typed, &error.to_string());
         let title = format!("Invitation for {}", invitation.shown_name());
-        return Ok(PageContent::titled(title, NavItem::Nodes, body));
+        return Ok(Reply::Unchanged(PageContent::titled(
+            title,
+            NavItem::Nodes,
+            body,
+        )));
     }
 
     if invitation.secretary.is_none() {
-        return Ok(proposing::desk(
-            source,
-            &invitations.admission(&invitation.name, &typed)?,
-        ));
+        let admission = invitations.admission(&invitation.name, &typed)?;
+        return Ok(Reply::Unchanged(proposing::desk(source, &admission)));
     }
 
     source.asker.require_appointer()?;
     invitations.appoint(&invitation.name, &typed)?;
-    after(
-        source,
-        &format!("{} is now a secretary.", invitation.shown_name()),
-    )
+    let name = invitation.shown_name();
+    Ok(done(&format!("{name} is now a secretary.")))
 }
 
-/// The members page, with the confirmation message `done` at the top.
-fn after(source: &PageSource<'_>, done: &str) -> Content {
-    let page = page(source, &mut Parameters::default())?;
-    let body = markup::after(done, &page.body);
-    Ok(PageContent { body, ..page })
+/// Leads to the members page, with a confirmation at the top.
+fn done(message: &str) -> Reply {
+    Reply::Changed {
+        path: "/nodes",
+        result: markup::confirmation(message),
+    }
 }
 
 /// The reader's id, if they are a member or secretary and this server sends mail.
@@ -213,7 +226,10 @@ pub(super) fn progress(source: &PageSource<'_>) -> Progress {
     }
 }
 
-pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn subscribe(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_preparer()?;
     let reader = subscriber(source)
         .ok_or_else(|| bad("address", "this server sends no mail for this login"))?;
@@ -227,11 +243,11 @@ pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) ->
         ),
     };
 
-    let done = match address {
+    let message = match address {
         Some(_) => "Your address is saved.",
         None => "You get no more mail of your own.",
     };
 
     Subscribers::at(&source.asker.service.dir).set_address(reader, address)?;
-    after(source, done)
+    Ok(done(message))
 }

@@ -7,6 +7,7 @@ mod content;
 mod copy;
 pub(crate) mod drafts;
 pub(crate) mod errors;
+mod forms;
 pub(crate) mod founders;
 mod hosting;
 mod import;
@@ -57,6 +58,7 @@ use althing_views::pages::{
     self, ICON, LedgerHeading, Markup, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
 };
 
+pub(crate) use forms::FormResults;
 pub(crate) use login::LoginCookies;
 
 /// The paths of the stylesheet, script and icon. Each contains a hash of the contents, so browsers can cache it
@@ -186,7 +188,15 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             show(asker, parameters, make)
         }))
     };
-    let posted = |make: MakePage| {
+    let form = |handle: forms::HandleForm| {
+        read(post(
+            move |asker: Asker, headers: HeaderMap, fields: Posted| {
+                forms::answer(asker, headers, fields, handle)
+            },
+        ))
+    };
+    // Only for a form that changes nothing, because a reload posts it again.
+    let preview = |make: MakePage| {
         read(post(move |asker: Asker, Posted(parameters): Posted| {
             show(asker, parameters, make)
         }))
@@ -238,7 +248,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         )
         .route(
             "/requests",
-            page(requests::list).merge(posted(requests::invite)),
+            page(requests::list).merge(form(requests::invite)),
         )
         .route(
             "/requests/{id}/revoke",
@@ -259,7 +269,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         )
         .route(
             "/propose/preview",
-            posted(proposing::page).merge(back("/propose")),
+            preview(proposing::page).merge(back("/propose")),
         )
         .route(
             "/drafts/proposal",
@@ -286,23 +296,20 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             read(post(stop::unblock)).merge(back("/authorizations")),
         )
         .route("/nodes", page(members::page))
-        .route(
-            "/invitations",
-            posted(members::invite).merge(back("/nodes")),
-        )
+        .route("/invitations", form(members::invite).merge(back("/nodes")))
         .route(
             "/invitations/cancel",
-            posted(members::cancel).merge(back("/nodes")),
+            form(members::cancel).merge(back("/nodes")),
         )
         .route(
             "/invitations/confirm",
-            posted(members::confirm).merge(back("/nodes")),
+            form(members::confirm).merge(back("/nodes")),
         )
         .route(
             "/secretaries/dismiss",
-            posted(members::dismiss).merge(back("/nodes")),
+            form(members::dismiss).merge(back("/nodes")),
         )
-        .route("/mail", posted(members::subscribe).merge(back("/nodes")))
+        .route("/mail", form(members::subscribe).merge(back("/nodes")))
         .route(
             "/join/{secret}",
             get(join::page).merge(post(join::accept)).layer(one_key),
@@ -408,10 +415,27 @@ async fn show(
     mut parameters: Parameters,
     make: MakePage,
 ) -> Result<Response, HttpError> {
+    with_source(asker, move |source| {
+        let Asker { service, client } = source.asker;
+        let form = parameters.take::<String>(forms::RESULT)?;
+        let result = form.and_then(|id| service.form_results.find(&client.id, &id));
+
+        let content = make(source, &mut parameters)?;
+        parameters.end()?;
+        Ok(render(source, content, result))
+    })
+    .await
+}
+
+/// Gathers what pages are rendered from, and runs `respond` on it as one read.
+async fn with_source(
+    asker: Asker,
+    respond: impl FnOnce(&PageSource<'_>) -> Result<Response, HttpError> + Send + 'static,
+) -> Result<Response, HttpError> {
     let authorizer = asker.service.authorizer().await?;
 
     let it = asker.clone();
-    let html = asker.read(move || {
+    let response = asker.read(move || {
         let Asker { service, client } = &it;
         let (view, person) = (authorizer.view(), &client.person);
 
@@ -433,42 +457,45 @@ async fn show(
         if source.sees_machines() {
             source.situation = source.situation.with_shared_use();
         }
-
-        let content = make(&source, &mut parameters)?;
-        parameters.end()?;
-
-        let shell = PageShell {
-            ledger: Some(LedgerHeading {
-                name: view.state.name.as_str(),
-                entries: view.head.seq,
-                at: source.state.at,
-            }),
-            title: &content.title,
-            place: Some(content.item),
-            twin: content.twin,
-            can_leave: client.login.is_some(),
-            assets: assets(),
-        };
-        let name = person.name.clone().map(|name| match source.member {
-            Some(node) if source.state.members.name_of(node) == name => source.names.person(node),
-            Some(node) => format!("{name} for {}", source.names.person(node)),
-            None if source.is_secretary() => format!("{name}, secretary"),
-            None => name,
-        });
-        let reader = Reader {
-            name,
-            warning: authorizer.health().warning(),
-        };
-
-        let body = if content.has_own_title {
-            content.body
-        } else {
-            pages::titled(&shell, &content.body)
-        };
-        Ok(pages::served_to(&reader, &shell, &body))
+        respond(&source)
     });
+    response.await
+}
 
-    Ok(html_of(html.await?))
+/// Puts the navigation around a page's content, with the `result` of a form at the top.
+fn render(source: &PageSource<'_>, content: PageContent, result: Option<Markup>) -> Response {
+    let client = &source.asker.client;
+    let view = source.view;
+    let person = &client.person;
+
+    let shell = PageShell {
+        ledger: Some(LedgerHeading {
+            name: view.state.name.as_str(),
+            entries: view.head.seq,
+            at: source.state.at,
+        }),
+        title: &content.title,
+        place: Some(content.item),
+        twin: content.twin,
+        can_leave: client.login.is_some(),
+        assets: assets(),
+    };
+    let name = person.name.clone().map(|name| match source.member {
+        Some(node) if source.state.members.name_of(node) == name => source.names.person(node),
+        Some(node) => format!("{name} for {}", source.names.person(node)),
+        None if source.is_secretary() => format!("{name}, secretary"),
+        None => name,
+    });
+    let reader = Reader {
+        name,
+        warning: source.authorizer.health().warning(),
+    };
+
+    let mut body = pages::parts::join([result.unwrap_or_default(), content.body]);
+    if !content.has_own_title {
+        body = pages::titled(&shell, &body);
+    }
+    html_of(pages::served_to(&reader, &shell, &body))
 }
 
 fn html_of(html: String) -> Response {

@@ -10,6 +10,7 @@ use tokio::sync::Mutex;
 use tokio::task::block_in_place;
 
 use super::content::{ROWS, part};
+use super::forms::Reply;
 use super::{Content, PageContent, PageSource, bare, drafts, login};
 use crate::MailAddress;
 use crate::board::drafts::Drafts;
@@ -54,10 +55,13 @@ fn progress<'a>(
 
 pub(super) fn list(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     source.asker.require_preparer()?;
-    listed(source, parameters.take("from")?.unwrap_or(0), None)
+    listed(source, parameters.take("from")?.unwrap_or(0))
 }
 
-pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn invite(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_preparer()?;
     let drafts = Drafts::new(&source.asker.service.dir, &source.state, source.state.at);
     let secret = if let Some(grant) = parameters.take("grant")? {
@@ -72,10 +76,13 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
             .map_err(|problem| bad("team", problem))?;
         drafts.invite(team.to_string(), RequestForm::default())?
     };
-    listed(source, 0, Some(&link(&secret)))
+    Ok(Reply::Changed {
+        path: "/requests",
+        result: markup::new_link(&link(&secret)),
+    })
 }
 
-fn listed(source: &PageSource<'_>, from: usize, new_link: Option<&str>) -> Content {
+fn listed(source: &PageSource<'_>, from: usize) -> Content {
     let state = &source.state;
     let all = Drafts::new(&source.asker.service.dir, state, state.at).requests()?;
     let shown =
@@ -103,7 +110,7 @@ fn listed(source: &PageSource<'_>, from: usize, new_link: Option<&str>) -> Conte
     Ok(PageContent::titled(
         "Requests from teams",
         NavItem::Proposals,
-        markup::list(&page, new_link),
+        markup::list(&page),
     ))
 }
 

@@ -204,7 +204,7 @@ pub fn invitation_link(
                     " is still open, but this server no longer accepts votes to approve it. Ask the members to reject it."
                 }
             }
-            p { "When they have accepted, check their fingerprint under " a href="/nodes#invited" { "Members" } "." }
+            p { "When they have accepted, check their fingerprint under " a href="#invited" { "Invited" } "." }
         }
     }
 }
@@ -215,8 +215,8 @@ pub fn not_confirmed(invitation: &Invitation<'_>, typed: &str, error: &str) -> M
     }
 }
 
-pub fn after(done: &str, page: &Markup) -> Markup {
-    html! { p.notice.good role="status" { (parts::said(done)) } (page) }
+pub fn confirmation(message: &str) -> Markup {
+    html! { p.notice.good role="status" { (parts::said(message)) } }
 }
 
 pub fn mail_form(address: Option<String>) -> Markup {

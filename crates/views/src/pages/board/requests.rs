@@ -64,15 +64,18 @@ pub struct ListedRequest<'a> {
     pub has_link: bool,
 }
 
-/// The board's page, with the link that was just created.
-pub fn list(requests: &ListPage<'_, ListedRequest<'_>>, new_link: Option<&str>) -> Markup {
+pub fn new_link(link: &str) -> Markup {
     html! {
-        @if let Some(link) = new_link {
-            div.card.slim {
-                p { "Send this link to the team. It is shown only now, and anyone who has it can write their request." }
-                (parts::share(link, "The team's link"))
-            }
+        div.card.slim {
+            p { "Send this link to the team. It is shown only now, and anyone who has it can write their request." }
+            (parts::share(link, "The team's link"))
         }
+    }
+}
+
+/// The board's page.
+pub fn list(requests: &ListPage<'_, ListedRequest<'_>>) -> Markup {
+    html! {
         form.card.slim method="post" action="/requests" {
             p { "A link lets a team send and correct one request, and see its outcome. It opens nothing else." }
             label.field { "Which team is it for?" input type="text" name="team" required maxlength="60"; }
