@@ -20,6 +20,7 @@ pub mod review;
 pub mod sections;
 pub mod shared_use;
 pub mod standing;
+pub mod stop_in_force;
 pub mod stopped_work;
 pub mod subjects;
 pub mod switch_off;

@@ -289,6 +289,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             read(post(drafts::discard)).merge(back("/")),
         )
         .route("/stop", page(stop::page).merge(sign(post(stop::sign))))
+        .route("/stop/outcome", read(get(stop::outcome)))
         .route("/plan", read(post(planning::drafts)))
         .route("/stop/block", read(post(stop::block)).merge(back("/stop")))
         .route(

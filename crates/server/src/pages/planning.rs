@@ -54,7 +54,7 @@ enum PostedIntent {
     },
     Stop {
         subject: Subject,
-        is_freeze_only: bool,
+        choice: stop::StopChoice,
         rationale: Prose,
     },
     Withdraw {
@@ -87,9 +87,9 @@ impl PostedIntent {
             }
             Self::Stop {
                 subject,
-                is_freeze_only,
+                choice,
                 rationale,
-            } => stop::intent(state, &subject, is_freeze_only, rationale)?,
+            } => stop::intent(state, now, &subject, choice, rationale)?,
             Self::Withdraw { proposal } => confirmed(Intent::withdraw(id_of(&proposal))),
             Self::IdenticalStops => Wish::IdenticalStops.into(),
         })

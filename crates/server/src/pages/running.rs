@@ -7,6 +7,7 @@ use althing::rules::state::ProposalState;
 use althing::{Action, Decision, NodeId, ProposalStatus, Seconds};
 use althing_app::status::Stopped;
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Lease, OpenLease};
+use althing_views::model::stop_in_force::stop_in_force;
 use althing_views::model::switch_off::met_running_work;
 use althing_views::model::timeline::system_of;
 use althing_views::pages::board::running::{self as markup, Process, Stop};
@@ -21,6 +22,8 @@ const WATCHED_SECONDS: u64 = 15;
 #[derive(Default)]
 pub(super) struct StopParts {
     pub(super) running: Markup,
+    /// The link to another stop that has passed.
+    pub(super) passed: Markup,
     pub(super) proof: Markup,
     pub(super) details: Markup,
 }
@@ -42,22 +45,17 @@ pub(super) fn of(
         });
     }
 
-    let Some(end) = &vote.ended else {
-        let leases = source.asker.leases_where(|id| stopped.includes(id))?;
-        return Ok(StopParts {
-            running: parts::join([state_of(&leases), versions(source, vote)]),
-            proof: Markup::default(),
-            details: process_details(source, &leases),
-        });
-    };
+    if vote.ended.is_none() {
+        return of_open_stop(source, vote, stopped);
+    }
 
     let mut leases = source.asker.leases()?;
     leases.retain(|lease| was_meant(source, &vote.content.action, lease));
     if vote.status != ProposalStatus::Passed {
         return Ok(StopParts {
             running: state_of(&leases),
-            proof: Markup::default(),
             details: process_details(source, &leases),
+            ..StopParts::default()
         });
     }
 
@@ -70,9 +68,7 @@ pub(super) fn of(
     let is_awaited = |stop: &ConfirmedStop| {
         stop.members.needs_attention() && (by_hand.is_empty() || met_running_work(&stop.members))
     };
-    let watched = Seconds::new(WATCHED_SECONDS).unwrap_or_default();
-    let is_stopping =
-        confirmed.iter().any(is_awaited) && source.state.at < end.at.saturating_add(watched);
+    let is_stopping = confirmed.iter().any(is_awaited) && has_just_ended(source, vote);
 
     let mut running = vec![switch_off::notices(source, &by_hand)];
     let mut details = vec![process_details(source, &leases)];
@@ -100,7 +96,36 @@ pub(super) fn of(
         running: parts::join(running),
         proof: markup::proof(vote.id, has_receipts, is_stopping),
         details: parts::join(details),
+        ..StopParts::default()
     })
+}
+
+fn of_open_stop(
+    source: &PageSource<'_>,
+    vote: &ProposalState,
+    stopped: &Stopped,
+) -> Result<StopParts, HttpError> {
+    let leases = source.asker.leases_where(|id| stopped.includes(id))?;
+    let passed = stop_in_force(&source.state, &vote.content.action);
+    let state = if !leases.is_empty() && passed.is_some_and(|stop| has_just_ended(source, stop)) {
+        markup::stopping_by_another_vote()
+    } else {
+        state_of(&leases)
+    };
+    Ok(StopParts {
+        running: parts::join([state, versions(source, vote)]),
+        passed: passed
+            .map(|stop| markup::passed_stop(stop.id))
+            .unwrap_or_default(),
+        proof: Markup::default(),
+        details: process_details(source, &leases),
+    })
+}
+
+fn has_just_ended(source: &PageSource<'_>, vote: &ProposalState) -> bool {
+    let watched = Seconds::new(WATCHED_SECONDS).unwrap_or_default();
+    let end = vote.ended.as_ref();
+    end.is_some_and(|end| source.state.at < end.at.saturating_add(watched))
 }
 
 /// Whether a lease is of the system or the version that a stop names.

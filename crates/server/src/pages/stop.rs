@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse as _, Response};
+use serde::Deserialize;
 use serde_json::json;
 use tokio::task::block_in_place;
 
@@ -20,20 +21,21 @@ use althing::plan::{Intent, Plan, StopMode, Wish};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
-use althing::{Action, Decision, ProposalKind, State, Subject, SubjectName};
+use althing::{Action, Decision, ProposalKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::StopState;
 use althing_hosting::internal::{Plans, open_stop};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
 use althing_views::model::standing::has_block;
+use althing_views::model::stop_in_force::{freeze_in_force, revocation_in_force};
 use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::plan::{changes, if_approved};
 use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
-use althing_views::pages::{NavItem, links, parts};
+use althing_views::pages::{LinkStyle, NavItem, links, parts};
 use althing_views::wording::plan::WordedPlan;
 
 fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
@@ -129,22 +131,68 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     ])
 }
 
-/// The Stop button's intent. A freeze alone is for three more days, even if the subject is already frozen.
+/// What a member has chosen on the Stop page.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum StopChoice {
+    Lasting,
+    Freeze,
+    /// Three more days for a subject that the page showed as frozen.
+    Extension,
+}
+
+impl StopChoice {
+    fn take(parameters: &mut Parameters) -> Self {
+        match (
+            parameters.flag(links::FREEZE_ONLY),
+            parameters.flag(markup::EXTEND),
+        ) {
+            (false, _) => Self::Lasting,
+            (true, false) => Self::Freeze,
+            (true, true) => Self::Extension,
+        }
+    }
+
+    fn page(self, subject: &Subject) -> String {
+        match self {
+            Self::Lasting => link("/stop", subject),
+            Self::Freeze | Self::Extension => links::freeze(subject),
+        }
+    }
+
+    /// The page of the decision that has done what the member chose, whichever member proposed it.
+    fn passed_stop(self, state: &SettledState<'_>, subject: &Subject) -> Option<String> {
+        let stop = match self {
+            Self::Lasting => revocation_in_force(state, subject),
+            Self::Freeze => freeze_in_force(state, &FreezeTarget::Subject(subject.clone())),
+            Self::Extension => None,
+        };
+        Some(LinkStyle::Paths.proposal(stop?.id))
+    }
+}
+
+/// The Stop button's intent.
 pub(super) fn intent(
     state: &State,
+    now: Timestamp,
     subject: &Subject,
-    is_freeze_only: bool,
+    choice: StopChoice,
     reason: Prose,
 ) -> Result<Intent, HttpError> {
     // This also refuses a subject that the group has never approved.
     let draft = draft(state, subject)?;
-    if is_freeze_only {
-        return Ok(Wish::JoinStop { draft, reason }.into());
-    }
+    let mode = match choice {
+        StopChoice::Lasting => StopMode::Lasting,
+        // It was frozen after the page was opened. This proposes another freeze only if that one ends soon.
+        StopChoice::Freeze if state.grants.is_frozen(subject, now) => StopMode::Freeze,
+        StopChoice::Freeze | StopChoice::Extension => {
+            return Ok(Wish::JoinStop { draft, reason }.into());
+        }
+    };
     Ok(Wish::Stop {
         subject: name_of(subject)?,
         reason,
-        mode: StopMode::Lasting,
+        mode,
     }
     .into())
 }
@@ -152,10 +200,6 @@ pub(super) fn intent(
 fn name_of(subject: &Subject) -> Result<SubjectName, HttpError> {
     let name = subject.as_str().parse::<SubjectName>();
     name.map_err(|error| bad("subject", error.to_string()))
-}
-
-fn is_freeze_only(parameters: &mut Parameters) -> Result<bool, HttpError> {
-    Ok(parameters.take::<String>(links::FREEZE_ONLY)?.is_some())
 }
 
 /// What a plan approves, each with its open vote.
@@ -180,9 +224,15 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let node = &source.asker.service.node;
     let with_pending = node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
-    let is_freeze_only = is_freeze_only(parameters)?;
+    let is_freeze_only = parameters.flag(links::FREEZE_ONLY);
 
-    let intent = intent(state, &subject, is_freeze_only, Prose::default())?;
+    // The page says so if the subject is frozen, and then offers three more days.
+    let choice = if is_freeze_only {
+        StopChoice::Extension
+    } else {
+        StopChoice::Lasting
+    };
+    let intent = intent(state, state.at, &subject, choice, Prose::default())?;
     let plan = source.plan(&intent).and_then(Result::ok);
     let votes = match plan.clone().or_else(|| source.plan_of_anyone(&intent)) {
         Some(plan) => votes(&plan, state),
@@ -264,7 +314,7 @@ pub(super) async fn sign(
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
     let subject: Subject = parameters.require("subject")?;
-    let is_freeze_only = is_freeze_only(&mut parameters)?;
+    let choice = StopChoice::take(&mut parameters);
     let rationale = parameters.take("rationale")?.unwrap_or_default();
     let vote = VoteRequest {
         decision: Decision::Approve,
@@ -275,8 +325,9 @@ pub(super) async fn sign(
     let authorizer = asker.service.authorizer().await?;
     let intent = intent(
         authorizer.state(),
+        authorizer.now(),
         &subject,
-        is_freeze_only,
+        choice,
         vote.rationale.clone(),
     )?;
 
@@ -293,10 +344,7 @@ pub(super) async fn sign(
     });
 
     // This page says how far the stop has come, and is the only one that shows both a freeze and its revocation.
-    let own_page = match is_freeze_only {
-        true => links::freeze(&subject),
-        false => link("/stop", &subject),
-    };
+    let own_page = choice.page(&subject);
     let path = match submit::sign(&asker, intent).await {
         Ok(done) if done.has_recorded() && done.is_about_one_vote() => Ok(done.path()),
         Ok(_) => Ok(own_page),
@@ -312,8 +360,38 @@ pub(super) async fn sign(
             Err(error
                 .hint("your vote to stop it is recorded, but it is not blocked on this server"))
         }
-        (path, _) => Ok(login::see(&path?)),
+        (path, _) => Ok(landing(&asker, &subject, choice, path?).await),
     }
+}
+
+/// Where a browser goes after it has signed a stop. `vote` is the only vote that it signed, if there was one.
+pub(super) async fn outcome(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let subject: Subject = parameters.require("subject")?;
+    let choice = StopChoice::take(&mut parameters);
+    let own_page = match parameters.take("vote")? {
+        Some(vote) => LinkStyle::Paths.proposal(vote),
+        None => choice.page(&subject),
+    };
+    parameters.end()?;
+    Ok(landing(&asker, &subject, choice, own_page).await)
+}
+
+/// Leads to the stop that has passed, or else to `own_page`. The member's own vote may be a duplicate that stays open.
+async fn landing(
+    asker: &Asker,
+    subject: &Subject,
+    choice: StopChoice,
+    own_page: String,
+) -> Response {
+    // The stop is signed, so this must not look like a failure. The next page reports a ledger that can't be read.
+    let Ok(authorizer) = asker.service.authorizer().await else {
+        return login::see(&own_page);
+    };
+    let passed = block_in_place(|| choice.passed_stop(&SettledState::of(&authorizer), subject));
+    login::see(&passed.unwrap_or(own_page))
 }
 
 fn reason(typed: &str) -> &str {

@@ -89,7 +89,10 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     };
     let extras = Extras {
         running: parts::join([offers, stop.running]),
-        notices: markup::after_failure(state, &source.names, proposal, &card),
+        notices: parts::join([
+            stop.passed,
+            markup::after_failure(state, &source.names, proposal, &card),
+        ]),
         ballot,
         proof: stop.proof,
         details: parts::join([stop.details, if_approved.changes]),

@@ -19,7 +19,7 @@
     for (const action of ["input", "submit"]) addEventListener(action, () => clearTimeout(reload));
   }
 
-  for (const [item, tone, start] of [["recorded", "good", "Recorded: "], ["kept", "plain", "Not recorded yet. "], ["failed", "bad", ""]]) {
+  for (const [item, tone, start] of [["recorded", "good", "Recorded: "], ["kept", "plain", "Not recorded yet. "], ["unchanged", "plain", ""], ["failed", "bad", ""]]) {
     const text = sessionStorage.getItem(item);
     sessionStorage.removeItem(item);
     if (text) document.querySelector("main section").prepend(Object.assign(notice(tone, start + text), { role: "status" }));

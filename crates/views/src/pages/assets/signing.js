@@ -43,6 +43,8 @@
 
   const stoppedSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
   const isFreezeOnly = Boolean(form.querySelector("[data-freeze-only]"));
+  const isExtension = Boolean(form.querySelector("[name=extend]"));
+  const freezeChoice = isExtension ? "extension" : "freeze";
   const withdrawn = form.querySelector("[data-withdraw]")?.getAttribute("data-withdraw");
 
   /**
@@ -64,7 +66,7 @@
   const plansOfForm = async (member, ballots) => {
     const fields = new FormData(form);
     const rationale = String(fields.get("rationale") ?? "");
-    if (stoppedSubject) return plansFor(member, [{ stop: { subject: stoppedSubject, is_freeze_only: isFreezeOnly, rationale } }]);
+    if (stoppedSubject) return plansFor(member, [{ stop: { subject: stoppedSubject, choice: isFreezeOnly ? freezeChoice : "lasting", rationale } }]);
     if (withdrawn) return plansFor(member, [{ withdraw: { proposal: withdrawn } }]);
     if (!proposals.length) return plansFor(member, ballots);
 
@@ -154,12 +156,28 @@
   }
 
   /**
+   * The server knows whether a colleague's stop has passed in place of the member's own.
+   * @param {string[]} ids The votes that the member has signed.
+   */
+  function showStop(ids) {
+    const query = new URLSearchParams({ subject: stoppedSubject ?? "" });
+    if (isFreezeOnly) query.set("freeze", "on");
+    if (isExtension) query.set("extend", "on");
+    // Only the Stop page shows both a freeze and its revocation.
+    if (ids.length === 1) query.set("vote", ids[0]);
+    location.assign(`${home}/stop/outcome?${query}`);
+  }
+
+  /**
    * @param {Awaited<ReturnType<typeof submit>>} answers
    * @param {string[]} extras
    * @param {"your" | "the uploaded"} whose A file may hold any member's signature.
    */
   function showResult(answers, extras, whose) {
-    if (!answers.length) return location.reload();
+    if (!answers.length) {
+      sessionStorage.setItem("unchanged", "There was nothing left for you to sign.");
+      return showStop([]);
+    }
     if (answers.includes(undefined)) {
       sessionStorage.setItem("kept", "The host can't add it now, so this server keeps what you signed and sends it on.");
       // The Stop page and Today say how far a stop has come.
@@ -170,8 +188,7 @@
     const what = { vote_cast: "vote", proposal_created: "proposal", proposal_withdrawn: "withdrawal" }[String(operation)] ?? "signature";
     const text = operation ? `${whose} ${what}.` : "what you signed was there already.";
     sessionStorage.setItem("recorded", [ids.length > 1 ? `${whose} signature on ${ids.length} proposals.` : text, ...extras].join(" "));
-    // Only the Stop page shows both a freeze and its revocation.
-    if (stoppedSubject && ids.length > 1) return location.reload();
+    if (stoppedSubject) return showStop(ids);
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
   }
 

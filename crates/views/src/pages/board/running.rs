@@ -47,6 +47,17 @@ pub fn running(all: &[Process]) -> Markup {
     html! { div.cards #running { (state) } }
 }
 
+/// Stands in for [`running`] on an open vote, while the processes are ending because another vote has just passed.
+pub fn stopping_by_another_vote() -> Markup {
+    let text = html! { "Another vote has just stopped it. This page updates itself." };
+    html! { div.cards #running data-stopping { (parts::state("open", Icon::HalfDone, "Stopping", &text)) } }
+}
+
+/// The link from an open vote to the decision that has stopped its system already.
+pub fn passed_stop(stop: ProposalId) -> Markup {
+    html! { p { a #passed-stop href=(LinkStyle::Paths.proposal(stop)) { "Go to the stop that has passed" } } }
+}
+
 /// The collapsed row that lists the processes.
 pub fn process_details(all: &[Process]) -> Markup {
     let list = html! {

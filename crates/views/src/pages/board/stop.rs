@@ -26,6 +26,9 @@ use althing::{Action, Grant, GrantId, State, Subject};
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;
 
+/// The field which says that the page showed the system as frozen already.
+pub const EXTEND: &str = "extend";
+
 pub fn link(path: &str, subject: &Subject) -> String {
     links::query(path, [("subject", subject.as_str())])
 }
@@ -144,6 +147,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
 
     let fields = html! {
         div data-stop=(subject) data-freeze-only[*is_freeze_only] {
+            @if *is_freeze_only && frozen_until.is_some() { input type="hidden" name=(EXTEND) value="on"; }
             label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };
