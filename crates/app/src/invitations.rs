@@ -2,6 +2,8 @@
 //!
 //! A link only lets its holder offer a key. Joining still takes a confirmed fingerprint and a vote.
 
+mod sponsors;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -13,6 +15,7 @@ use crate::side_file::SideFile;
 use althing::codes;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::plan::outgrown::offered_key;
+use althing::rules::state::ProposalState;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
@@ -24,7 +27,7 @@ use althing_views::wording::names::{Names, PersonName};
 pub enum InvitationError {
     #[error("invitations.json: {0}")]
     Io(#[from] io::Error),
-    #[error("there is no such invitation, or it has expired: ask for a new one")]
+    #[error("this invitation has been cancelled, has expired or never existed: ask for a new one")]
     Unknown,
     #[error(
         "this invitation has already been used: if that was not you, tell the person who invited you"
@@ -77,6 +80,13 @@ pub struct Invitation {
     /// Set if the invitation is for a secretary. Secretaries are not recorded in the ledger.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secretary: Option<Appointment>,
+    /// The member or secretary who made the invitation or, for a secretary, who last confirmed the appointment. `None`
+    /// for an operator, and in files from before this was stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sponsor: Option<NodeId>,
+    /// When a secretary's appointment was last confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed_at: Option<Timestamp>,
 }
 
 /// A secretary is appointed when a member confirms their fingerprint.
@@ -127,6 +137,14 @@ impl Invitation {
             .is_some_and(|keys| state.members.knows_key(&keys.voting_key))
     }
 
+    /// The vote on the invitee's key: an open one, or else the latest.
+    pub fn vote<'a>(&self, state: &'a State) -> Option<&'a ProposalState> {
+        let keys = self.keys.as_ref()?;
+        let votes = state.proposals.about(&keys.node.to_string());
+        let own = votes.filter(|vote| offered_key(&vote.content.action) == Some(&keys.voting_key));
+        own.max_by_key(|vote| (vote.ended.is_none(), vote.entry))
+    }
+
     pub fn shown_name(&self) -> &str {
         self.display_name
             .as_ref()
@@ -163,6 +181,7 @@ pub struct Invitations<'a> {
     file: SideFile,
     state: &'a State,
     now: Timestamp,
+    sponsor: Option<NodeId>,
 }
 
 impl<'a> Invitations<'a> {
@@ -171,11 +190,12 @@ impl<'a> Invitations<'a> {
             file: SideFile::new(dir, althing::side_files::INVITATIONS),
             state,
             now,
+            sponsor: None,
         }
     }
 
-    /// Lists the invitations, without those that expired unused. Accepted invitations never expire, because they also
-    /// record which members belong to this server.
+    /// Lists the invitations, without those that expired unused or ended with their sponsor. Accepted invitations never
+    /// expire, because they also record which members belong to this server.
     pub fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
         Ok(self.content()?.invitations)
     }
@@ -184,6 +204,13 @@ impl<'a> Invitations<'a> {
         let mut content: Content = self.file.read()?.unwrap_or_default();
         (content.invitations)
             .retain(|invitation| invitation.keys.is_some() || self.now < invitation.expires_at);
+
+        let ended = content
+            .invitations
+            .extract_if(.., |invitation| invitation.has_lost_sponsor(self.state));
+        content
+            .cancelled_keys
+            .extend(ended.filter_map(|invitation| invitation.key()));
         Ok(content)
     }
 
@@ -254,14 +281,12 @@ impl<'a> Invitations<'a> {
     pub fn open_vote(&self, name: &Slug) -> Result<Option<ProposalId>, InvitationError> {
         let mut all = self.list()?.into_iter();
         let pending = all.find(|invitation| invitation.is_pending_for(name, self.state));
-        Ok(pending.and_then(|invitation| {
-            let key = invitation.keys?.voting_key;
-            let mut open = self.state.proposals.open();
-            Some(
-                open.find(|vote| offered_key(&vote.content.action) == Some(&key))?
-                    .id,
-            )
-        }))
+        Ok(
+            match pending.and_then(|invitation| invitation.vote(self.state)) {
+                Some(vote) if vote.ended.is_none() => Some(vote.id),
+                _ => None,
+            },
+        )
     }
 
     /// As [`invite`](Self::invite), without a display name.
@@ -329,6 +354,8 @@ impl<'a> Invitations<'a> {
                 keys: None,
                 sha256: Digest::of(secret.as_bytes()),
                 secretary,
+                sponsor: self.sponsor,
+                confirmed_at: None,
             });
             Ok(())
         })?;
@@ -346,14 +373,18 @@ impl<'a> Invitations<'a> {
             let found = invited
                 .find(|invitation| invitation.key() == key)
                 .ok_or(InvitationError::Unknown)?;
-            found.secretary = Some(Appointment::Confirmed);
+            self.vouch_for(found);
             Ok(())
         })
     }
 
+    /// Removes a secretary, and cancels their open invitations.
     pub fn dismiss(&self, name: &Slug) -> Result<(), InvitationError> {
         self.change(|all| {
-            all.retain(|invitation| !(invitation.is_secretary() && invitation.name == *name));
+            let dismissed = all.extract_if(.., |it| it.is_secretary() && it.name == *name);
+            for keys in Vec::from_iter(dismissed.filter_map(|secretary| secretary.keys)) {
+                all.retain(|invitation| !invitation.ends_with(keys.node, self.state));
+            }
             Ok(())
         })
     }

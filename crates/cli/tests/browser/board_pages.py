@@ -25,7 +25,7 @@ NO_PAGE_OF_THEIR_OWN = """
     /proposals/{id}/again /proposals/{id}/switched-off /proposals/{id}/receipt /authorizations/address
     /requests/{id}/revoke /requests/{id}/forget /drafts/proposal /drafts/import /drafts/{id}/proposals
     /drafts/{id}/discard /stop/block /stop/unblock /invitations /invitations/cancel /secretaries/dismiss /mail
-    /stop/outcome
+    /stop/outcome /secretaries/keep
 """
 SCREENS = {"phone": (390, 844, "dark"), "desktop": (1280, 860, "light")}
 

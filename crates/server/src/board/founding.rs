@@ -195,6 +195,8 @@ impl PendingGroup {
 
         let invitations = self.seats.into_iter().map(|seat| Invitation {
             secretary: None,
+            sponsor: None,
+            confirmed_at: None,
             name: seat.name,
             display_name: seat.display_name,
             replaces: None,

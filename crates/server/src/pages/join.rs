@@ -17,6 +17,7 @@ use crate::error::HttpError;
 use crate::service::Service;
 use althing::rules::statements::MemberKeys;
 use althing_app::invitations::{InvitationError, Invitations};
+use althing_views::SettledState;
 use althing_views::pages::board::join as markup;
 
 impl From<InvitationError> for HttpError {
@@ -57,7 +58,10 @@ pub(super) async fn page(
         Some((key, fingerprint))
             if KeySession::read(&service, &headers).is_some_and(|session| session.key == key) =>
         {
-            markup::awaiting_admission(&invitee, state, key, &fingerprint)
+            let settled = SettledState::new(state, view.time());
+            let vote = invitation.vote(&settled);
+            vote.and_then(|vote| markup::not_admitted(&settled, vote, &fingerprint))
+                .unwrap_or_else(|| markup::awaiting_admission(&invitee, state, key, &fingerprint))
         }
         // Someone else may have used the link first. If the page showed that person's fingerprint, the real invitee
         // might vouch for it.

@@ -5,21 +5,21 @@ use super::{Content, PageContent, PageSource, proposing};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::tasks::mail::{MailAddress, Subscribers};
-use althing::NodeId;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
+use althing::{NodeId, State};
 use althing_app::invitations::{Invitation, InvitationError, Invitations};
 use althing_hosting::internal::ClusterRole;
 use althing_views::nodes::NodeList;
-use althing_views::pages::Markup;
-use althing_views::pages::NavItem;
 use althing_views::pages::board::first_steps::Progress;
 use althing_views::pages::board::members as markup;
+use althing_views::pages::{Markup, NavItem, parts};
 use althing_views::wording::members::remarks;
 use althing_views::wording::names::PersonName;
 
-fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
-    Invitations::new(&source.asker.service.dir, &source.state, source.state.at)
+pub(super) fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
+    let reader = source.member.or(source.asker.client.person.secretary);
+    Invitations::new(&source.asker.service.dir, &source.state, source.state.at).sponsored_by(reader)
 }
 
 fn take_name(parameters: &mut Parameters) -> Result<Slug, HttpError> {
@@ -37,6 +37,16 @@ pub(super) fn has_no_server(source: &PageSource<'_>, node: NodeId) -> bool {
         || invitations(source)
             .list()
             .is_ok_and(|all| all.iter().any(|invitation| invitation.brought(node, state)))
+}
+
+fn key_change(source: &PageSource<'_>, member: NodeId) -> markup::KeyChange {
+    if !has_no_server(source, member) {
+        markup::KeyChange::OnCommandLine
+    } else if member == source.state.host.node {
+        markup::KeyChange::AfterHandover
+    } else {
+        markup::KeyChange::InBrowser
+    }
 }
 
 pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
@@ -59,9 +69,9 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let invited = all
         .iter()
         .filter(|invitation| !invitation.is_admitted(state));
-    let invited = Vec::from_iter(invited.map(shown));
+    let invited = Vec::from_iter(invited.map(|it| shown(state, it)));
     let secretaries = all.iter().filter(|invitation| invitation.is_secretary());
-    let secretaries = Vec::from_iter(secretaries.map(shown));
+    let secretaries = Vec::from_iter(secretaries.map(|it| shown(state, it)));
 
     let service = &source.asker.service;
     let member = source.asker.client.person.member;
@@ -70,8 +80,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         may_invite: source.asker.require_inviter().is_ok(),
         may_appoint: source.asker.require_appointer().is_ok(),
         may_hand_over: service.node.is_host() && service.machine.is_some(),
-        may_change_key: member
-            .is_some_and(|node| node != state.host.node && has_no_server(source, node)),
+        key_change: member.map(|node| key_change(source, node)),
     };
 
     let body = markup::page(
@@ -85,13 +94,14 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body).with_own_title())
 }
 
-fn shown(invitation: &Invitation) -> markup::Invitation<'_> {
+fn shown<'a>(state: &'a State, invitation: &'a Invitation) -> markup::Invitation<'a> {
     markup::Invitation {
         name: invitation.name.as_str(),
         shown_name: invitation.shown_name(),
         is_for_secretary: invitation.secretary.is_some(),
         expires_at: invitation.expires_at,
-        keys: invitation.keys.as_ref(),
+        is_accepted: invitation.keys.is_some(),
+        vote: invitation.vote(state),
     }
 }
 
@@ -117,7 +127,11 @@ pub(super) fn invite(
 
     let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
-    let result = markup::invitation_link(name, &link, end, cancels_link, earlier);
+    let mut result = markup::invitation_link(name, &link, end, cancels_link, earlier);
+    let state = &source.state;
+    if replaces_key && state.members.name_of(state.host.node) == person.name.as_str() {
+        result = parts::join([result, markup::host_needs_successor(name)]);
+    }
     Ok(Reply::Changed {
         path: "/nodes",
         result,
@@ -139,7 +153,21 @@ pub(super) fn dismiss(
 ) -> Result<Reply, HttpError> {
     source.asker.require_appointer()?;
     invitations(source).dismiss(&take_name(parameters)?)?;
-    Ok(done("The secretary is removed."))
+    Ok(done(
+        "The secretary is removed, and their open invitations are cancelled.",
+    ))
+}
+
+pub(super) fn keep(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
+    source.asker.require_appointer()?;
+    invitations(source).keep_secretary(&take_name(parameters)?)?;
+    Ok(Reply::Changed {
+        path: "/",
+        result: markup::confirmation("The secretary stays."),
+    })
 }
 
 /// If the fingerprint matches, appoints the secretary or shows the proposal that admits the member.
@@ -153,7 +181,11 @@ pub(super) fn confirm(
 
     if let Err(error @ InvitationError::Fingerprint) = invitations.confirm(&invitation.name, &typed)
     {
-        let body = markup::not_confirmed(&shown(&invitation), &typed, &error.to_string());
+        let body = markup::not_confirmed(
+            &shown(&source.state, &invitation),
+            &typed,
+            &error.to_string(),
+        );
         let title = format!("Invitation for {}", invitation.shown_name());
         return Ok(Reply::Unchanged(PageContent::titled(
             title,

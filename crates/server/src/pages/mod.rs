@@ -5,6 +5,7 @@
 
 mod content;
 mod copy;
+mod departures;
 pub(crate) mod drafts;
 pub(crate) mod errors;
 mod forms;
@@ -309,6 +310,10 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route(
             "/secretaries/dismiss",
             form(members::dismiss).merge(back("/nodes")),
+        )
+        .route(
+            "/secretaries/keep",
+            form(members::keep).merge(back("/nodes")),
         )
         .route("/mail", form(members::subscribe).merge(back("/nodes")))
         .route(

@@ -1,6 +1,9 @@
 //! The *Today* page: the status, plus the board's pending work.
 
-use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
+use super::{
+    Content, PageContent, PageSource, departures, drafts, hosting, members, stop, switch_off,
+    system,
+};
 use crate::http::parameters::Parameters;
 use althing_app::situation::Situation;
 use althing_app::status::{AgendaItem, Alert, Status};
@@ -39,16 +42,19 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         }
     }
 
+    let questions = departures::questions(source);
+    let needs_attention = agenda.needs_attention() || !questions.0.is_empty();
     let notices = parts::join([
         board::account::old_passkey_notice(asker.client.person.member.is_some()),
         hosting::notice(source),
         alerts(source, &status, &local),
+        questions,
     ]);
     let drafts = drafts::waiting(source);
     let twin = links::query("/v1/status", member.map(|id| ("node", id.to_string())));
 
     let is_new = state.proposals.iter().next().is_none();
-    if is_new && drafts.is_empty() && refused.is_empty() && !agenda.needs_attention() {
+    if is_new && drafts.is_empty() && refused.is_empty() && !needs_attention {
         let body = board::first_steps::page(state, names, &members::progress(source), &notices);
         return Ok(PageContent::of(NavItem::Today, twin, body).with_own_title());
     }
@@ -67,7 +73,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         unjudged: &status.own.unjudged,
         around_stops: &around_stops,
         refused: &refused,
-        needs_attention: agenda.needs_attention(),
+        needs_attention,
         local: notices,
         not_switched_off: &not_switched_off,
         may_record: asker.require_preparer().is_ok(),

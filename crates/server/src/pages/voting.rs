@@ -8,7 +8,7 @@ use axum::{Form, Json};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Content, PageContent, PageSource, login, running, stop};
+use super::{Content, PageContent, PageSource, departures, login, running, stop};
 use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
@@ -21,7 +21,7 @@ use althing::plan::stale::stop_target;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
-use althing::{Ballot, Decision, Entry, Event, ProposalId, ProposalKind};
+use althing::{Action, Ballot, Decision, Entry, Event, ProposalId, ProposalKind};
 use althing_app::invitations::Invitations;
 use althing_app::status::{Alert, Status};
 use althing_hosting::internal::ClusterRole;
@@ -133,7 +133,11 @@ fn local_warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings
         },
         is_blocked: system_of(action).is_some_and(|subject| stop::is_blocked(source, subject)),
     };
-    markup::local_warnings(&source.state, &source.names, proposal, local)
+    let mut warnings = markup::local_warnings(&source.state, &source.names, proposal, local);
+    if let (Action::RemoveNode { node }, None) = (action, &proposal.ended) {
+        warnings.append(departures::warnings(source, *node));
+    }
+    warnings
 }
 
 /// The warnings that the review page adds to a card.

@@ -57,6 +57,8 @@ impl Site {
                 keys: Some(new.keys.clone()),
                 sha256: Digest::of(b"link"),
                 secretary: None,
+                sponsor: None,
+                confirmed_at: None,
             });
             Ok(())
         });

@@ -198,7 +198,8 @@
       const response = document.hidden ? null : await fetch(location.href).catch(() => null);
       // An expired login has nothing new to show, unless the link has led on to the founded group.
       if (response?.status === 401 && !response.redirected) clearInterval(timer);
-      const text = response?.ok || response?.redirected ? await response.text() : marker;
+      const isCancelled = response?.status === 404 && (await response.clone().text()).includes('"invitation.unknown"');
+      const text = response && (response.ok || response.redirected || isCancelled) ? await response.text() : marker;
       if (text.includes(marker) || document.querySelector("[aria-busy]")) return;
       // The last signature restarts the server, so a founder who has signed could reload into a proxy's error page.
       if (text.includes("data-founding") && text.includes('class="fingerprint"') && !text.includes('id="sign-founding"')) return updateFounders();

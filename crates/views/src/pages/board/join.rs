@@ -3,7 +3,12 @@
 use maud::{Markup, html};
 
 use super::account;
+use crate::SettledState;
+use crate::model::outcome::Outcome;
+use crate::model::vote_state::VoteState;
 use crate::pages;
+use althing::plan::outgrown::can_be_proposed_again;
+use althing::rules::state::ProposalState;
 use althing::{Digest, NodeId, State};
 
 pub struct Invitee<'a> {
@@ -57,6 +62,40 @@ pub fn awaiting_admission(
         }
         @if is_voter && !is_irreplaceable { (account::recovery(invitee.name, key)) }
     }
+}
+
+/// Tells an invitee that the vote on their key has not passed, or can't. `None` if they only have to wait.
+pub fn not_admitted(
+    state: &SettledState<'_>,
+    vote: &ProposalState,
+    fingerprint: &str,
+) -> Option<Markup> {
+    // The page reloads when the marker changes.
+    let (marker, news) = match Outcome::of(vote) {
+        Outcome::Passed => return None,
+        _ if can_be_proposed_again(state, vote) => return None,
+        Outcome::Open if VoteState::of(state, vote).is_rejected() => (
+            "rejections",
+            "Too many members have voted against accepting your key. It can pass only if they change their votes.",
+        ),
+        Outcome::Open => return None,
+        Outcome::Rejected => (
+            "new-vote",
+            "The group has voted against accepting your key.",
+        ),
+        _ => (
+            "new-vote",
+            "The vote on your key has ended without accepting it.",
+        ),
+    };
+
+    Some(html! {
+        div.card.slim #not-admitted data-waiting=(marker) {
+            p.notice.open { (news) }
+            p { "Ask the person who invited you. To propose it again, they need your fingerprint:" }
+            p.fingerprint { (fingerprint) }
+        }
+    })
 }
 
 pub fn already_used(secret: &str) -> Markup {

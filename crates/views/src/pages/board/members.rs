@@ -8,8 +8,8 @@ use crate::pages::icons::Icon;
 use crate::pages::{self, LinkStyle, parts};
 use crate::wording::progress::OUTGROWN;
 use althing::plan::outgrown::can_be_proposed_again;
-use althing::rules::statements::MemberKeys;
-use althing::{Action, NodeId, State};
+use althing::rules::state::ProposalState;
+use althing::{NodeId, State};
 use althing::{ProposalId, Timestamp};
 
 pub struct Invitation<'a> {
@@ -17,8 +17,19 @@ pub struct Invitation<'a> {
     pub shown_name: &'a str,
     pub is_for_secretary: bool,
     pub expires_at: Timestamp,
-    /// Present once the invitee has accepted.
-    pub keys: Option<&'a MemberKeys>,
+    pub is_accepted: bool,
+    /// The vote on the invitee's key.
+    pub vote: Option<&'a ProposalState>,
+}
+
+/// How a member gets a new key. One that is made in the browser has no machine key, which a server needs.
+#[derive(Clone, Copy)]
+pub enum KeyChange {
+    InBrowser,
+    /// The board's server signs in this member's name.
+    AfterHandover,
+    /// The member runs a server.
+    OnCommandLine,
 }
 
 /// What the reader may do on the page.
@@ -27,7 +38,8 @@ pub struct Visitor {
     pub may_invite: bool,
     pub may_appoint: bool,
     pub may_hand_over: bool,
-    pub may_change_key: bool,
+    /// `None` unless the reader is a member.
+    pub key_change: Option<KeyChange>,
 }
 
 /// The page, with its own title.
@@ -76,10 +88,6 @@ fn forms(state: &State, visitor: &Visitor, mail_form: &Markup) -> Markup {
     let reader = visitor
         .member
         .and_then(|node| Some((node, state.members.present(node)?)));
-    let upgrade = html! {
-        h3 { "Make a new passkey" }
-        p { "This replaces your current passkey or key file, and your recovery key file stops working. You keep your votes." }
-    };
 
     html! {
         div {
@@ -95,10 +103,49 @@ fn forms(state: &State, visitor: &Visitor, mail_form: &Markup) -> Markup {
             (mail_form)
             @if let Some((node, member)) = reader {
                 @if let Some(key) = member.voting_key() { (account::recovery(member.name.as_str(), key.fingerprint())) }
-                @if visitor.may_change_key {
-                    (account::key_change(state, node, ("new-passkey", "Make a new passkey"), &upgrade))
-                }
+                @if let Some(way) = visitor.key_change { (new_key(state, node, way)) }
             }
+        }
+    }
+}
+
+fn new_key(state: &State, member: NodeId, way: KeyChange) -> Markup {
+    match way {
+        KeyChange::InBrowser => {
+            let text = html! {
+                h3 { "Make a new passkey" }
+                p { "This replaces your current passkey or key file, and your recovery key file stops working. You keep your votes." }
+            };
+            account::key_change(state, member, ("new-passkey", "Make a new passkey"), &text)
+        }
+        KeyChange::AfterHandover => html! {
+            div.card.slim #key-change {
+                h3 { "Make a new passkey" }
+                p { "This server signs the history in your name, and would stop if your key changed. So another member has to take over hosting first:" }
+                div.prose { ol {
+                    @if state.members.iter().nth(1).is_none() { li { "Invite another member, and admit them." } }
+                    li { "Ask another member to open " a href="/hosting" { "Hosting" } " and choose “Take over hosting”." }
+                    li { "Members with more than half of the votes sign on that page. You can sign too." }
+                    li { "Come back here, and choose “Make a new passkey”. If you have lost your passkey, give your recovery key file under “Use key files instead”." }
+                } }
+                p { "Until then, you can log in and vote with your recovery key file." }
+            }
+        },
+        KeyChange::OnCommandLine => html! {
+            div.card.slim #key-change {
+                h3 { "Change your key" }
+                p { "Your key comes with a key for a server, so the browser can't replace it. Use " code { "althing rotate-key" } " on the command line." }
+            }
+        },
+    }
+}
+
+/// Tells the inviter early that the group can't replace the hosting member's key yet.
+pub fn host_needs_successor(name: &str) -> Markup {
+    html! {
+        p.notice.open {
+            "This server signs the history in the name of " (parts::said(name)) ". Before the group can vote on their new key, another member has to "
+            a href="/hosting" { "take over hosting" } "."
         }
     }
 }
@@ -139,16 +186,9 @@ fn secretary(invitation: &Invitation<'_>, may_dismiss: bool) -> Markup {
 }
 
 fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Markup {
-    let vote = state
-        .proposals
-        .iter()
-        .rev()
-        .filter(|proposal| proposal.ended.is_none() || can_be_proposed_again(state, proposal))
-        .find(|proposal| match &proposal.content.action {
-            Action::AddNode(new) => Some(&new.keys) == invitation.keys,
-            Action::ReplaceKey { keys } => Some(&**keys) == invitation.keys,
-            _ => false,
-        });
+    let vote = invitation
+        .vote
+        .filter(|vote| vote.ended.is_none() || can_be_proposed_again(state, vote));
 
     html! {
         li.row {
@@ -159,7 +199,10 @@ fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Mark
                     p { (OUTGROWN) " " a href=(LinkStyle::Paths.proposal(vote.id)) { "Propose the admission again" } "." }
                 } @else if let Some(vote) = vote {
                     p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote is open." } }
-                } @else if invitation.keys.is_some() {
+                } @else if invitation.is_accepted {
+                    @if let Some(vote) = invitation.vote {
+                        p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote did not pass." } " To propose it again, check the fingerprint." }
+                    }
                     (fingerprint_form(invitation, ""))
                 } @else { small { "Not accepted yet. The link expires on " (parts::utc(invitation.expires_at)) "." } }
             }
