@@ -20,6 +20,7 @@ mod every_route;
 mod gate;
 mod harness;
 mod lifecycle;
+mod logins;
 mod one_approval;
 mod outside;
 mod owners;

@@ -40,6 +40,49 @@ fn the_stop_button_also_revokes_unless_the_member_chooses_only_to_freeze() {
 }
 
 #[test]
+fn a_page_from_before_a_stop_leads_to_it_and_proposes_no_second_one() {
+    for (option, stop) in [
+        ("", actions::revoke("triage")),
+        ("&freeze=on", actions::freeze("triage", 3)),
+    ] {
+        let mut group = Group::new();
+        group.pass(actions::authorize("triage"));
+        let passed = format!("/proposals/{}", group.pass(stop));
+        let server = Server::start(&group, "signs proxy");
+        let query = format!("subject=urn:model:triage{option}");
+
+        for (method, path) in [("POST", "/stop"), ("GET", "/stop/outcome")] {
+            let answer = server
+                .ask(method, &format!("{path}?{query}"), &CHAIR, "")
+                .is(303);
+            assert_eq!(answer.header("location"), Some(&*passed), "{path}");
+        }
+        assert_eq!(open_votes(&group), []);
+    }
+}
+
+#[test]
+fn a_member_who_sees_the_freeze_can_propose_to_extend_it() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let freeze = group.pass(actions::freeze("triage", 3));
+    let server = Server::start(&group, "signs proxy");
+    let path = "/stop?subject=urn:model:triage&freeze=on";
+    assert!(
+        server
+            .ask("GET", path, &CHAIR, "")
+            .text()
+            .contains("name=\"extend\"")
+    );
+
+    let answer = server.ask("POST", path, &CHAIR, "extend=on").is(303);
+    let extension = format!("/proposals/{}", open_votes(&group)[0].1);
+    assert_eq!(answer.header("location"), Some(&*extension));
+    let page = server.ask("GET", &extension, &CHAIR, "").text();
+    assert!(page.contains(&format!("id=\"passed-stop\" href=\"/proposals/{freeze}\"")));
+}
+
+#[test]
 fn a_stopped_systems_page_links_to_a_form_that_restores_its_approval() {
     let mut group = Group::new();
     let grant = group.pass(actions::authorize("triage"));
