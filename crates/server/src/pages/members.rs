@@ -128,8 +128,8 @@ pub(super) fn invite(
     let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
     let mut result = markup::invitation_link(name, &link, end, cancels_link, earlier);
-    let state = &source.state;
-    if replaces_key && state.members.name_of(state.host.node) == person.name.as_str() {
+    let host = source.state.members.present(source.state.host.node);
+    if host.is_some_and(|host| host.name == person.name && host.machine_key.is_some()) {
         result = parts::join([result, markup::host_needs_successor(name)]);
     }
     Ok(Reply::Changed {
