@@ -1,24 +1,25 @@
 //! The members and secretaries, the inviter's side of an invitation, and the reader's mail address.
 
+use super::forms::Reply;
 use super::{Content, PageContent, PageSource, proposing};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::tasks::mail::{MailAddress, Subscribers};
-use althing::NodeId;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
+use althing::{NodeId, State};
 use althing_app::invitations::{Invitation, InvitationError, Invitations};
 use althing_hosting::internal::ClusterRole;
 use althing_views::nodes::NodeList;
-use althing_views::pages::Markup;
-use althing_views::pages::NavItem;
 use althing_views::pages::board::first_steps::Progress;
 use althing_views::pages::board::members as markup;
+use althing_views::pages::{Markup, NavItem, parts};
 use althing_views::wording::members::remarks;
 use althing_views::wording::names::PersonName;
 
-fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
-    Invitations::new(&source.asker.service.dir, &source.state, source.state.at)
+pub(super) fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
+    let reader = source.member.or(source.asker.client.person.secretary);
+    Invitations::new(&source.asker.service.dir, &source.state, source.state.at).sponsored_by(reader)
 }
 
 fn take_name(parameters: &mut Parameters) -> Result<Slug, HttpError> {
@@ -36,6 +37,16 @@ pub(super) fn has_no_server(source: &PageSource<'_>, node: NodeId) -> bool {
         || invitations(source)
             .list()
             .is_ok_and(|all| all.iter().any(|invitation| invitation.brought(node, state)))
+}
+
+fn key_change(source: &PageSource<'_>, member: NodeId) -> markup::KeyChange {
+    if !has_no_server(source, member) {
+        markup::KeyChange::OnCommandLine
+    } else if member == source.state.host.node {
+        markup::KeyChange::AfterHandover
+    } else {
+        markup::KeyChange::InBrowser
+    }
 }
 
 pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
@@ -58,9 +69,9 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let invited = all
         .iter()
         .filter(|invitation| !invitation.is_admitted(state));
-    let invited = Vec::from_iter(invited.map(shown));
+    let invited = Vec::from_iter(invited.map(|it| shown(state, it)));
     let secretaries = all.iter().filter(|invitation| invitation.is_secretary());
-    let secretaries = Vec::from_iter(secretaries.map(shown));
+    let secretaries = Vec::from_iter(secretaries.map(|it| shown(state, it)));
 
     let service = &source.asker.service;
     let member = source.asker.client.person.member;
@@ -69,8 +80,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         may_invite: source.asker.require_inviter().is_ok(),
         may_appoint: source.asker.require_appointer().is_ok(),
         may_hand_over: service.node.is_host() && service.machine.is_some(),
-        may_change_key: member
-            .is_some_and(|node| node != state.host.node && has_no_server(source, node)),
+        key_change: member.map(|node| key_change(source, node)),
     };
 
     let body = markup::page(
@@ -84,17 +94,21 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body).with_own_title())
 }
 
-fn shown(invitation: &Invitation) -> markup::Invitation<'_> {
+fn shown<'a>(state: &'a State, invitation: &'a Invitation) -> markup::Invitation<'a> {
     markup::Invitation {
         name: invitation.name.as_str(),
         shown_name: invitation.shown_name(),
         is_for_secretary: invitation.secretary.is_some(),
         expires_at: invitation.expires_at,
-        keys: invitation.keys.as_ref(),
+        is_accepted: invitation.keys.is_some(),
+        vote: invitation.vote(state),
     }
 }
 
-pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn invite(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_inviter()?;
 
     let (replaces_key, is_secretary) = (parameters.flag("replace"), parameters.flag("secretary"));
@@ -113,59 +127,90 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
 
     let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
-    let body = markup::invitation_link(name, &link, end, cancels_link, earlier);
-    Ok(PageContent::titled(
-        format!("Invitation for {name}"),
-        NavItem::Nodes,
-        body,
+    let mut result = markup::invitation_link(name, &link, end, cancels_link, earlier);
+    let host = source.state.members.present(source.state.host.node);
+    if host.is_some_and(|host| host.name == person.name && host.machine_key.is_some()) {
+        result = parts::join([result, markup::host_needs_successor(name)]);
+    }
+    Ok(Reply::Changed {
+        path: "/nodes",
+        result,
+    })
+}
+
+pub(super) fn cancel(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
+    source.asker.require_inviter()?;
+    invitations(source).cancel(&take_name(parameters)?)?;
+    Ok(done("The invitation is cancelled."))
+}
+
+pub(super) fn dismiss(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
+    source.asker.require_appointer()?;
+    invitations(source).dismiss(&take_name(parameters)?)?;
+    Ok(done(
+        "The secretary is removed, and their open invitations are cancelled.",
     ))
 }
 
-pub(super) fn cancel(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    source.asker.require_inviter()?;
-    invitations(source).cancel(&take_name(parameters)?)?;
-    page(source, parameters)
-}
-
-pub(super) fn dismiss(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn keep(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_appointer()?;
-    invitations(source).dismiss(&take_name(parameters)?)?;
-    page(source, parameters)
+    invitations(source).keep_secretary(&take_name(parameters)?)?;
+    Ok(Reply::Changed {
+        path: "/",
+        result: markup::confirmation("The secretary stays."),
+    })
 }
 
 /// If the fingerprint matches, appoints the secretary or shows the proposal that admits the member.
-pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn confirm(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     let invitations = invitations(source);
     let invitation = invitations.pending(&take_name(parameters)?)?;
     let typed = parameters.require::<String>("fingerprint")?;
 
     if let Err(error @ InvitationError::Fingerprint) = invitations.confirm(&invitation.name, &typed)
     {
-        let body = markup::not_confirmed(&shown(&invitation), &typed, &error.to_string());
+        let body = markup::not_confirmed(
+            &shown(&source.state, &invitation),
+            &typed,
+            &error.to_string(),
+        );
         let title = format!("Invitation for {}", invitation.shown_name());
-        return Ok(PageContent::titled(title, NavItem::Nodes, body));
+        return Ok(Reply::Unchanged(PageContent::titled(
+            title,
+            NavItem::Nodes,
+            body,
+        )));
     }
 
     if invitation.secretary.is_none() {
-        return Ok(proposing::desk(
-            source,
-            &invitations.admission(&invitation.name, &typed)?,
-        ));
+        let admission = invitations.admission(&invitation.name, &typed)?;
+        return Ok(Reply::Unchanged(proposing::desk(source, &admission)));
     }
 
     source.asker.require_appointer()?;
     invitations.appoint(&invitation.name, &typed)?;
-    after(
-        source,
-        &format!("{} is now a secretary.", invitation.shown_name()),
-    )
+    let name = invitation.shown_name();
+    Ok(done(&format!("{name} is now a secretary.")))
 }
 
-/// The members page, with the confirmation message `done` at the top.
-fn after(source: &PageSource<'_>, done: &str) -> Content {
-    let page = page(source, &mut Parameters::default())?;
-    let body = markup::after(done, &page.body);
-    Ok(PageContent { body, ..page })
+/// Leads to the members page, with a confirmation at the top.
+fn done(message: &str) -> Reply {
+    Reply::Changed {
+        path: "/nodes",
+        result: markup::confirmation(message),
+    }
 }
 
 /// The reader's id, if they are a member or secretary and this server sends mail.
@@ -213,7 +258,10 @@ pub(super) fn progress(source: &PageSource<'_>) -> Progress {
     }
 }
 
-pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+pub(super) fn subscribe(
+    source: &PageSource<'_>,
+    parameters: &mut Parameters,
+) -> Result<Reply, HttpError> {
     source.asker.require_preparer()?;
     let reader = subscriber(source)
         .ok_or_else(|| bad("address", "this server sends no mail for this login"))?;
@@ -227,11 +275,11 @@ pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) ->
         ),
     };
 
-    let done = match address {
+    let message = match address {
         Some(_) => "Your address is saved.",
         None => "You get no more mail of your own.",
     };
 
     Subscribers::at(&source.asker.service.dir).set_address(reader, address)?;
-    after(source, done)
+    Ok(done(message))
 }

@@ -28,7 +28,7 @@ use althing_views::pages::board::plan as markup;
 use althing_views::wording::plan::WordedPlan;
 use althing_views::wording::warnings::Warnings;
 
-/// One intent for each proposal on a full review page.
+/// One intent for each proposal on a full review page. `signing.js` signs more in several rounds.
 const MAX_INTENTS: usize = super::voting::REVIEWED;
 
 #[derive(Deserialize)]
@@ -54,7 +54,7 @@ enum PostedIntent {
     },
     Stop {
         subject: Subject,
-        is_freeze_only: bool,
+        choice: stop::StopChoice,
         rationale: Prose,
     },
     Withdraw {
@@ -87,9 +87,9 @@ impl PostedIntent {
             }
             Self::Stop {
                 subject,
-                is_freeze_only,
+                choice,
                 rationale,
-            } => stop::intent(state, &subject, is_freeze_only, rationale)?,
+            } => stop::intent(state, now, &subject, choice, rationale)?,
             Self::Withdraw { proposal } => confirmed(Intent::withdraw(id_of(&proposal))),
             Self::IdenticalStops => Wish::IdenticalStops.into(),
         })

@@ -8,7 +8,7 @@ use axum::{Form, Json};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Content, PageContent, PageSource, login, running, stop};
+use super::{Content, PageContent, PageSource, departures, login, running, stop};
 use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
@@ -21,7 +21,7 @@ use althing::plan::stale::stop_target;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
-use althing::{Ballot, Decision, Entry, Event, ProposalId, ProposalKind};
+use althing::{Action, Ballot, Decision, Entry, Event, ProposalId, ProposalKind};
 use althing_app::invitations::Invitations;
 use althing_app::status::{Alert, Status};
 use althing_hosting::internal::ClusterRole;
@@ -34,7 +34,6 @@ use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::voting as markup;
 use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
-use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
 use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::warnings::Warnings;
@@ -74,7 +73,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         Markup::default()
     } else {
         let form = BallotForm::until_deadline(state, view, source.signer);
-        form.map(|form| ballot::form(&form.with_voter(source.member)))
+        form.map(|form| ballot::form(&form.with_voter(source.member, &source.names)))
             .unwrap_or_default()
     };
 
@@ -90,7 +89,10 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     };
     let extras = Extras {
         running: parts::join([offers, stop.running]),
-        notices: markup::after_failure(state, &source.names, proposal, &card),
+        notices: parts::join([
+            stop.passed,
+            markup::after_failure(state, &source.names, proposal, &card),
+        ]),
         ballot,
         proof: stop.proof,
         details: parts::join([stop.details, if_approved.changes]),
@@ -131,7 +133,11 @@ fn local_warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Warnings
         },
         is_blocked: system_of(action).is_some_and(|subject| stop::is_blocked(source, subject)),
     };
-    markup::local_warnings(&source.state, &source.names, proposal, local)
+    let mut warnings = markup::local_warnings(&source.state, &source.names, proposal, local);
+    if let (Action::RemoveNode { node }, None) = (action, &proposal.ended) {
+        warnings.append(departures::warnings(source, *node));
+    }
+    warnings
 }
 
 /// The warnings that the review page adds to a card.
@@ -232,8 +238,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     }
 
     let next = from.saturating_add(cards.len());
-    let signing = Signing::new(state, source.signer);
-    let body = markup::review(&signing, &cards, has_bulk, next, waiting.len());
+    let body = markup::review(&source.signing(), &cards, has_bulk, next, waiting.len());
     Ok(PageContent::titled(
         "Waiting for your vote",
         NavItem::Proposals,

@@ -1,5 +1,5 @@
 // Founding, joining, logging in, and saving or changing a key.
-/* global home, votingKeys, passkeys, canonical, notice, postJson, whileBusy, inputIn */
+/* global home, votingKeys, passkeys, canonical, notice, postJson, fetchPage, whileBusy, inputIn */
 
 (() => {
   /**
@@ -185,16 +185,11 @@
     token.form.action += location.hash;
   }
 
-  /** The security policy forbids parsing HTML from text, but allows requesting a document. */
-  function updateFounders() {
-    const request = new XMLHttpRequest();
-    request.open("GET", location.href);
-    request.responseType = "document";
-    request.addEventListener("load", () => {
-      const founders = request.responseXML?.querySelector(".mine ul");
-      if (founders) document.querySelector(".mine ul")?.replaceWith(founders);
-    });
-    request.send();
+  async function updateFounders() {
+    // After a failure, the next poll tries again.
+    const page = await fetchPage(location.href).catch(() => null);
+    const founders = page?.querySelector(".mine ul");
+    if (founders) document.querySelector(".mine ul")?.replaceWith(founders);
   }
 
   /** @param {string} marker Text that the page has until something has happened. */
@@ -203,7 +198,8 @@
       const response = document.hidden ? null : await fetch(location.href).catch(() => null);
       // An expired login has nothing new to show, unless the link has led on to the founded group.
       if (response?.status === 401 && !response.redirected) clearInterval(timer);
-      const text = response?.ok || response?.redirected ? await response.text() : marker;
+      const isCancelled = response?.status === 404 && (await response.clone().text()).includes('"invitation.unknown"');
+      const text = response && (response.ok || response.redirected || isCancelled) ? await response.text() : marker;
       if (text.includes(marker) || document.querySelector("[aria-busy]")) return;
       // The last signature restarts the server, so a founder who has signed could reload into a proxy's error page.
       if (text.includes("data-founding") && text.includes('class="fingerprint"') && !text.includes('id="sign-founding"')) return updateFounders();

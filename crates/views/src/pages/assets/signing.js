@@ -6,10 +6,13 @@
   const panel = form?.closest(".signing");
   if (!(form instanceof HTMLFormElement) || !panel) return;
 
-  /** @type {{ledger: string, now: number, members: Record<string, string>, proposals: object[], proposals_from: string | null, block: string | null}} */
-  const { ledger, now, members, proposals, proposals_from: source, block } = JSON.parse(form.dataset.signing ?? "");
+  /** @typedef {{member: string, names: Record<string, string>}} Reader */
+  /** @type {{ledger: string, now: number, members: Record<string, string>, reader: Reader | null, proposals: object[], proposals_from: string | null, block: string | null}} */
+  const { ledger, now, members, reader, proposals, proposals_from: source, block } = JSON.parse(form.dataset.signing ?? "");
   // Keeps each request well below the 1 MiB that the server and nginx accept.
   const PER_REQUEST = 20;
+  // The most ballots that the server plans in one request.
+  const PER_ROUND = 40;
   const loaded = Date.now();
 
   // The server's clock in microseconds. A statement from a device whose clock is ahead would be refused.
@@ -40,6 +43,8 @@
 
   const stoppedSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
   const isFreezeOnly = Boolean(form.querySelector("[data-freeze-only]"));
+  const isExtension = Boolean(form.querySelector("[name=extend]"));
+  const freezeChoice = isExtension ? "extension" : "freeze";
   const withdrawn = form.querySelector("[data-withdraw]")?.getAttribute("data-withdraw");
 
   /**
@@ -54,13 +59,16 @@
   /** @type {Map<string, Plan[]>} */
   const proposalPlans = new Map();
 
-  /** @param {string} member */
-  const plansOfForm = async (member) => {
+  /**
+   * @param {string} member
+   * @param {unknown[]} ballots Those of the chosen ballots that this round signs.
+   */
+  const plansOfForm = async (member, ballots) => {
     const fields = new FormData(form);
     const rationale = String(fields.get("rationale") ?? "");
-    if (stoppedSubject) return plansFor(member, [{ stop: { subject: stoppedSubject, is_freeze_only: isFreezeOnly, rationale } }]);
+    if (stoppedSubject) return plansFor(member, [{ stop: { subject: stoppedSubject, choice: isFreezeOnly ? freezeChoice : "lasting", rationale } }]);
     if (withdrawn) return plansFor(member, [{ withdraw: { proposal: withdrawn } }]);
-    if (!proposals.length) return plansFor(member, chosenBallots());
+    if (!proposals.length) return plansFor(member, ballots);
 
     const approval = fields.has("approve") ? rationale : null;
     const intents = proposals.map((draft) => ({ propose: { draft: { ...draft, ledger: undefined }, approval } }));
@@ -148,11 +156,28 @@
   }
 
   /**
+   * The server knows whether a colleague's stop has passed in place of the member's own.
+   * @param {string[]} ids The votes that the member has signed.
+   */
+  function showStop(ids) {
+    const query = new URLSearchParams({ subject: stoppedSubject ?? "" });
+    if (isFreezeOnly) query.set("freeze", "on");
+    if (isExtension) query.set("extend", "on");
+    // Only the Stop page shows both a freeze and its revocation.
+    if (ids.length === 1) query.set("vote", ids[0]);
+    location.assign(`${home}/stop/outcome?${query}`);
+  }
+
+  /**
    * @param {Awaited<ReturnType<typeof submit>>} answers
    * @param {string[]} extras
+   * @param {"your" | "the uploaded"} whose A file may hold any member's signature.
    */
-  function showResult(answers, extras = []) {
-    if (!answers.length) return location.reload();
+  function showResult(answers, extras, whose) {
+    if (!answers.length) {
+      sessionStorage.setItem("unchanged", "There was nothing left for you to sign.");
+      return showStop([]);
+    }
     if (answers.includes(undefined)) {
       sessionStorage.setItem("kept", "The host can't add it now, so this server keeps what you signed and sends it on.");
       // The Stop page and Today say how far a stop has come.
@@ -160,11 +185,10 @@
     }
     const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
     const operation = answers[0].recorded[0]?.operation;
-    const what = { vote_cast: "your vote.", proposal_created: "your proposal.", proposal_withdrawn: "your withdrawal." }[String(operation)] ?? "what you signed.";
-    const text = operation ? what : "what you signed was there already.";
-    sessionStorage.setItem("recorded", [ids.length > 1 ? `your signature on ${ids.length} proposals.` : text, ...extras].join(" "));
-    // Only the Stop page shows both a freeze and its revocation.
-    if (stoppedSubject && ids.length > 1) return location.reload();
+    const what = { vote_cast: "vote", proposal_created: "proposal", proposal_withdrawn: "withdrawal" }[String(operation)] ?? "signature";
+    const text = operation ? `${whose} ${what}.` : "what you signed was there already.";
+    sessionStorage.setItem("recorded", [ids.length > 1 ? `${whose} signature on ${ids.length} proposals.` : text, ...extras].join(" "));
+    if (stoppedSubject) return showStop(ids);
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
   }
 
@@ -189,6 +213,21 @@
     return file ? votingKeys.fromFile(file) : passkeys.open();
   };
 
+  /**
+   * The member that a key signs for. The page shows the reader's votes and warnings, so it refuses another member's key.
+   * @param {VotingKey} key
+   */
+  const ownerOf = (key) => {
+    const member = members[key.fingerprint];
+    if (member && (!reader || member === reader.member)) return member;
+
+    // The next attempt asks for a key again.
+    const input = inputIn(panel, "#signing-key");
+    if (input) input.value = "";
+    if (!member || !reader) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
+    throw new Error(`Nothing was signed. This key belongs to ${reader.names[member]}, but you are logged in as ${reader.names[reader.member]}. Choose your own key, or log out first.`);
+  };
+
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
@@ -198,6 +237,7 @@
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
       });
       await votingKeys.use(openKey(), async (key) => {
+        const member = ownerOf(key);
         /** @type {<T>(request: () => Promise<T>) => Promise<T>} */
         const loggedIn = (request) => request().catch(async (error) => {
           // The login may have expired while the member was writing. The key that signed also logs in.
@@ -211,29 +251,36 @@
           const rows = new FormData(form).getAll("row").map((row) => `&row=${row}`).join("");
           proposals.splice(0, proposals.length, ...(await loggedIn(() => postJson(source + rows, "{}"))).proposals);
         }
-        const member = members[key.fingerprint];
-        if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
 
-        const plans = await loggedIn(() => plansOfForm(member));
+        const ballots = chosenBallots();
+        /** @type {Plan[]} */
+        const plans = [];
+        const answers = [];
+        // Each round is submitted before the next is planned, so that the guards see the member's earlier ballots.
+        do {
+          const round = ballots.splice(0, PER_ROUND);
+          const planned = await loggedIn(() => plansOfForm(member, round));
+          plans.push(...planned);
+          const bodies = await signAll(key, planned.flatMap((plan) => plan.drafts ?? []));
+          await blocking;
+          // What an earlier attempt has left for the host goes first, because a new ballot may be on that proposal.
+          answers.push(...await loggedIn(() => submit([...planned.flatMap((plan) => plan.kept ?? []), ...bodies])));
+        } while (ballots.length);
+
         const refusals = plans.filter((plan) => !plan.drafts).map(({ detail, hint }) => `${detail}${hint ? `; ${hint}` : ""}.`);
         if (refusals.length === plans.length) throw new Error(`Nothing was signed: ${refusals[0]}`);
-
-        const bodies = await signAll(key, plans.flatMap((plan) => plan.drafts ?? []));
-        await blocking;
-        // What an earlier attempt has left for the host goes first, because a new ballot may be on that proposal.
-        const answers = await loggedIn(() => submit([...plans.flatMap((plan) => plan.kept ?? []), ...bodies]));
         if (!answers.length && !stoppedSubject) {
           // The ledger had it all, so answer as the server does to statements that it has already.
           answers.push({ recorded: [], proposals: plans.flatMap((plan) => plan.proposals ?? []).map((id) => ({ proposal_id: id })) });
         }
         if (refusals.length) sessionStorage.setItem("failed", `${refusals.length} of ${plans.length} were not signed: ${refusals[0]}`);
-        showResult(answers, await signExtras(key, plans));
+        showResult(answers, await signExtras(key, plans), "your");
       });
     });
   });
 
   document.getElementById("signed")?.addEventListener("submit", (event) => {
     event.preventDefault();
-    whileBusy(panel, async () => showResult(await submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""])));
+    whileBusy(panel, async () => showResult(await submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""]), [], "the uploaded"));
   });
 })();
