@@ -137,7 +137,7 @@ impl Card {
                 .map(|reason| shortened(reason, BRIEF_CHARS)),
             effect: words::effect(state, names, proposal),
             rules,
-            outline: Effect::of(state, names, proposal),
+            outline: Effect::today(state, names, proposal),
             changes: changed_facts(state, proposal),
             aftermath: consequences::of_correction(state, names, proposal)
                 .or_else(|| consequences::of_failure(state, names, proposal, state.at)),

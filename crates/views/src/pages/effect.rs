@@ -107,7 +107,7 @@ pub fn terms(effect: &Effect) -> Option<Markup> {
     let period = effect.period.as_ref()?;
     Some(html! {
         dl.allows-what {
-            dt { "Allows" } dd { (label(version)) }
+            dt { @if effect.has_ended { "Allowed" } @else { "Allows" } } dd { (label(version)) }
             dt { (period.start) } dd { (stressed("", period)) }
             @for (_, version) in &effect.ends { dt { "Ends" } dd { (label(version)) } }
         }

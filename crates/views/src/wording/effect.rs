@@ -6,6 +6,7 @@ use super::names::{Names, PersonName, shows_identifier};
 use super::version_label::VersionLabel;
 use super::versions::revoked_version;
 use super::{shared_model, words};
+use crate::SettledState;
 use crate::layout::duration;
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::defeat::Settlement;
@@ -13,12 +14,13 @@ use crate::model::facts::{SystemFacts, member_name, system_name};
 use crate::model::inventory::{short_name, system_kind};
 use crate::model::register::keeps_terms;
 use crate::model::review::is_review;
-use crate::model::standing::{KINDS, covers, end_through_parent};
+use crate::model::standing::{KINDS, covers, end_through_parent, ending, ending_decision};
 use crate::model::subjects::subject_for;
 use crate::model::switch_off::is_in_use;
 use crate::model::system_uses::{Use, was_live};
 use crate::model::versions::Version;
 use crate::text::plural;
+use althing::authorization::Standings;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -131,6 +133,8 @@ pub struct Effect {
     pub ends: Vec<(GrantId, VersionLabel)>,
     /// For a ballot that lists the terms of a version: how long it may run. It starts with a word such as "For".
     pub period: Option<Sentence>,
+    /// Whether it has passed, and the approval that it gave is over.
+    pub has_ended: bool,
     /// For a ballot: the term with every limit. In a revocation, the version follows it.
     pub sentence: Sentence,
     /// The consequences for other uses and approvals. Voters must see these.
@@ -140,10 +144,22 @@ pub struct Effect {
 }
 
 impl Effect {
+    /// The effect for a card, which also says if the approval has ended since.
+    pub(crate) fn today(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) -> Self {
+        match vote.content.action.grants() {
+            Some((kind, terms)) => {
+                let end = end_of_approval(state, vote.id);
+                Self::of_approval(state, names, vote, kind, terms, end)
+            }
+            None => Self::of(state, names, vote),
+        }
+    }
+
+    /// The effect as it was decided.
     pub fn of(state: &State, names: &Names<'_>, vote: &ProposalState) -> Self {
         let action = &vote.content.action;
         if let Some((kind, terms)) = action.grants() {
-            return Self::of_approval(state, names, vote, kind, terms);
+            return Self::of_approval(state, names, vote, kind, terms, None);
         }
         if let Some((kind, terms)) = action.revokes() {
             return Self::of_revocation(state, names, vote, kind, terms);
@@ -194,6 +210,7 @@ impl Effect {
             version: None,
             ends: Vec::new(),
             period: None,
+            has_ended: false,
             sentence: Sentence::default(),
             notes: Vec::new(),
             facts: SystemFacts::default(),
@@ -265,6 +282,7 @@ impl Effect {
         vote: &ProposalState,
         kind: GrantKind,
         terms: &GrantTerms,
+        end: Option<String>,
     ) -> Self {
         let action = &vote.content.action;
         let parameters = &vote.content.parameters;
@@ -287,6 +305,7 @@ impl Effect {
         effect.facts.update(SystemFacts::of(parameters));
         effect.facts.conditions = conditions_with(state, names, action, parameters, Some(vote));
         let is_conditional = has_conditions(&effect.facts.conditions);
+        effect.has_ended = end.is_some();
         effect.add_terms(names, vote, kind, terms, is_conditional);
 
         if is_in_use(parameters) {
@@ -321,6 +340,9 @@ impl Effect {
                 let is = if end <= vote.opened_at { "was" } else { "is" };
                 effect.append(&format!(" The earlier end {is} {}.", words::moment(end)));
             }
+        }
+        if let Some(end) = end {
+            effect.append(&end);
         }
         effect
     }
@@ -370,15 +392,20 @@ impl Effect {
         } else {
             "act"
         };
+        let (may, it_may) = if self.has_ended {
+            ("Was approved to", "it was approved to")
+        } else {
+            ("May", "it may")
+        };
         self.sentence = Sentence {
-            start: format!("May {does} {} ", period.start),
+            start: format!("{may} {does} {} ", period.start),
             stressed: period.stressed.clone(),
             end: format!("{}{extent}{provisos}.", period.end),
         };
         if self.verb.keeps_terms() {
             self.term = term + ", as before";
             self.sentence.start = format!(
-                "Only the facts change. As before, it may {does} {} ",
+                "Only the facts change. As before, {it_may} {does} {} ",
                 period.start
             );
             let own = names
@@ -488,6 +515,18 @@ impl Effect {
         effect.sentence.end = format!(" {extent}{when}.");
         effect
     }
+}
+
+/// A remark on how and when the approval from a vote has ended. `None` if it lasts, or was never given.
+fn end_of_approval(state: &SettledState<'_>, id: GrantId) -> Option<String> {
+    let standing = Standings::of(state).grant(id, state.at)?;
+    let day = words::day(ending(&standing)?.since?);
+    let how = match ending_decision(state, &standing) {
+        Some(decision) if decision.content.action.revokes().is_some() => "was revoked",
+        Some(_) => "was replaced",
+        None => "ended",
+    };
+    Some(format!(" This approval {how} on {day}."))
 }
 
 pub(super) fn verb_of_approval(state: &State, vote: &ProposalState, terms: &GrantTerms) -> Verb {
