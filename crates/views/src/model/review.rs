@@ -8,12 +8,13 @@ use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
 use crate::model::register::earlier_facts;
 use crate::model::system_uses::Use;
+use crate::model::versions::Version;
 use crate::text::date;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::renewal::last_renewal;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{GrantId, Scope, State, Timestamp};
+use althing::{Grant, GrantId, Scope, State, Timestamp};
 
 /// The time until the next review, unless someone chooses another date.
 pub const INTERVAL: Seconds = Seconds::days(365);
@@ -175,19 +176,33 @@ pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestam
     found
 }
 
-/// The other approvals that end if a review revokes `grant`. Approvals without a use's name may have nothing in common
-/// but their subject, so those end only if they overlap it.
+/// The other approvals that end if a review revokes `grant`.
+///
+/// Approvals with neither a name nor an owner may have nothing in common but their subject. Those end only if both are
+/// for a version, or if their other limits overlap.
 pub(crate) fn also_revoked(
     state: &State,
     of: &Use,
     grant: GrantId,
     now: Timestamp,
 ) -> Vec<GrantId> {
-    if of.facts.name.is_empty() {
-        return overlapping(state, of, grant, now);
-    }
     let mut others = of.approvals(state, now);
     others.retain(|other| *other != grant);
+    if of.is_described() {
+        return others;
+    }
+
+    let Some(own) = state.grants.get(grant) else {
+        return Vec::new();
+    };
+    let is_version = |grant: &Grant| Version::of(&grant.terms.scope).is_stated();
+    let limits = own.terms.scope.without_version();
+    others.retain(|id| {
+        state.grants.get(*id).is_some_and(|other| {
+            let are_versions = is_version(own) && is_version(other);
+            own.kind == other.kind && (are_versions || limits.overlaps(&other.terms.scope))
+        })
+    });
     others
 }
 

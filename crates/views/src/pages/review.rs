@@ -29,6 +29,8 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
             .is_some_and(|it| Version::of(&it.terms.scope).is_stated())
     };
     let has_choice = approvals.len() > 1 && approvals.iter().any(is_version);
+    let mut kept = approvals.clone();
+    kept.retain(|other| *other != id && !others.contains(other));
     let is_about_all = has_choice && others.len() + 1 == approvals.len();
 
     let open = rival(state, id)
@@ -65,7 +67,12 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
                 article.row {
                     span.symbol { (icon(conclusion)) }
                     div {
-                        p { (effect) }
+                        @if conclusion == Conclusion::Withdraw && !kept.is_empty() {
+                            p { "This approval is revoked as soon as a majority agrees. That vote is open for one day." }
+                            p { strong { "It stays approved " (limits(names, &kept)) "." } }
+                        } @else {
+                            p { (effect) }
+                        }
                         @if is_choice {
                             (limit_links(state, names, &approvals))
                         } @else if conclusion == Conclusion::Limit && !also_limited.is_empty() {
