@@ -4,7 +4,8 @@
 
 pub mod abstention;
 pub(crate) mod conditions;
-pub(crate) mod defeat;
+pub mod defeat;
+pub mod early_end;
 pub mod facts;
 pub mod group_records;
 pub mod integrity;

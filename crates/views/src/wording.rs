@@ -9,6 +9,7 @@ pub mod answers;
 mod changes;
 pub mod completeness;
 pub mod consequences;
+pub(crate) mod early_end;
 pub mod effect;
 pub(crate) mod endings;
 pub mod findings;

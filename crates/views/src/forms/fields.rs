@@ -153,7 +153,7 @@ pub(super) fn fact_fields() -> impl Iterator<Item = FormField> {
                 label: "Name of this use",
                 ..field
             },
-            "conditions" => field.by(FieldInput::Lines),
+            "purpose" | "conditions" => field.by(FieldInput::Lines),
             _ => field,
         }
     })

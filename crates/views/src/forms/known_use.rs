@@ -1,6 +1,6 @@
 //! Forms for a use that the group already knows.
 
-use super::{EXTENDS, FormProblem, ProposalForm, REPEATS, lines};
+use super::{EXTENDS, FormProblem, ProposalForm, RENEWS, REPEATS, lines};
 use crate::SettledState;
 use crate::model::facts::{Citation, FACTS, SystemFacts};
 use crate::model::renewal;
@@ -49,6 +49,16 @@ impl ProposalForm {
             .and("title", &proposal.title);
         if !proposal.description.as_str().is_empty() {
             form = form.and("description", proposal.description.as_str());
+        }
+        // Empty fields would keep the limits and the end that this proposal meant to drop.
+        let (_, terms) = proposal.action.grants()?;
+        if !terms.replaces.is_empty() {
+            if terms.scope.is_unrestricted() {
+                form = form.and("scope", "everywhere");
+            }
+            if terms.duration_seconds.is_none() && terms.expires_at.is_none() {
+                form = form.and("duration", "indefinitely");
+            }
         }
         for (number, file) in (1..).zip(Citation::all(&proposal.parameters)) {
             form = form
@@ -102,14 +112,22 @@ impl ProposalForm {
         }
     }
 
-    /// If the form names a known use, fills the terms that it leaves empty from that use's latest approval. A team that
-    /// asks for a renewal can't see its limits, and must not drop them by accident.
+    /// Fills the terms that the form leaves empty from the approval that it replaces, or from the latest approval of the
+    /// use that it names. Nobody must drop limits by accident, least of all a team, which can't see them.
     pub(super) fn with_known_terms(
         &self,
         state: &State,
         uses: &UseIndex<'_>,
         now: Timestamp,
     ) -> Result<Self, FormProblem> {
+        if let Some(id) = self.first_replaced()
+            && let Some(grant) = state.grants.get(id)
+        {
+            return Ok(self
+                .with_limits_of(grant)
+                .with_end_of(state, id, grant, now));
+        }
+
         let approvals = self.known_approvals(state, uses, now).unwrap_or_default();
         let Some(&(id, grant)) = approvals.last() else {
             return Ok(self.clone());
@@ -138,28 +156,60 @@ impl ProposalForm {
         let are_alike = approvals
             .iter()
             .all(|(_, it)| it.terms.scope == grant.terms.scope);
-        if are_alike || !self.value("scope").is_empty() {
+        if are_alike || self.states_limits() {
             return self;
         }
         self.with_terms_of(state, id, grant).and("replaces", id)
     }
 
-    /// Fills the terms that the form leaves empty from a grant.
-    fn with_terms_of(&self, state: &State, id: GrantId, grant: &Grant) -> Self {
-        let mut form = self.clone();
-        let mut keep = |name: &str, value: String| {
-            if form.value(name).is_empty() && !value.is_empty() {
-                form.values.insert(name.to_owned(), value);
-            }
-        };
-        keep("scope", lines(&grant.terms.scope));
-        if let Some(fresh_within) = grant.terms.fresh_within {
-            keep("fresh_within", duration(fresh_within));
+    /// The approval that the form was opened for. A review's limit lists the overlapping ones after it.
+    pub(super) fn first_replaced(&self) -> Option<GrantId> {
+        let mut ids = self
+            .value("replaces")
+            .split(|c: char| c.is_whitespace() || c == ',');
+        ids.next()?.to_ascii_lowercase().parse().ok()
+    }
+
+    /// Adds a grant's limits, unless the form states its own. A condition in words does not take their place.
+    fn with_limits_of(&self, grant: &Grant) -> Self {
+        if self.states_limits() || grant.terms.scope.is_unrestricted() {
+            return self.clone();
         }
-        if self.value("expires_at").is_empty()
-            && let Some(term) = renewal::term(state, id)
+        let both = format!("{}\n{}", lines(&grant.terms.scope), self.value("scope"));
+        self.clone().and("scope", both.trim_end())
+    }
+
+    /// Unless the form states an end, gives a renewal the term of the grant that it replaces, and any other change that
+    /// grant's end date.
+    fn with_end_of(self, state: &State, id: GrantId, grant: &Grant, now: Timestamp) -> Self {
+        let Some(end) = grant.expires_at else {
+            return self;
+        };
+        let renews = !self.value(RENEWS).is_empty() || !self.value(EXTENDS).is_empty();
+        if renews || end <= now {
+            self.with_term_of(state, id)
+        } else if self.states_end() {
+            self
+        } else {
+            self.and("expires_at", end)
+        }
+    }
+
+    /// Adds the length that a grant was approved for, unless the form states an end.
+    fn with_term_of(self, state: &State, id: GrantId) -> Self {
+        match renewal::term(state, id) {
+            Some(term) if !self.states_end() => self.and("duration", duration(term)),
+            _ => self,
+        }
+    }
+
+    /// Fills the terms that the form leaves empty from a grant, as for its renewal.
+    fn with_terms_of(&self, state: &State, id: GrantId, grant: &Grant) -> Self {
+        let mut form = self.with_limits_of(grant).with_term_of(state, id);
+        if let Some(fresh_within) = grant.terms.fresh_within
+            && self.value("fresh_within").is_empty()
         {
-            keep("duration", duration(term));
+            form = form.and("fresh_within", duration(fresh_within));
         }
 
         if form.scope().is_ok_and(|scope| scope == grant.terms.scope) {

@@ -17,6 +17,12 @@ impl ProposalForm {
             .map_err(|problem| self.problem("scope", problem))
     }
 
+    /// Whether "Limits" has a pair, or says that there are no limits.
+    pub(super) fn states_limits(&self) -> bool {
+        let mut lines = self.value("scope").lines().map(str::trim);
+        lines.any(|line| !line.is_empty() && (!is_sentence(line) || input::means_none(line)))
+    }
+
     /// The lines under "Limits" that are conditions.
     pub(super) fn limits_in_words(&self) -> impl Iterator<Item = &str> {
         let lines = self.value("scope").lines().map(str::trim);
@@ -36,8 +42,9 @@ impl ProposalForm {
 
     /// Whether this is a review's "Limit" form in which the terms and conditions have not been changed yet.
     pub(crate) fn awaits_limit(&self, state: &State) -> bool {
-        let replaced = self.value("replaces").lines().next();
-        let unchanged = replaced.and_then(|id| Self::change_facts(state, id.parse().ok()?));
+        let unchanged = self
+            .first_replaced()
+            .and_then(|id| Self::change_facts(state, id));
         let fields = ["scope", "conditions", "duration", "expires_at"];
         !self.value(NARROWS).is_empty()
             && unchanged.is_some_and(|old| fields.iter().all(|it| old.value(it) == self.value(it)))

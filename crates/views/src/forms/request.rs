@@ -4,6 +4,7 @@
 //! messages quote nothing from the ledger.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +47,7 @@ pub(crate) fn request_fields() -> Vec<FormField> {
         match field.name {
             "display_name" => fields.extend([needed, SUBJECT]),
             "owner" => fields.extend([needed, ADDRESS]),
-            "purpose" => fields.push(needed.by(FieldInput::Lines)),
+            "purpose" => fields.push(needed.by(field.input)),
             // The board sets this date.
             "review_date" => {}
             _ => fields.push(field),
@@ -145,6 +146,14 @@ impl RequestForm {
         input::mailbox(typed).address.unwrap_or(typed)
     }
 
+    /// An error at the field for the owner's address.
+    pub fn address_problem(problem: impl Display) -> FormProblem {
+        FormProblem {
+            label: ADDRESS.label,
+            problem: problem.to_string(),
+        }
+    }
+
     pub fn delete_address(&mut self) {
         self.0.remove("address");
     }
@@ -208,6 +217,7 @@ impl RequestForm {
             form = form.for_one_approval(state, chosen, now);
         }
         let mut draft = form.draft_at(state, now)?;
+        form.check_end(state, &draft, now)?;
         let uses = UseIndex::of(state);
         if uses.exists_elsewhere(&draft, now) {
             return Err(FormProblem {

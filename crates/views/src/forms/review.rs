@@ -99,7 +99,9 @@ impl ProposalForm {
     ) -> Result<Vec<ProposalDraft>, FormProblem> {
         let grants = self.list::<GrantId>("grant")?.unwrap_or_default();
         if grants.len() < 2 {
-            return Ok(vec![self.draft_at(state, now)?]);
+            let draft = self.draft_at(state, now)?;
+            self.check_end(state, &draft, now)?;
+            return Ok(vec![draft]);
         }
 
         let title = shortened(self.value("title"), 60);

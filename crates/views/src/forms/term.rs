@@ -2,10 +2,13 @@
 
 use super::{FormProblem, NARROWS, ProposalForm};
 use crate::input::{self, Term};
+use crate::model::early_end::EarlyEnd;
 use crate::text::date;
-use althing::Timestamp;
+use crate::wording::early_end;
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::preview::duration;
 use althing::values::time::Seconds;
+use althing::{State, Timestamp};
 
 impl ProposalForm {
     /// The same form with relative times resolved from `now`: months become an exact duration, and a review "in a year"
@@ -32,6 +35,25 @@ impl ProposalForm {
             );
         }
         form
+    }
+
+    pub(super) fn states_end(&self) -> bool {
+        !self.value("duration").is_empty() || !self.value("expires_at").is_empty()
+    }
+
+    /// Refuses a draft of this form that would end before the vote on it.
+    pub(super) fn check_end(
+        &self,
+        state: &State,
+        draft: &ProposalDraft,
+        now: Timestamp,
+    ) -> Result<(), FormProblem> {
+        let Some(early) = EarlyEnd::of(state, &draft.action, now) else {
+            return Ok(());
+        };
+        let is_until = self.value("duration").is_empty() && !self.value("expires_at").is_empty();
+        let field = if is_until { "expires_at" } else { "duration" };
+        Err(self.problem(field, early_end::problem(&early)))
     }
 
     /// The duration and the expiry to sign.

@@ -3,6 +3,7 @@
 use chrono::{DateTime, Months};
 use serde_json::json;
 
+use super::early_end::vote_deadline;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::ADDED_TERM;
 pub(crate) use althing::plan::renewal::{added_term, is_half_over, own_term, term};
@@ -13,9 +14,7 @@ use althing::{Action, Grant, Seconds, State, Timestamp};
 /// The duration stays as it is if that grant is over, or if the new end would not follow the vote's deadline (CON-24).
 /// `not_before` can't be used instead: the old grant ends at the deciding vote, which would leave a gap.
 pub(crate) fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
-    let rules = state.constitution.rules(&state.policy, &draft.action);
-    let voting = rules.iter().map(|rule| rule.voting).max();
-    let deadline = now.saturating_add(voting.unwrap_or(Seconds::ZERO));
+    let deadline = vote_deadline(state, &draft.action, now);
 
     let (Action::AuthorizeModel(terms)
     | Action::AuthorizeAgent(terms)

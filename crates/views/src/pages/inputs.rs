@@ -137,6 +137,8 @@ fn input(
         .contains(&name)
         .then_some("sentences");
     let is_fixed = !form.value(REPEATS).is_empty() && ["display_name", "owner"].contains(&name);
+    // A one-line input drops line breaks, which any fact that a program has proposed can have.
+    let has_lines = field.input == FieldInput::Lines || value.contains(['\n', '\r']);
 
     html! {
         label.field {
@@ -146,8 +148,8 @@ fn input(
                     option value="" { "Choose…" }
                     @for (id, text) in choices { option value=(id) selected[id == value] { (escaped(&text)) } }
                 }
-            } @else if field.input == FieldInput::Lines {
-                textarea name=(name) rows="4" required[is_needed] autocapitalize=[capitals] { "\n" (value) }
+            } @else if has_lines {
+                textarea name=(name) rows="4" required[is_needed] readonly[is_fixed] autocapitalize=[capitals] { "\n" (value) }
             } @else {
                 input type="text" name=(name) value=(value) required[is_needed] readonly[is_fixed] autocapitalize=[capitals];
             }

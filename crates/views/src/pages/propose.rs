@@ -7,10 +7,12 @@ use super::signing::Signing;
 use super::{decision, inputs, parts};
 use crate::SettledState;
 use crate::forms::{NARROWS, ProposalForm, invitation};
+use crate::model::early_end::EarlyEnd;
 use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
 use crate::model::stopped_work::WorkInUse;
 use crate::model::system_uses::UseIndex;
+use crate::wording::early_end;
 use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
 use crate::wording::rules::needs;
@@ -77,6 +79,8 @@ struct CheckedDraft {
     preview: Preview,
     /// The number of proposals that are signed together. The preview is that of the first.
     votes: usize,
+    /// Whether several revocations leave their use without an approval.
+    ends_use: bool,
     needs: Vec<String>,
     /// An open vote on the very same action.
     same: Option<ProposalId>,
@@ -129,6 +133,7 @@ impl<'a> ProposalDesk<'a> {
                 checked.signing.propose(other);
                 checked.votes += 1;
             }
+            checked.ends_use = !others.is_empty() && revoke_whole_use(state, names, &drafts);
 
             checked.preview.warnings.extend(form.remarks());
             Ok(checked)
@@ -144,6 +149,20 @@ impl<'a> ProposalDesk<'a> {
     }
 }
 
+/// Whether drafts that each revoke one approval leave none to the use of the first.
+fn revoke_whole_use(state: &SettledState<'_>, names: &Names<'_>, drafts: &[ProposalDraft]) -> bool {
+    let revoked = Vec::from_iter(
+        drafts
+            .iter()
+            .filter_map(|draft| draft.action.revokes()?.1.grant_id),
+    );
+    let Some(found) = revoked.first().and_then(|id| names.use_of_grant(*id)) else {
+        return false;
+    };
+    let approvals = found.approvals(state, state.at);
+    approvals.iter().all(|id| revoked.contains(id))
+}
+
 /// Checks that the rules and guards let `proposer` propose a draft. With `None`, any one member is enough.
 ///
 /// # Errors
@@ -154,6 +173,13 @@ pub fn check(
     draft: &ProposalDraft,
     proposer: Option<NodeId>,
 ) -> Result<(), String> {
+    if let Some(early) = EarlyEnd::of(state, &draft.action, state.at) {
+        let problem = early_end::problem(&early);
+        return Err(format!(
+            "{problem}. Ask for it to be sent again with a later date."
+        ));
+    }
+
     let everybody: Vec<NodeId> = state.members.iter().map(|(id, _)| id).collect();
     let mut found = Err("no member can submit a proposal".to_owned());
     for proposer in proposer.map_or(everybody, |proposer| vec![proposer]) {
@@ -232,6 +258,7 @@ impl CheckedDraft {
         Self {
             preview,
             votes: 1,
+            ends_use: false,
             needs: rules.iter().map(|rule| needs(state, rule)).collect(),
             same: same.map(|it| it.id),
             case,
@@ -300,7 +327,10 @@ fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
         section.ballot aria-labelledby="preview" {
             p.label { "If it passes" }
             @if draft.votes > 1 {
-                h3 #preview { "This use loses all " (draft.votes) " of its approvals." }
+                h3 #preview {
+                    @if draft.ends_use { "This use loses all " (draft.votes) " of its approvals." }
+                    @else { "This use loses " (draft.votes) " of its approvals, and keeps the rest." }
+                }
                 p { "Each approval takes a vote of its own, and you propose them together." }
                 p.label { "The first vote by itself" }
                 p { (crate::text::escaped(&draft.preview.sentence)) }
