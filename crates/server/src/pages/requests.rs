@@ -22,6 +22,7 @@ use crate::service::{Asker, Service};
 use althing::values::label::Name;
 use althing_app::invitations::Invitations;
 use althing_views::SettledState;
+use althing_views::forms::FormProblem;
 use althing_views::forms::request::RequestForm;
 use althing_views::pages::board::requests::{self as markup, ListedRequest, Progress};
 use althing_views::pages::{LinkStyle, NavItem, links};
@@ -46,7 +47,10 @@ fn progress<'a>(
 ) -> Progress<'a> {
     match request.vote(state) {
         Some(vote) => Progress::Signed(Box::new(Ownership::of(state, names, vote))),
-        None if request.draft.is_some() => Progress::Submitted,
+        None if request.draft.is_some() => match request.early_end(state) {
+            Some(early) => Progress::Outdated(early),
+            None => Progress::Submitted,
+        },
         None if request.was_submitted() => Progress::Discarded,
         None => Progress::Blank,
     }
@@ -89,7 +93,7 @@ fn listed(source: &PageSource<'_>, from: usize, new_link: Option<&str>) -> Conte
                     team: &request.team,
                     address: request.form.address(),
                     progress: progress(state, &source.names, request),
-                    path: match request.vote(state) {
+                    path: match request.deciding_vote(state, &source.names) {
                         Some(vote) => Some(LinkStyle::Paths.proposal(vote.id)),
                         None => request.draft.as_ref().map(|draft| drafts::link(&draft.id)),
                     },
@@ -152,7 +156,7 @@ fn shown(
     service: &Service,
     state: &SettledState<'_>,
     request: &Request,
-    problem: Option<&str>,
+    problem: Option<&FormProblem>,
 ) -> Response {
     let names = Invitations::new(&service.dir, state, state.at)
         .names()
@@ -208,8 +212,8 @@ pub(super) async fn submit(
                 Drafts::new(&service.dir, state, state.at).submit(&secret, form, proposal)?;
                 return Ok(login::see(&link(&secret)));
             }
-            (Err(problem), _) => problem.to_string(),
-            (_, Err(problem)) => format!("Owner's mail address: {problem}"),
+            (Err(problem), _) => problem,
+            (_, Err(problem)) => RequestForm::address_problem(problem),
         };
         request.form = form;
         Ok(shown(&service, state, &request, Some(&problem)))

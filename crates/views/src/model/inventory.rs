@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::defeat::correction;
 use super::facts::SystemFacts;
 use super::outcome::Outcome;
 use super::review::last_failure;
@@ -60,7 +61,7 @@ pub struct System<'a> {
     pub grants: Vec<(GrantId, Status)>,
     /// The grants that have ended, each with the time.
     pub ended: Vec<(Timestamp, GrantId)>,
-    /// The latest proposal that passed.
+    /// The vote on its latest live grant, or else on its latest grant.
     pub decision: Option<&'a ProposalState>,
     /// The day of its subject's last recorded call.
     pub last_use: Option<Timestamp>,
@@ -124,7 +125,7 @@ impl<'a> System<'a> {
         }
     }
 
-    /// The members who approved its latest grant.
+    /// The members who approved its [`decision`](Self::decision).
     pub fn approving(&self) -> impl Iterator<Item = NodeId> {
         let electorate = self
             .decision
@@ -211,7 +212,9 @@ impl<'a> System<'a> {
     fn add_grant(&mut self, kind: GrantKind, vote: &'a ProposalState, standing: &GrantStanding) {
         self.approved
             .update(SystemFacts::of(&vote.content.parameters));
-        self.decision = Some(vote);
+        if !standing.is_over() || self.grants.is_empty() {
+            self.decision = Some(vote);
+        }
         self.kind = kind;
 
         // A row shows its best live grant, or else how the latest one ended.
@@ -290,7 +293,7 @@ pub fn by_use<'a>(
     only: Option<&str>,
 ) -> Vec<System<'a>> {
     let state = authorizer.state();
-    let mut rows = rows(authorizer, uses, at, only, |vote| {
+    let mut rows = rows(authorizer, index, uses, at, only, |vote| {
         row_of(state, index, vote).unwrap_or(Row::First)
     });
 
@@ -369,9 +372,9 @@ fn row_of(state: &State, index: &UseIndex<'_>, vote: &ProposalState) -> Option<R
 
     let uses = index.uses(kind, &terms.subject);
     let parameters = &vote.content.parameters;
-    Some(match uses.joined_by(state, terms, parameters, Some(vote)) {
-        Some(found) if found.id == uses.all().first()?.id => Row::First,
-        Some(found) => Row::Later(found.id),
+    Some(match index.use_id(kind, terms, parameters, Some(vote)) {
+        Some(id) if id == uses.all().first()?.id => Row::First,
+        Some(id) => Row::Later(id),
         None => Row::Proposed(slug(&SystemFacts::of(parameters).name)),
     })
 }
@@ -388,7 +391,7 @@ pub fn systems<'a>(
     let state = authorizer.state();
     let index = UseIndex::of(state);
     let mut approved_uses = BTreeMap::<_, Vec<System<'a>>>::new();
-    for row in rows(authorizer, None, at, only, |vote| {
+    for row in rows(authorizer, &index, None, at, only, |vote| {
         row_of(state, &index, vote).unwrap_or(Row::First)
     }) {
         if row.is_one_of_several && row.decision.is_some() {
@@ -398,7 +401,7 @@ pub fn systems<'a>(
     }
     approved_uses.retain(|_, found| found.len() > 1);
 
-    let mut systems = rows(authorizer, uses, at, only, |_| Row::First);
+    let mut systems = rows(authorizer, &index, uses, at, only, |_| Row::First);
     for system in &mut systems {
         let key = (system.id, system_kind(system.kind));
         let several = approved_uses.remove(&key).unwrap_or_default();
@@ -463,8 +466,18 @@ fn grant_votes<'a>(
     votes
 }
 
+/// Whether a lost vote is still open, although its correction had passed by `at`. It then proposes nothing any more.
+fn is_displaced(state: &State, index: &UseIndex<'_>, vote: &ProposalState, at: Timestamp) -> bool {
+    if vote.ended.is_some() {
+        return false;
+    }
+    let decided = correction(state, index, vote).and_then(|it| it.ended.as_ref());
+    decided.is_some_and(|end| end.at <= at)
+}
+
 fn rows<'a>(
     authorizer: &'a Authorizer,
+    index: &UseIndex<'_>,
     uses: Option<&'a UseCounts>,
     at: Timestamp,
     only: Option<&str>,
@@ -491,6 +504,9 @@ fn rows<'a>(
         };
 
     for vote in grant_votes(authorizer, at, only) {
+        if is_displaced(authorizer.state(), index, vote.proposal, at) {
+            continue;
+        }
         edit(
             vote.subject,
             vote.kind,

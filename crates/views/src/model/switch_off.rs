@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-pub(crate) use self::unapproved::{correction_deadline, is_running};
+pub(crate) use self::unapproved::is_running;
 pub use self::unapproved::{is_in_use, sign_in_use};
 use super::standing::{KINDS, ending, stood};
 use super::subjects::system_kind;

@@ -4,6 +4,7 @@
 //! decision never moves a grant to another use, and a proposal that says which use it is for is taken at its word.
 //! Older proposals do not say, and are grouped by name: a subject that has only had one name has one use.
 
+mod history;
 mod identity;
 mod index;
 mod proposing;
@@ -13,8 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+pub(crate) use self::history::History;
 use self::identity::Choice;
 pub use self::identity::Identity;
+pub(crate) use self::identity::may_be_same_owner;
 pub use self::index::UseIndex;
 use super::defeat::Settlement;
 use super::facts::{SystemFacts, system_name};

@@ -1,9 +1,10 @@
 //! Notices of open votes: what each needs, its objections and its reminders.
 
 use super::Notifier;
+use crate::model::defeat::correction_deadline;
 use crate::model::notices::{Notice, OBJECTION, RECENT, Topic};
 use crate::model::sections::{Section, Urgency};
-use crate::model::switch_off::{correction_deadline, is_running};
+use crate::model::switch_off::is_running;
 use crate::model::timeline::Event;
 use crate::model::vote_state::{LossCause, VoteState};
 use crate::model::voters::awaited;
@@ -121,9 +122,7 @@ impl Notifier<'_> {
 
     /// Whether a lost vote is on a use that goes on running until the vote is corrected.
     fn awaits_correction(&self, vote: &ProposalState) -> bool {
-        let content = &vote.content;
-        is_running(self.state, &content.action, &content.parameters)
-            && correction_deadline(self.state, vote).is_none()
+        is_running(self.names, vote) && correction_deadline(self.names, vote).is_none()
     }
 
     fn reminder(&self, vote: &ProposalState, first: &Notice, awaited: &[NodeId]) -> Option<Notice> {

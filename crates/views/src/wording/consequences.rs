@@ -144,7 +144,7 @@ pub fn of_rejecting(
     let (kind, terms) = action.grants()?;
 
     let Some(approved) = still_approved(state, names, action, parameters, now) else {
-        let is_used = is_in_use(parameters) || is_running(state, action, parameters);
+        let is_used = is_in_use(parameters) || is_running(names, vote);
         let duty = "It is already in use. If it is rejected, its owner has to switch it off.";
         return is_used.then(|| duty.to_owned());
     };

@@ -13,14 +13,14 @@ use super::words::{self, moment};
 use crate::SettledState;
 use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
-use crate::model::defeat::correction;
+use crate::model::defeat::{attempts, correction, correction_deadline, deciding_attempt};
 use crate::model::facts::{CONDITIONS, SystemFacts};
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
 use crate::model::standing::end_of;
-use crate::model::switch_off::{Ending, StoppedUse, correction_deadline, passed_stops};
+use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use crate::model::versions::Version;
@@ -56,10 +56,13 @@ pub struct OwnerNews {
     pub is_review_due: bool,
 }
 
-/// The owner's view of a use, starting from the proposal `request`.
+/// The owner's view of a use, starting from one proposal.
 pub struct Ownership<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
+    /// The proposal that the owner's link or address belongs to.
+    first: &'a ProposalState,
+    /// The vote that decides it, which is another if the board has proposed it again.
     request: &'a ProposalState,
     pub name: String,
     /// The use, once it is approved and for as long as it names this owner.
@@ -67,11 +70,8 @@ pub struct Ownership<'a> {
 }
 
 impl<'a> Ownership<'a> {
-    pub fn of(
-        state: &'a SettledState<'a>,
-        names: &'a Names<'a>,
-        request: &'a ProposalState,
-    ) -> Self {
+    pub fn of(state: &'a SettledState<'a>, names: &'a Names<'a>, first: &'a ProposalState) -> Self {
+        let request = deciding_attempt(state, names, first);
         let owned = names
             .use_of_grant(request.id)
             .filter(|found| found.keeps_owner_since(state, request.id));
@@ -82,6 +82,7 @@ impl<'a> Ownership<'a> {
         Self {
             state,
             names,
+            first,
             request,
             name,
             owned,
@@ -241,7 +242,8 @@ impl<'a> Ownership<'a> {
         }
         let contact = self.names.person(vote.content.proposer);
         if gives_way(self.state, vote) {
-            return correction(self.state, self.names, vote).is_none().then(|| format!(
+            let is_latest = deciding_attempt(self.state, self.names, vote).id == vote.id;
+            return is_latest.then(|| format!(
                 "The proposal can't pass as it is. If you sent it through a request link, correct it there and send it again. Otherwise, ask {contact} to propose a corrected version."
             ));
         }
@@ -350,7 +352,7 @@ impl<'a> Ownership<'a> {
 
     /// The news of a use that has no approval.
     fn of_request(&self) -> Vec<OwnerNews> {
-        let request = self.request;
+        let request = self.first;
         let subject = system_of(&request.content.action);
         let endings = subject.map(|it| StoppedUse::unapproved(self.state, self.names, Some(it)));
         let own = endings.into_iter().flatten();
@@ -362,8 +364,14 @@ impl<'a> Ownership<'a> {
             let vote = self.state.proposals.get(stop.decision)?;
             (vote.entry >= request.entry).then(|| self.of_refusal(&stop, vote))
         });
-        let mut news = Vec::from_iter(ending.or_else(|| self.of_decision(request)));
-        news.extend(self.of_comments(request));
+        let has_ending = ending.is_some();
+        let mut news = Vec::from_iter(ending);
+        for vote in attempts(self.state, self.names, request) {
+            if !has_ending {
+                news.extend(self.of_decision(vote));
+            }
+            news.extend(self.of_comments(vote));
+        }
         news
     }
 
@@ -427,7 +435,7 @@ impl<'a> Ownership<'a> {
         }
         let mut text = self.decision(vote);
         if vote.status != ProposalStatus::Passed
-            && let Some(deadline) = correction_deadline(self.state, vote).map(moment)
+            && let Some(deadline) = correction_deadline(self.names, vote).map(moment)
         {
             text += &format!(" The vote on its correction is still open, until {deadline}.");
         }

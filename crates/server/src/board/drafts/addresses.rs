@@ -1,7 +1,7 @@
 //! Where the owners of uses get their mail. An address never enters the ledger, the records or an export.
 //!
-//! An address belongs to a proposal until that passes, and then to its use, for as long as the use keeps its owner.
-//! A request keeps its own address, where earlier releases look for it.
+//! An address belongs to a proposal until that or a retry of it passes, and then to its use, for as long as the use
+//! keeps its owner. A request keeps its own address, where earlier releases look for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,6 +17,7 @@ use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalStatus, State, Subject, Timestamp};
 use althing_app::import::{ImportPlan, KnownOwner};
 use althing_views::SettledState;
+use althing_views::model::defeat::deciding_attempt;
 use althing_views::model::switch_off::{StoppedUse, is_in_use};
 use althing_views::model::system_uses::{Use, UseIndex};
 use althing_views::wording::names::Names;
@@ -55,6 +56,8 @@ enum Key {
 pub(crate) struct Contact<'a> {
     pub(crate) id: String,
     pub(crate) vote: &'a ProposalState,
+    /// The same vote, or the one that the board has proposed in its place.
+    deciding: &'a ProposalState,
     pub(crate) address: String,
     pub(crate) sent: BTreeSet<String>,
 }
@@ -89,24 +92,17 @@ impl Content {
         let mut has_changed = false;
 
         self.owners.retain_mut(|owner| {
-            let is_kept = match owner.vote(state) {
+            let first = owner.vote(state);
+            let is_running = first.is_some_and(|vote| is_in_use(&vote.content.parameters));
+            let is_kept = match first.map(|vote| deciding_attempt(state, &index, vote)) {
                 Some(vote) if vote.status == ProposalStatus::Passed => {
                     has_changed |= matches!(owner.key, Key::Proposal(_));
                     owner.key = Key::Grant(vote.id);
                     !has_new_owner(state, &index, vote)
                 }
-                // The use may be running without an approval, and its owner must hear when it gets one.
-                Some(vote) if is_in_use(&vote.content.parameters) => {
-                    let found = index.use_of_vote(vote);
-                    let first = found.and_then(|found| state.proposals.get(found.id));
-                    if let Some(approved) = first.filter(|first| first.entry > vote.entry) {
-                        owner.key = Key::Grant(approved.id);
-                        has_changed = true;
-                    }
-                    true
-                }
                 Some(vote) if vote.ended.is_none() => true,
-                _ => now < owner.since.saturating_add(KEPT_FOR),
+                // The owner of a use that is running without an approval must hear when it gets one.
+                _ => is_running || now < owner.since.saturating_add(KEPT_FOR),
             };
             has_changed |= !is_kept;
             is_kept
@@ -115,7 +111,7 @@ impl Content {
         for request in &mut self.requests {
             if !request.form.address().is_empty()
                 && request
-                    .vote(state)
+                    .deciding_vote(state, &index)
                     .is_some_and(|vote| has_new_owner(state, &index, vote))
             {
                 request.delete_address();
@@ -125,7 +121,12 @@ impl Content {
         has_changed
     }
 
-    fn contacts<'a>(&self, state: &'a State, is_wanted: impl Fn(&str) -> bool) -> Vec<Contact<'a>> {
+    fn contacts<'a>(
+        &self,
+        state: &'a State,
+        index: &UseIndex<'_>,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Vec<Contact<'a>> {
         let mut contacts = Vec::new();
         for request in &self.requests {
             if request.subject().is_some_and(|subject| is_wanted(&subject))
@@ -135,6 +136,7 @@ impl Content {
                 contacts.push(Contact {
                     id: request.id.clone(),
                     vote,
+                    deciding: deciding_attempt(state, index, vote),
                     address: request.form.address().to_owned(),
                     sent: request.sent.clone(),
                 });
@@ -148,6 +150,7 @@ impl Content {
                 contacts.push(Contact {
                     id: owner.id.clone(),
                     vote,
+                    deciding: deciding_attempt(state, index, vote),
                     address: owner.address.clone(),
                     sent: owner.sent.clone(),
                 });
@@ -157,13 +160,13 @@ impl Content {
         contacts
     }
 
-    fn delete_addresses(&mut self, state: &State, of: &Use) {
+    fn delete_addresses(&mut self, state: &State, index: &UseIndex<'_>, of: &Use) {
         self.owners
             .retain(|owner| !matches!(owner.key, Key::Grant(id) if of.grants.contains(&id)));
         for request in &mut self.requests {
             if request.subject().as_deref() == Some(of.subject.as_str())
                 && request
-                    .vote(state)
+                    .deciding_vote(state, index)
                     .is_some_and(|vote| of.grants.contains(&vote.id))
             {
                 request.delete_address();
@@ -192,7 +195,7 @@ impl Content {
         let past = Ownership::of(state, names, latest).news(&[]).into_iter();
         let sent = past.filter(|news| !news.is_stop).map(|news| news.key);
 
-        self.delete_addresses(state, &found);
+        self.delete_addresses(state, names, &found);
         self.owners.push(OwnerAddress {
             id: random_id(),
             subject: found.subject,
@@ -290,12 +293,12 @@ impl<'a> Drafts<'a> {
         index: &UseIndex<'_>,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Vec<Contact<'a>>, HttpError> {
-        let mut contacts = self.read()?.contacts(self.state, is_wanted);
+        let mut contacts = self.read()?.contacts(self.state, index, is_wanted);
         let mut seen = BTreeSet::new();
         contacts.retain(|contact| {
-            let found = index.use_of_grant(contact.vote.id);
-            let id = found.map_or(contact.vote.id, |found| found.id);
-            !has_new_owner(self.state, index, contact.vote)
+            let found = index.use_of_grant(contact.deciding.id);
+            let id = found.map_or(contact.deciding.id, |found| found.id);
+            !has_new_owner(self.state, index, contact.deciding)
                 && seen.insert((id, contact.address.to_lowercase()))
         });
         Ok(contacts)
@@ -310,13 +313,13 @@ impl<'a> Drafts<'a> {
         let contacts = self.contacts(index, |subject| subject == of.subject.as_str())?;
         let own = contacts
             .into_iter()
-            .filter(|contact| of.grants.contains(&contact.vote.id));
+            .filter(|contact| of.grants.contains(&contact.deciding.id));
         Ok(own.map(|contact| contact.address).collect())
     }
 
     pub(crate) fn delete_addresses(&self, of: &Use) -> Result<(), HttpError> {
         self.change(|content| {
-            content.delete_addresses(self.state, of);
+            content.delete_addresses(self.state, &UseIndex::of(self.state), of);
             Ok(())
         })
     }
@@ -333,7 +336,7 @@ impl<'a> Drafts<'a> {
         let subjects = BTreeSet::from_iter(stops.iter().map(|stop| stop.stopped.subject.as_str()));
         let contacts = self.contacts(index, |subject| subjects.contains(subject))?;
 
-        let addressed = BTreeSet::from_iter(contacts.iter().map(|contact| contact.vote.id));
+        let addressed = BTreeSet::from_iter(contacts.iter().map(|contact| contact.deciding.id));
         for stop in stops {
             let has_address = stop.votes().any(|id| addressed.contains(&id));
             stop.is_owner_untold = !has_address;

@@ -14,7 +14,11 @@ use althing::guards::gives_way;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalStatus, Seconds, State, Timestamp};
+use althing_views::SettledState;
 use althing_views::forms::request::RequestForm;
+use althing_views::model::defeat::deciding_attempt;
+use althing_views::model::early_end::EarlyEnd;
+use althing_views::model::system_uses::UseIndex;
 
 /// The maximum number of links without a signed request.
 const MOST_UNSIGNED: usize = 100;
@@ -56,6 +60,21 @@ impl Request {
         own.max_by_key(|vote| (vote.status == ProposalStatus::Passed, vote.entry))
     }
 
+    /// Its own vote, or the one that the board has proposed in its place.
+    pub(crate) fn deciding_vote<'a>(
+        &self,
+        state: &'a State,
+        index: &UseIndex<'_>,
+    ) -> Option<&'a ProposalState> {
+        Some(deciding_attempt(state, index, self.vote(state)?))
+    }
+
+    /// The end date that it asks for, if that has become too early while it waited for a signature.
+    pub(crate) fn early_end(&self, state: &SettledState<'_>) -> Option<EarlyEnd> {
+        let stored = self.draft.as_ref()?.proposals.first()?;
+        EarlyEnd::of(state, &stored.action, state.at)
+    }
+
     pub(super) fn subject(&self) -> Option<String> {
         self.draft.as_ref()?.proposals.first()?.action.subject()
     }
@@ -72,10 +91,13 @@ impl Request {
     }
 
     pub(crate) fn can_be_corrected(&self, state: &State) -> bool {
-        self.vote(state).is_none_or(|vote| match vote.status {
+        let Some(vote) = self.deciding_vote(state, &UseIndex::of(state)) else {
+            return true;
+        };
+        match vote.status {
             ProposalStatus::Open => gives_way(state, vote),
             status => status != ProposalStatus::Passed,
-        })
+        }
     }
 
     fn has_secret(&self, secret: &str) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! A board starts by importing what it has. For such a use, a vote that closes without passing is an ending.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
@@ -12,10 +12,9 @@ use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
 use crate::model::standing::KINDS;
 use crate::model::subjects::system_kind;
-use crate::model::system_uses::{Use, UseIndex, Uses};
-use althing::guards::UseKey;
+use crate::model::system_uses::{History, Use, UseIndex, Uses};
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantKind, ProposalStatus, State, Subject, Timestamp};
+use althing::{GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
 
 const IN_USE: &str = "in_use";
 
@@ -31,24 +30,22 @@ pub fn is_in_use(parameters: &Map<String, Value>) -> bool {
 
 /// Whether a proposal's use was said to be running, and no vote has approved or ended it since. A correction does not
 /// repeat that it is running.
-pub(crate) fn is_running(state: &State, action: &Action, parameters: &Map<String, Value>) -> bool {
-    let Some(attempts) = Attempts::of(state, action, parameters) else {
-        return false;
-    };
-    let latest_first = attempts.votes.iter().rev();
+pub(crate) fn is_running(index: &UseIndex<'_>, vote: &ProposalState) -> bool {
+    let history = index.history_of(vote);
+    let latest_first = history.iter().rev();
     let mut undecided = latest_first.take_while(|vote| match Outcome::of(vote) {
         Outcome::Open | Outcome::Withdrawn => true,
-        outcome => outcome != Outcome::Passed && attempts.has_correction(vote),
+        outcome => outcome != Outcome::Passed && has_correction(&history, vote),
     });
     undecided.any(|vote| is_in_use(&vote.content.parameters))
 }
 
-/// The deadline of an open vote on the same use that was proposed while `vote` was open.
-pub(crate) fn correction_deadline(state: &State, vote: &ProposalState) -> Option<Timestamp> {
-    let attempts = Attempts::of(state, &vote.content.action, &vote.content.parameters)?;
-    let end = vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
-    let open = attempts.votes.iter().rfind(|other| other.ended.is_none())?;
-    (vote.entry < open.entry && open.entry < end).then_some(open.deadline)
+/// Whether a correction was open when this vote closed. The correction's result then counts instead.
+fn has_correction(history: &[&ProposalState], vote: &ProposalState) -> bool {
+    let end = |vote: &ProposalState| vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
+    history
+        .iter()
+        .any(|later| later.entry > vote.entry && (later.entry..end(later)).contains(&end(vote)))
 }
 
 /// A vote that gives its use no approval.
@@ -71,59 +68,23 @@ impl<'a> Failure<'a> {
     }
 }
 
-/// The proposals to approve one use, the oldest first. Without an approval, only its name and owner identify it.
+/// A use's [`History`], with its proposals read.
 struct Attempts<'a> {
-    key: UseKey,
+    approved_as: Option<GrantId>,
     votes: Vec<&'a ProposalState>,
 }
 
 impl<'a> Attempts<'a> {
-    fn all(state: &'a State, kind: GrantKind, subject: &Subject) -> Vec<Self> {
-        let mut by_name = BTreeMap::<String, Vec<Self>>::new();
-        for vote in state.proposals.described_about(subject.as_str()) {
-            let granted = vote.content.action.grants();
-            if granted.is_none_or(|(own, _)| system_kind(own) != kind) {
-                continue;
-            }
-
-            let key = UseKey::of(&vote.content.parameters);
-            let namesakes = by_name.entry(key.plain_name().to_owned()).or_default();
-            match namesakes
-                .iter_mut()
-                .rfind(|known| key.refers_to(&known.key))
-            {
-                Some(known) => known.votes.push(vote),
-                None => namesakes.push(Self {
-                    key,
-                    votes: vec![vote],
-                }),
-            }
+    fn of(state: &'a State, history: &History) -> Self {
+        Self {
+            approved_as: history.approved_as,
+            votes: history.votes(state),
         }
-        by_name.into_values().flatten().collect()
-    }
-
-    fn of(state: &'a State, action: &Action, parameters: &Map<String, Value>) -> Option<Self> {
-        let (kind, terms) = action.grants()?;
-        let key = UseKey::of(parameters);
-        let mut all = Self::all(state, system_kind(kind), &terms.subject).into_iter();
-        all.rfind(|known| key.plain_name() == known.key.plain_name() && key.refers_to(&known.key))
-    }
-
-    /// Whether a correction was open when this vote closed. The correction's result then counts instead.
-    fn has_correction(&self, vote: &ProposalState) -> bool {
-        let end = |vote: &ProposalState| vote.ended.as_ref().map_or(u64::MAX, |end| end.entry);
-        self.votes
-            .iter()
-            .any(|later| later.entry > vote.entry && (later.entry..end(later)).contains(&end(vote)))
     }
 
     /// When the use got its first approval. From then on, only a freeze, revocation or expiry ends it.
     fn approved_at(&self, state: &State, uses: &Uses, first: &ProposalState) -> Option<Timestamp> {
         let granted_at = |id| Some(state.grants.get(id)?.granted_at);
-        let own = self.votes.iter().filter_map(|vote| granted_at(vote.id));
-
-        let (_, terms) = first.content.action.grants()?;
-        let joined = uses.joined_by(state, terms, &first.content.parameters, Some(first));
 
         // A later approval that names no use is about the whole system.
         let undescribed = uses.all().iter();
@@ -133,8 +94,8 @@ impl<'a> Attempts<'a> {
             .filter_map(|id| granted_at(*id))
             .filter(|at| *at >= first.opened_at);
 
-        own.chain(joined.and_then(|found| granted_at(found.id)))
-            .chain(undescribed)
+        undescribed
+            .chain(self.approved_as.and_then(granted_at))
             .min()
     }
 
@@ -164,7 +125,7 @@ impl<'a> Attempts<'a> {
             return Vec::new();
         };
         let mut failures = Vec::from_iter(since_in_use.filter_map(|vote| Failure::of(state, vote)));
-        failures.retain(|failure| !self.has_correction(failure.vote));
+        failures.retain(|failure| !has_correction(&self.votes, failure.vote));
         if failures.is_empty() {
             return Vec::new();
         }
@@ -234,8 +195,10 @@ impl StoppedUse {
 
         let mut found = Vec::new();
         for (kind, subject) in subjects {
-            let all = Attempts::all(state, kind, subject);
-            for attempts in &all {
+            let histories = index.histories(kind, subject);
+            let all = histories.all();
+            for history in all {
+                let attempts = Attempts::of(state, history);
                 for mut ending in attempts.endings(state, index, kind, subject) {
                     // While another use of the subject is approved, checks succeed, so software does not stop this use.
                     ending.shares_subject =

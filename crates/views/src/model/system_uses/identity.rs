@@ -64,7 +64,7 @@ impl Identity {
 }
 
 /// Whether two owners may be the same. An empty owner matches any other.
-fn may_be_same_owner(one: &str, other: &str) -> bool {
+pub(crate) fn may_be_same_owner(one: &str, other: &str) -> bool {
     one.is_empty() || other.is_empty() || is_same_name(one, other)
 }
 

@@ -5,15 +5,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use serde_json::{Map, Value};
 
+use super::history::Histories;
 use super::{Use, Uses};
 use crate::model::subjects::system_kind;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, GrantKind, State, Subject};
+use althing::{Action, GrantId, GrantKind, GrantTerms, State, Subject};
 
 /// A group's uses. They are derived once for each subject, since a list can name a thousand uses of one model.
 pub struct UseIndex<'a> {
     pub(super) state: &'a State,
     uses: Mutex<BTreeMap<(GrantKind, Subject), Arc<Uses>>>,
+    histories: Mutex<BTreeMap<(GrantKind, Subject), Arc<Histories>>>,
 }
 
 impl<'a> UseIndex<'a> {
@@ -21,6 +23,7 @@ impl<'a> UseIndex<'a> {
         Self {
             state,
             uses: Mutex::default(),
+            histories: Mutex::default(),
         }
     }
 
@@ -28,6 +31,28 @@ impl<'a> UseIndex<'a> {
         let mut known = self.uses.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = known.entry((system_kind(kind), subject.clone()));
         Arc::clone(entry.or_insert_with(|| Arc::new(Uses::of(self.state, kind, subject))))
+    }
+
+    pub(crate) fn histories(&self, kind: GrantKind, subject: &Subject) -> Arc<Histories> {
+        let uses = self.uses(kind, subject);
+        let mut known = self
+            .histories
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let entry = known.entry((system_kind(kind), subject.clone()));
+        let derive = || Arc::new(Histories::of(self.state, kind, subject, &uses));
+        Arc::clone(entry.or_insert_with(derive))
+    }
+
+    /// The described proposals for the same use as `vote`, the oldest first. Empty if `vote` is not one of them.
+    pub(crate) fn history_of(&self, vote: &ProposalState) -> Vec<&'a ProposalState> {
+        let Some((kind, terms)) = vote.content.action.grants() else {
+            return Vec::new();
+        };
+        match self.histories(kind, &terms.subject).containing(vote.id) {
+            Some(history) => history.votes(self.state),
+            None => Vec::new(),
+        }
     }
 
     pub fn use_of_grant(&self, id: GrantId) -> Option<Use> {
@@ -47,9 +72,25 @@ impl<'a> UseIndex<'a> {
         let Some((kind, terms)) = action.grants() else {
             return self.use_of_grant(action.revokes()?.1.grant_id?);
         };
-        self.uses(kind, &terms.subject)
-            .joined_by(self.state, terms, parameters, vote)
-            .cloned()
+        self.use_of_grant(self.use_id(kind, terms, parameters, vote)?)
+    }
+
+    /// The id of the approved use that a draft or a vote proposes to approve.
+    pub(crate) fn use_id(
+        &self,
+        kind: GrantKind,
+        terms: &GrantTerms,
+        parameters: &Map<String, Value>,
+        vote: Option<&ProposalState>,
+    ) -> Option<GrantId> {
+        let uses = self.uses(kind, &terms.subject);
+        if let Some(vote) = vote
+            && uses.containing(vote.id).is_none()
+            && let Some(history) = self.histories(kind, &terms.subject).containing(vote.id)
+        {
+            return history.approved_as;
+        }
+        Some(uses.joined_by(self.state, terms, parameters, vote)?.id)
     }
 
     pub fn use_of_vote(&self, vote: &ProposalState) -> Option<Use> {

@@ -117,9 +117,10 @@ impl UseIndex<'_> {
         }
 
         let key = stated.key();
-        let votes = self.state.proposals.described_about(subject.as_str());
-        votes
-            .filter(|vote| vote.content.action.grants().is_some())
+        let histories = self.histories(kind, subject);
+        let unapproved = histories.all().iter().filter(|it| it.approved_as.is_none());
+        let latest = unapproved
+            .flat_map(|history| history.votes(self.state))
             .filter(|vote| {
                 !matches!(
                     vote.status,
@@ -128,9 +129,9 @@ impl UseIndex<'_> {
             })
             // A draft without a name may well be for a different use than a vote that is still open.
             .filter(|vote| vote.ended.is_some() || !stated.name.is_empty())
-            .map(|vote| SystemFacts::of(&vote.content.parameters))
-            .filter(|earlier| key.refers_to(&earlier.key()))
-            .last()
+            .filter(|vote| key.refers_to(&UseKey::of(&vote.content.parameters)))
+            .max_by_key(|vote| vote.entry)?;
+        Some(SystemFacts::of(&latest.content.parameters))
     }
 
     /// Whether a draft would start a use that is already approved, or being voted on, under another subject.

@@ -2,13 +2,15 @@
 
 use maud::{Markup, html};
 
-use crate::forms::FieldInput;
 use crate::forms::request::{DOCUMENTS, IS_AGENT, RequestForm, max_chars, request_fields};
 use crate::forms::rows::FILE;
+use crate::forms::{FieldInput, FormProblem};
+use crate::model::early_end::EarlyEnd;
 use crate::model::inventory::Status;
 use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
 use crate::pages::{inputs, parts};
+use crate::wording::early_end;
 use crate::wording::owners::Ownership;
 use crate::wording::words::{capitalized, shortened};
 
@@ -18,6 +20,8 @@ const DEFEATED: &str = "Its vote is still open, but you need not wait. You can c
 pub enum Progress<'a> {
     Blank,
     Submitted,
+    /// It has waited for so long that its end date is now too early.
+    Outdated(EarlyEnd),
     Discarded,
     Signed(Box<Ownership<'a>>),
 }
@@ -27,6 +31,7 @@ impl Progress<'_> {
         match self {
             Self::Blank => "Nothing has been sent yet.".to_owned(),
             Self::Submitted => "The request is waiting for a member to put it to the vote. Until then, it can be corrected.".to_owned(),
+            Self::Outdated(early) => format!("No member can sign this request any more, because {}. It can be corrected and sent again.", early_end::problem(early)),
             Self::Discarded => "The board did not put this request to the vote. It can be corrected and sent again.".to_owned(),
             Self::Signed(ownership) => ownership.outcome(),
         }
@@ -37,6 +42,13 @@ impl Progress<'_> {
         let standing = match self {
             Self::Blank => return ("", Icon::Document, "Not sent yet".to_owned()),
             Self::Submitted => return ("allows", Icon::Clock, "Sent".to_owned()),
+            Self::Outdated(_) => {
+                return (
+                    "open",
+                    Icon::Missing,
+                    "It needs a later end date".to_owned(),
+                );
+            }
             Self::Discarded => return ("open", Icon::Missing, "Not put to the vote".to_owned()),
             Self::Signed(ownership) => ownership.standing(),
         };
@@ -108,7 +120,7 @@ pub fn page(
     form: &RequestForm,
     version: Option<&str>,
     can_be_corrected: bool,
-    problem: Option<&str>,
+    problem: Option<&FormProblem>,
 ) -> Markup {
     // While its vote is open, a request can be corrected only if the vote can't pass.
     let is_defeated = can_be_corrected
@@ -122,7 +134,7 @@ pub fn page(
 
     html! {
         div.slim {
-            @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(problem)) } }
+            @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(&problem.to_string())) } }
             div.cards #outcome {
                 (parts::state(tone, icon, &heading, &parts::prose(&sentence)))
                 @if let Progress::Signed(ownership) = progress {
@@ -134,7 +146,7 @@ pub fn page(
             @if let Progress::Signed(ownership) = progress { (comments(ownership, can_be_corrected)) }
 
             div.label { h3 { @if matches!(progress, Progress::Blank) { "Your request" } @else { "What you sent" } } }
-            @if can_be_corrected { (fields(form, version)) } @else { (sent(form)) }
+            @if can_be_corrected { (fields(form, version, problem)) } @else { (sent(form)) }
         }
     }
 }
@@ -168,7 +180,7 @@ fn sent(form: &RequestForm) -> Markup {
     }
 }
 
-fn fields(form: &RequestForm, version: Option<&str>) -> Markup {
+fn fields(form: &RequestForm, version: Option<&str>, problem: Option<&FormProblem>) -> Markup {
     let proposal = form.as_proposal();
 
     html! {
@@ -179,15 +191,18 @@ fn fields(form: &RequestForm, version: Option<&str>) -> Markup {
 
             @for field in &request_fields() {
                 @let value = form.value(field.name);
+                @let problem = problem.filter(|problem| problem.label == field.label);
+                @let is_invalid = problem.map(|_| "true");
                 label.field {
                     (field.label) @if !field.is_needed { span.quiet { " (optional)" } }
                     @if field.input == FieldInput::Lines {
-                        textarea name=(field.name) rows="4" required[field.is_needed] maxlength=(max_chars(field)) { "\n" (value) }
+                        textarea name=(field.name) rows="4" required[field.is_needed] aria-invalid=[is_invalid] autofocus[problem.is_some()] maxlength=(max_chars(field)) { "\n" (value) }
                     } @else {
-                        input type="text" name=(field.name) value=(value) readonly[form.is_fixed(field.name)] required[field.is_needed] maxlength=(max_chars(field)) autocapitalize="none";
+                        input type="text" name=(field.name) value=(value) readonly[form.is_fixed(field.name)] required[field.is_needed] aria-invalid=[is_invalid] autofocus[problem.is_some()] maxlength=(max_chars(field)) autocapitalize="none";
                     }
                     @if !form.is_fixed(field.name) { small { (field.hint) } }
                 }
+                @if let Some(problem) = problem { p.notice.bad { (parts::prose(&capitalized(&problem.problem))) "." } }
             }
 
             p { label { input type="checkbox" name=(IS_AGENT) disabled[form.is_fixed(IS_AGENT)] checked[!form.value(IS_AGENT).is_empty()]; " It is an agent, which takes actions by itself" } }
