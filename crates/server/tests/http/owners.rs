@@ -15,8 +15,8 @@ use althing_app::import::columns::{Mapping, Register};
 use althing_app::import::{ImportPlan, ImportTerms};
 use althing_server::{Addressee, TokenScope, keep_imported_addresses, keep_owner_addresses};
 use althing_views::SettledState;
-use althing_views::forms::ProposalForm;
 use althing_views::forms::request::RequestForm;
+use althing_views::forms::{ProposalForm, read_scope};
 use althing_views::model::system_uses::{Use, UseIndex, Uses};
 use althing_views::uses::date;
 use base64::Engine as _;
@@ -277,6 +277,84 @@ fn an_address_follows_its_proposal_to_the_use_and_goes_with_its_owner() {
         .post(path, &format!("grant={scribe}&address="))
         .is(303);
     assert!(!stored().contains("labs@"));
+}
+
+#[test]
+fn a_team_s_link_and_address_follow_its_request_into_the_board_s_own_proposal() {
+    let mut group = Group::new();
+    let (server, sent) = mailing(&group);
+    let chair = member(&server, &group, 0);
+    let link = invite(&chair);
+    submit(&server, &link, "Scribe", "&duration=90+days").is(303);
+    let request = sign_first_draft(&group, &server, &chair);
+    decide(&mut group, request, Decision::Reject);
+
+    let again = use_form("Scribe", "Scribe team").and("scope", "ward=icu");
+    let grant = pass(&mut group, &server, &again.and("duration", "90 days"));
+    let approval = "Scribe is approved with ward=icu, until";
+    assert!(server.ask("GET", &link, &[], "").text().contains(approval));
+    await_mail(&sent, "team@clinic.example", approval);
+    submit(&server, &link, "Scribe", "").is(409);
+    assert!(page_of(&chair, grant).contains("Mail goes to team@clinic.example"));
+
+    chair
+        .post(
+            "/authorizations/address",
+            &format!("grant={grant}&address="),
+        )
+        .is(303);
+    let stored = fs::read_to_string(group.dir.join("ledger/drafts.json")).unwrap();
+    assert!(!stored.contains("team@"), "{stored}");
+}
+
+#[test]
+fn a_use_that_was_once_rejected_is_listed_once_after_a_change_of_owner() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    submit(&server, &invite(&chair), "Scribe", "").is(303);
+    let request = sign_first_draft(&group, &server, &chair);
+    decide(&mut group, request, Decision::Reject);
+    let again = use_form("Scribe", "Scribe team").and("scope", "ward=icu");
+    let grant = pass(&mut group, &server, &again);
+
+    let change = ProposalForm::change_facts(&group.ledger.view().unwrap().state, grant).unwrap();
+    pass(
+        &mut group,
+        &server,
+        &change.and("owner", "Labs").and("title", "Hand over"),
+    );
+    let table = chair.get("/inventory.csv?by=use").text();
+    assert_eq!(table.lines().count(), 2, "{table}");
+    assert!(
+        table.contains("Scribe,Labs,") && !table.contains("Scribe team"),
+        "{table}"
+    );
+}
+
+#[test]
+fn the_report_s_inventory_names_the_decision_of_an_approval_that_is_still_valid() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let [staging, prod] = ["env=staging", "env=prod"].map(|limits| {
+        group.pass(Action::AuthorizeModel(GrantTerms {
+            scope: read_scope(limits).unwrap(),
+            ..GrantTerms::unlimited(actions::model("gpt"))
+        }))
+    });
+
+    for (revoked, named) in [(prod, staging), (staging, prod)] {
+        group.pass(Action::RevokeModel(RevocationTerms {
+            grant_id: Some(revoked),
+            subject: actions::model("gpt"),
+        }));
+        let report = chair.get("/report?since=2020-01-01").text();
+        assert!(
+            report.contains(&format!("model, decision {}", named.short())),
+            "{report}"
+        );
+    }
 }
 
 #[test]

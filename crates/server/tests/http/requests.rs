@@ -60,6 +60,10 @@ fn a_link_is_bounded_keeps_text_as_text_and_ends_when_it_is_revoked() {
             "at most 2000 characters",
         ),
         (&document, "needs a link"),
+        (
+            "&duration=until+1+March+2020",
+            "For how long: the end date, 1 Mar 2020, has passed",
+        ),
     ] {
         assert!(
             submit(&server, &link, "Scribe", more)

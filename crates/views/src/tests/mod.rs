@@ -21,6 +21,8 @@ mod shapes;
 mod status;
 mod system_uses;
 mod timeline;
+mod use_changes;
+mod use_history;
 mod use_life;
 mod versions;
 

@@ -22,7 +22,7 @@ use crate::wording::owners::Ownership;
 use crate::wording::warnings::Warnings;
 use crate::wording::{mail_subjects, words};
 
-fn form(fields: &[(&str, &str)]) -> ProposalForm {
+pub(super) fn form(fields: &[(&str, &str)]) -> ProposalForm {
     let usual = [("subject", "gpt"), ("title", "A use")];
     let pairs = usual.iter().chain(fields);
     ProposalForm::from_pairs(
@@ -31,36 +31,36 @@ fn form(fields: &[(&str, &str)]) -> ProposalForm {
     )
 }
 
-fn scribe(more: &[(&str, &str)]) -> ProposalForm {
+pub(super) fn scribe(more: &[(&str, &str)]) -> ProposalForm {
     form(&[&[("display_name", "Scribe"), ("owner", "Wards")], more].concat())
 }
 
-fn draft(group: &TestGroup, form: &ProposalForm) -> ProposalDraft {
+pub(super) fn draft(group: &TestGroup, form: &ProposalForm) -> ProposalDraft {
     form.draft_at(&group.state, group.now).unwrap()
 }
 
-fn open(group: &mut TestGroup, draft: ProposalDraft) -> ProposalId {
+pub(super) fn open(group: &mut TestGroup, draft: ProposalDraft) -> ProposalId {
     propose(group, draft.action, draft.parameters.into())
 }
 
-fn pass(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
+pub(super) fn pass(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
     let id = open(group, draft(group, form));
     approve(group, &[0, 1], id);
     id
 }
 
 /// Adds an approval to a use without replacing any, as earlier releases and the command line can.
-fn add(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
+pub(super) fn add(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
     let id = open(group, form.draft().unwrap());
     approve(group, &[0, 1], id);
     id
 }
 
-fn renewal(group: &TestGroup, id: ProposalId) -> ProposalForm {
+pub(super) fn renewal(group: &TestGroup, id: ProposalId) -> ProposalForm {
     ProposalForm::renewal(&settled(group), id, group.state.grants.get(id).unwrap())
 }
 
-fn end(group: &TestGroup, id: ProposalId) -> Timestamp {
+pub(super) fn end(group: &TestGroup, id: ProposalId) -> Timestamp {
     group.state.grants.get(id).unwrap().expires_at.unwrap()
 }
 
@@ -73,7 +73,7 @@ fn uses(group: &TestGroup) -> Vec<String> {
 }
 
 /// The page of a form, at an installation that refuses every draft.
-fn unplanned_page(group: &TestGroup, form: &ProposalForm) -> String {
+pub(super) fn unplanned_page(group: &TestGroup, form: &ProposalForm) -> String {
     let state = settled(group);
     let desk = pages::propose::ProposalDesk::planned(
         &state,
