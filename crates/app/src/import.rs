@@ -26,7 +26,7 @@ pub use self::terms::{Change, ImportTerms};
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
 use althing::{Action, NodeId, State, Subject, Timestamp};
-use althing_views::input;
+use althing_views::input::DateColumn;
 use althing_views::model::facts::{FactChange, SystemFacts};
 use althing_views::model::review;
 use althing_views::model::subjects::slug;
@@ -154,13 +154,8 @@ impl ImportPlan {
         register: &Register,
         terms: &ImportTerms,
     ) -> Self {
-        let dates = register.header.positions.get(&Field::ReviewDate);
-        let day_first = input::is_day_first(
-            register
-                .rows
-                .iter()
-                .filter_map(|(_, cells)| cells.get(*dates?)),
-        );
+        let rows = register.rows.iter();
+        let dates = DateColumn::of(rows.map(|(_, cells)| register.cell(cells, Field::ReviewDate)));
         let allowance = daily_allowance(state, member, now);
         let mut history = History::of(state, now);
         let mut seen = BTreeMap::<String, (String, Option<SystemFacts>)>::new();
@@ -188,7 +183,7 @@ impl ImportPlan {
         });
 
         let read = Vec::from_iter(rows.iter().map(|(_, _, cells)| {
-            Row::read(register, cells, day_first).map(|row| history.identify(register, row))
+            Row::read(register, cells, &dates).map(|row| history.identify(register, row))
         }));
         let departments = Departments::of(
             rows.iter()

@@ -4,11 +4,14 @@
 
 #[doc(hidden)]
 mod mailbox;
+mod spreadsheet_dates;
 #[doc(hidden)]
 mod term;
 
 #[doc(hidden)]
 pub use mailbox::{Mailbox, mailbox};
+#[doc(hidden)]
+pub use spreadsheet_dates::DateColumn;
 #[doc(hidden)]
 pub use term::{Length, Term, duration, length, review_date, term};
 
@@ -21,22 +24,6 @@ use althing::values::slug::Slug;
 /// A message for the user. `03/04/2027` is refused, because its day and month are ambiguous.
 pub fn time(text: &str) -> Result<Timestamp, String> {
     time_in_order(text, None)
-}
-
-/// Whether the slash-separated dates in a column put the day first; `None` if the unambiguous dates disagree, or there
-/// are none.
-#[doc(hidden)]
-pub fn is_day_first<'a>(dates: impl Iterator<Item = &'a String>) -> Option<bool> {
-    let mut orders = dates.filter_map(|date| {
-        let mut parts = date.trim().split('/').map(|part| part.parse::<u8>().ok());
-        match (parts.next()??, parts.next()??) {
-            (13.., _) => Some(true),
-            (_, 13..) => Some(false),
-            _ => None,
-        }
-    });
-    let first = orders.next()?;
-    orders.all(|order| order == first).then_some(first)
 }
 
 const MONTHS: &str =
@@ -77,8 +64,7 @@ fn without_month_name(date: &str) -> Option<String> {
     Some(format!("{day}.{}.{year}", number_in(MONTHS, name)?))
 }
 
-#[doc(hidden)]
-pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
+fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
     let text = text.trim();
     if let Ok(time) = Timestamp::parse_typed(text) {
         return Ok(time);
@@ -190,22 +176,6 @@ mod tests {
         );
         for text in ["31.02.2027", "31.03.27", "03.31.2027", "soon", ""] {
             assert!(time(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn a_column_settles_the_order_only_if_it_is_consistent() {
-        for (column, expected) in [
-            ("3/31/2027 2027/1/20", "2027-04-05"),
-            ("31/3/2027", "2027-05-04"),
-            ("3/31/2027 31/3/2027", ""),
-            ("31.3.2027", ""),
-        ] {
-            let column: Vec<_> = column.split(' ').map(str::to_owned).collect();
-            assert_eq!(
-                time_in_order("4/5/2027", is_day_first(column.iter())).ok(),
-                time(expected).ok()
-            );
         }
     }
 

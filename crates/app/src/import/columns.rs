@@ -120,7 +120,8 @@ impl Field {
             Self::Name => (
                 "name",
                 "Name",
-                "name systemname system modelname usecasename aiusecasename algorithmname aiusecase usecase naam title \
+                // Next to a use case's name, "System Name" is the IT system that hosts it, as in the US federal inventory.
+                "name usecasename aiusecasename systemname system modelname algorithmname aiusecase usecase naam title \
                  aisystemname aisystem nameofsystem nameofaisystem nameoftheaisystem aitoolname toolname aitool \
                  productname aiproduct applicationname aiapplication aisolution aimodel toolproduct producttool \
                  systemtool toolsystem",
@@ -332,6 +333,18 @@ impl Register {
         let column = self.header.positions.get(&field);
         let cell = column.and_then(|column| cells.get(*column));
         cell.map_or("", String::as_str)
+    }
+
+    /// The heading of an ignored column that could hold the names, and that this row fills in.
+    pub(crate) fn other_name_column(&self, cells: &[String]) -> Option<&str> {
+        let columns = self.header.headings.iter().zip(cells).enumerate();
+        for (column, (heading, cell)) in columns {
+            let may_have_names = Field::Name.is_usual(&plain(&heading.label));
+            if may_have_names && !cell.is_empty() && !self.header.is_read(column) {
+                return Some(&heading.label);
+            }
+        }
+        None
     }
 
     /// Returns why a row can't be trusted: it looks like a header, or has an uncalculated or failed formula.

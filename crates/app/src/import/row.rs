@@ -6,7 +6,7 @@ use althing::values::display_text;
 use althing::values::label::Title;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, Timestamp};
-use althing_views::input;
+use althing_views::input::{self, DateColumn};
 use althing_views::model::facts::SystemFacts;
 use althing_views::model::subjects::{slug, subject_for, subject_of};
 use althing_views::uses::date;
@@ -54,7 +54,7 @@ fn unguarded(line: &str) -> String {
 }
 
 /// Returns the date in a cell, or an empty string if it has none. An ambiguous or impossible date is an error.
-fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, String> {
+fn read_review_date(text: &str, column: &DateColumn) -> Result<String, String> {
     // Ignore durations such as "12 months", which would give a different date on every import.
     let has_digits = text.contains(|letter: char| letter.is_ascii_digit());
     if !has_digits || input::length(text).is_ok() {
@@ -65,7 +65,7 @@ fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, Strin
         let since_1970 = Seconds::days(days - 25_569);
         return Ok(date(Timestamp::EARLIEST.saturating_add(since_1970)));
     }
-    let day = input::review_date(text, day_first);
+    let day = input::review_date(text, Some(column));
     day.map(date)
         .map_err(|problem| format!("review date: {problem}"))
 }
@@ -116,7 +116,7 @@ impl Row {
     pub(super) fn read(
         register: &Register,
         cells: &[String],
-        day_first: Option<bool>,
+        dates: &DateColumn,
     ) -> Result<Self, String> {
         let cell = |field| {
             shortened(
@@ -131,7 +131,7 @@ impl Row {
         let unread_mail = (address.is_none() && !mail.is_empty()).then(|| mail.clone());
 
         let review = cell(Field::ReviewDate);
-        let review_date = read_review_date(&review, day_first)?;
+        let review_date = read_review_date(&review, dates)?;
         let undated_review = (review_date.is_empty() && !review.is_empty()).then_some(review);
 
         let facts = SystemFacts {
@@ -144,7 +144,13 @@ impl Row {
         };
 
         if !facts.name.contains(char::is_alphanumeric) {
-            return Err("the name is missing".to_owned());
+            return Err(match register.other_name_column(cells) {
+                Some(heading) => format!(
+                    "the name is missing; if the names are under “{}”, choose that column for them",
+                    shortened(&one_line(heading), 40)
+                ),
+                None => "the name is missing".to_owned(),
+            });
         }
 
         let id = cell(Field::Subject);

@@ -197,3 +197,20 @@ fn the_status_column_is_named_once_even_if_no_row_is_proposed() {
         assert_eq!(place.json(import)["columns"]["status"], "DPIA Status");
     }
 }
+
+#[test]
+fn a_use_case_is_not_named_after_the_system_that_hosts_it() {
+    for (sheet, expected) in [
+        ("Use Case Name,System Name\nTriage,Platform", "name=0"),
+        ("system_name,2_use_case_name\n,Triage", "name=1"),
+        ("Use Case,System Name\nSorts permits,Triage", "name=1"),
+    ] {
+        assert_eq!(read(sheet, &[]), expected, "{sheet}");
+    }
+
+    let place = Place::founded();
+    place.file("list.csv", "Use Case,System Name\nTriage,\n");
+    let refusal = place.run("inventory import list.csv --as ada --dry-run");
+    let text = refusal.stdout + &refusal.stderr;
+    assert!(text.says("if the names are under “Use Case”"), "{text}");
+}

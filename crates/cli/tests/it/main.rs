@@ -27,6 +27,7 @@ mod guesses;
 mod harness;
 mod history;
 mod hostile;
+mod import_dates;
 mod import_headers;
 mod mistakes;
 mod model_files;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use chrono::{DateTime, Months, Utc};
 
+use super::spreadsheet_dates::{DateColumn, in_full};
 use super::{MONTHS, number_in, time, time_in_order};
 use althing::Timestamp;
 use althing::values::time::Seconds;
@@ -258,15 +259,16 @@ pub fn term(text: &str) -> Result<Term, String> {
 }
 
 /// Reads the day of a review. For `March 2027` or `Q2 2027`, that is the first day, so the review is never late.
+/// If the text is a spreadsheet's cell, its `column` may settle the order of day and month.
 ///
 /// # Errors
 /// A message for the user.
-pub fn review_date(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
+pub fn review_date(text: &str, column: Option<&DateColumn>) -> Result<Timestamp, String> {
     let text = text.trim();
-    let text = after(text, &["by", "on", "in"]).unwrap_or(text);
-    match period(text) {
+    let date = in_full(after(text, &["by", "on", "in"]).unwrap_or(text));
+    match period(&date) {
         Some((start, months)) if months < 12 => Ok(start),
-        _ => time_in_order(text, day_first),
+        _ => time_in_order(&date, column.and_then(|it| it.is_day_first(&date))),
     }
 }
 
