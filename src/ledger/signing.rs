@@ -19,7 +19,7 @@ use crate::rules::statements::{
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::rules::{Refusal, State};
 use crate::storage::LedgerFiles;
-use crate::values::artifact_scope::TOKEN_NAME;
+use crate::values::artifact_scope::{CITATIONS, TOKEN_NAME};
 use crate::values::id::{LedgerId, NodeId};
 use crate::values::key::{PublicKey, Signature};
 use crate::values::label::{Prose, Title};
@@ -141,7 +141,7 @@ impl ProposalDraft {
         }
     }
 
-    /// Returns whether a proposal has this content, ignoring who asked for it, who signed it and when.
+    /// Returns whether a proposal has this content, ignoring what it cites, who asked for it, who signed it and when.
     #[must_use]
     pub fn is_said_by(&self, proposal: &Proposal) -> bool {
         self.action == proposal.action
@@ -154,7 +154,9 @@ impl ProposalDraft {
         let own = &self.parameters;
         let other = &proposal.parameters;
         let mut names = own.keys().chain(other.keys());
-        names.all(|name| name == TOKEN_NAME || own.get(name) == other.get(name))
+        // A rerun of a job writes its evaluation again, often with other bytes and under another link.
+        names
+            .all(|name| name == TOKEN_NAME || name == CITATIONS || own.get(name) == other.get(name))
     }
 }
 

@@ -6,6 +6,8 @@
 
 mod changes;
 #[doc(hidden)]
+pub mod citations;
+#[doc(hidden)]
 pub mod crossing;
 #[doc(hidden)]
 pub mod dormant;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Map;
 
+use super::citations::{self, Citation};
 use super::crossing::allows_again;
 use super::outcome::ProposalOutcome;
 use super::releases::retired_by;
@@ -43,6 +44,9 @@ pub struct GrantRequest {
     /// with its limits that are older than the newest of these.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub keep: BTreeSet<Digest>,
+    /// Files that voters should read. They never make a repeated request a new one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub citations: Vec<Citation>,
 }
 
 /// The grant that a request asks for.
@@ -235,6 +239,11 @@ impl GrantRequest {
                 return Err(RequestError::Malformed(problem));
             }
         }
+
+        if !Citation::fit(&self.citations) {
+            return Err(RequestError::Malformed(citations::TOO_LONG));
+        }
+        Citation::add_to_parameters(&self.citations, &mut parameters);
 
         let title = self.title.clone().or(default_title);
         Ok(Box::new(ProposalDraft {

@@ -17,6 +17,9 @@ pub(crate) const MODEL_FILES: &str = "model_files";
 /// The proposal parameter that names the token with which a pipeline asked for a grant.
 pub const TOKEN_NAME: &str = "token_name";
 
+/// The proposal parameter that lists the files that the proposer cites.
+pub(crate) const CITATIONS: &str = "citations";
+
 /// The prefix of every layout value that belongs to a content digest. It ties each layout to its digest, so that one
 /// grant can list some digests with file names and others without.
 pub(crate) fn layout_prefix(digest: &str) -> String {

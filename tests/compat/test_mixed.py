@@ -418,3 +418,32 @@ except althing.NotAllowed as error:
         host.python(ROOT, call)
         host.python(RELEASED / "source", call, ALTHING_TOKEN=host.run("token create old --scope record")["secret"])
     assert [record["kind"] for record in host.lines("records find")] == ["prediction"] * 2
+
+
+@both_ways
+def test_a_member_of_the_release_votes_on_a_proposal_with_citations(group, programs):
+    host, replica = group
+    new, old = (host, replica) if programs[0] == CURRENT else (replica, host)
+    member = {host: "ada", replica: "cid"}
+    (new.home / "eval.txt").write_text("0.97")
+    with host.serve("--access tokens") as upstream:
+        replica.run(f"join {upstream.url}")
+        line = f"propose authorize-model cited --title Cited --cite eval.txt --approve --as {member[new]}"
+        vote = new.run(line)["proposal_id"]
+        old.run(f"vote {vote} approve --as {member[old]}")
+        shown = old.run(f"proposal show {vote}")
+        assert (shown["approve_weight"], shown["parameters"]["citations"][0]["name"]) == (3, "eval.txt")
+        assert_in_step(host, replica)
+
+
+@pytest.mark.parametrize("programs", [(OLD, CURRENT)], ids=["old-host"])
+def test_a_server_of_the_release_refuses_a_request_instead_of_dropping_its_citations(group, tmp_path):
+    host, _ = group
+    token = host.run("token create ci --propose cited --member ada")["secret"]
+    with host.serve("--access tokens --sign-as ada") as server:
+        job = Machine(CURRENT, tmp_path / "job", {"ALTHING_URL": server.url, "ALTHING_TOKEN": token})
+        (job.home / "eval.txt").write_text("0.97")
+        line = "propose authorize-model cited --title Cited --remote"
+        assert "citations" in job.run(f"{line} --cite eval.txt", 1)["error"]["message"]
+        assert host.run("proposal list --status open")["proposals"] == []
+        assert job.run(line)["outcome"] == "waiting"

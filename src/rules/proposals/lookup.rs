@@ -9,7 +9,7 @@ use crate::rules::action::{Action, FreezeTarget, Matter};
 use crate::rules::kind::ProposalKind;
 use crate::rules::state::{ProposalState, ProposalStatus, VoteEnd};
 use crate::rules::statements::Proposal;
-use crate::values::artifact_scope::{MODEL_FILES, TOKEN_NAME};
+use crate::values::artifact_scope::{CITATIONS, MODEL_FILES, TOKEN_NAME};
 use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::time::Timestamp;
@@ -176,14 +176,14 @@ impl Proposals {
         votes.filter(move |vote| subject_of(&vote.content.action) == subject)
     }
 
-    /// The proposals about a subject that have parameters besides model files and a token's name, oldest first.
+    /// The proposals about a subject that have parameters besides model files, citations and a token's name, oldest first.
     pub fn described_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tagged = self.tagged_about("described", subject);
         tagged.filter(|vote| {
             vote.content
                 .parameters
                 .keys()
-                .any(|name| name != MODEL_FILES && name != TOKEN_NAME)
+                .any(|name| name != MODEL_FILES && name != CITATIONS && name != TOKEN_NAME)
         })
     }
 

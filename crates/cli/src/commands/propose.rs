@@ -1,5 +1,6 @@
 //! `althing propose`: put something to the vote. Each kind of proposal has its own arguments.
 
+mod citations;
 mod files;
 mod group;
 mod remote;
@@ -17,12 +18,14 @@ use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
+use althing::plan::citations::Citation;
 use althing::plan::request::{GrantRequest, RequestedAction};
 use althing::rules::State;
 use althing::rules::action::{Action, GrantTerms, RevocationTerms};
 use althing::rules::kind::GrantKind;
 use althing::values::label::{Prose, Title};
 
+use citations::CitationArgs;
 use files::NamedFiles;
 use group::{AddMemberArgs, ChangeMemberArgs, RemoveMemberArgs, ReplaceKeyArgs, UpdatePolicyArgs};
 use remote::Requestable;
@@ -49,7 +52,8 @@ pub enum ProposeCommand {
   althing propose authorize-model triage --artifact ./triage-1.2 --scope environment=prod \\
       --scope max_rate_qps=50 --duration 90d --title 'Triage 1.2' --approve
   althing propose authorize-model triage --artifact ./triage-1.4 --scope environment=prod \\
-      --duration 90d --title 'Triage 1.4' --keep ./triage-1.3 --keep ./triage-1.2 --remote"
+      --duration 90d --title 'Triage 1.4' --keep ./triage-1.3 --keep ./triage-1.2 \\
+      --cite eval.html=https://ci.example/runs/41/eval.html --remote"
     ))]
     AuthorizeModel(ModelArgs),
     /// Revoke a model's grants, or one of them.
@@ -180,6 +184,8 @@ struct CaseArgs {
     /// The reasons for the proposal.
     #[arg(long, default_value = "", hide_default_value = true)]
     description: Prose,
+    #[command(flatten)]
+    citations: CitationArgs,
     /// Approve it at once.
     #[arg(long, conflicts_with = "out")]
     approve: bool,
@@ -188,7 +194,13 @@ struct CaseArgs {
 }
 
 impl CaseArgs {
-    fn draft(&self, action: Action, parameters: Map<String, Value>) -> ProposalDraft {
+    fn draft(
+        &self,
+        action: Action,
+        mut parameters: Map<String, Value>,
+        cited: &[Citation],
+    ) -> ProposalDraft {
+        Citation::add_to_parameters(cited, &mut parameters);
         ProposalDraft {
             action,
             title: self.title.clone(),
@@ -226,9 +238,12 @@ pub fn run(
         }
         Kind::Renew(it) if it.remote => remote::send(|| it.args.request(session), session, output),
         Kind::Renew(Requestable { args, .. }) => {
+            let cited = args.citations.read()?;
             let files = args.files(session)?;
             args.signing.run(session, output, &|state| {
-                let mut intent = intent(args.draft(state, &files, session)?, args.approve);
+                let mut draft = args.draft(state, &files, session)?;
+                Citation::add_to_parameters(&cited, &mut draft.parameters);
+                let mut intent = intent(draft, args.approve);
                 intent.is_untitled_change = args.is_untitled_change();
                 Ok(intent)
             })
@@ -279,6 +294,7 @@ impl Desk<'_> {
         keep: &[String],
         kind: GrantKind,
     ) -> Result<GrantRequest, CliError> {
+        let citations = proposed.case.citations.read()?;
         let files = proposed.terms.files(self.session)?;
         let terms = proposed.terms.terms(None, kind, &files)?;
         let keep = keep
@@ -293,6 +309,7 @@ impl Desk<'_> {
             title: Some(proposed.case.title.clone()),
             description: proposed.case.description.clone(),
             keep: keep.collect::<Result<_, _>>()?,
+            citations,
         })
     }
 
@@ -303,12 +320,13 @@ impl Desk<'_> {
         grant: &GrantArgs,
         action: impl Fn(&State, &NamedFiles) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        let files = grant.files(self.session)?;
         let case = &proposed.case;
+        let cited = case.citations.read()?;
+        let files = grant.files(self.session)?;
         case.signing.run(self.session, self.output, &|state| {
             let action = action(state, &files)?;
             let parameters = files.parameters(&action, grant.lists_names(), self.session);
-            let mut intent = intent(case.draft(action, parameters), case.approve);
+            let mut intent = intent(case.draft(action, parameters, &cited), case.approve);
             intent.same_durations = grant.same_durations();
             Ok(intent)
         })
@@ -329,8 +347,9 @@ impl Desk<'_> {
         action: impl Fn(&T, &State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
         let case = &proposed.case;
+        let cited = case.citations.read()?;
         case.signing.run(self.session, self.output, &|state| {
-            let draft = case.draft(action(&proposed.terms, state)?, Map::new());
+            let draft = case.draft(action(&proposed.terms, state)?, Map::new(), &cited);
             Ok(intent(draft, case.approve))
         })
     }

@@ -12,6 +12,7 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
+use althing::plan::citations::Citation;
 use althing::plan::outcome::ProposalOutcome;
 use althing::plan::renewal::RenewalError;
 use althing::plan::request::{GrantRequest, RequestError, Requester, Resolution};
@@ -36,6 +37,10 @@ pub(crate) struct RequestedProposal {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(default)]
     spared: Vec<SparedGrant>,
+    /// True if the request repeats a proposal that lacks some of its citations. They are not added.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(default)]
+    lacks_citations: bool,
 }
 
 /// A version that stays approved. A pipeline is no member, so it does not learn who uses it.
@@ -96,7 +101,8 @@ pub(crate) async fn request(
                     (id, unknown_keep, spared)
                 }
             };
-        let outcome = match state.proposals.get(proposal_id) {
+        let earlier = state.proposals.get(proposal_id);
+        let outcome = match earlier {
             Some(earlier) => ProposalOutcome::of(&state, earlier, now),
             None => ProposalOutcome::Waiting,
         };
@@ -105,6 +111,9 @@ pub(crate) async fn request(
             outcome,
             unknown_keep,
             spared: Vec::from_iter(spared.into_iter().map(|it| report_spared(&situation, it))),
+            lacks_citations: earlier.is_some_and(|vote| {
+                Citation::any_missing(&request.citations, &vote.content.parameters)
+            }),
         }))
     })
 }

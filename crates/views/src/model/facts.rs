@@ -6,13 +6,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::text::shortened;
-use althing::Digest;
 use althing::guards::UseKey;
-use althing::values::label::{Label, Name};
+pub use althing::plan::citations::Citation;
+use althing::values::label::Name;
 
 pub const SYSTEM: &str = "system";
 const MEMBER: &str = "member";
-const CITATIONS: &str = "citations";
 
 /// The label of conditions, wherever they are shown.
 pub(crate) const CONDITIONS: &str = "Conditions (not enforced by software)";
@@ -203,29 +202,10 @@ pub(crate) fn set_member_name(parameters: &mut Map<String, Value>, name: &Name) 
     parameters.insert(MEMBER.to_owned(), json!({"display_name": name}));
 }
 
-/// A file that a proposal cites. Althing stores its hash, never its contents.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Citation {
-    pub name: Label,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub link: String,
-    pub sha256: Digest,
-}
-
-impl Citation {
-    pub fn all(parameters: &Map<String, Value>) -> Vec<Self> {
-        let listed = parameters.get(CITATIONS).and_then(Value::as_array);
-        let citations = listed.into_iter().flatten().map(Self::deserialize);
-        citations.filter_map(Result::ok).collect()
-    }
-}
-
 /// The parameters that carry these facts and citations.
 pub fn parameters(facts: &SystemFacts, citations: &[Citation]) -> Map<String, Value> {
     let mut parameters = Map::new();
     facts.sign(&mut parameters);
-    if !citations.is_empty() {
-        parameters.insert(CITATIONS.to_owned(), json!(citations));
-    }
+    Citation::add_to_parameters(citations, &mut parameters);
     parameters
 }

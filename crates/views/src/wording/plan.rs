@@ -82,6 +82,7 @@ impl WordedPlan {
         for caution in &plan.cautions {
             worded.add_caution(caution, state, names);
         }
+        worded.add_missing_citations(plan, state);
         worded.add_rival_votes(plan, state, names);
 
         for step in &plan.steps {

@@ -32,6 +32,8 @@ struct RequestReport {
     unknown_keep: Option<Digest>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     spared: Vec<SparedGrant>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    lacks_citations: bool,
 }
 
 /// A version that `--keep` would have retired, if no member used it.
@@ -90,6 +92,10 @@ pub fn send(
             "this release retires no old version, because the files {} in --keep never had a grant with the same limits",
             digest.short()
         ));
+    }
+    if report.lacks_citations {
+        session
+            .warn("this repeats an earlier proposal, so the files in --cite are not added to it");
     }
     output.show(&report)?;
     Ok(ExitReason::Ok)

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
+use super::citations::CitationArgs;
 use super::files::NamedFiles;
 use super::remote::whole_id;
 use super::terms::{name_error, scope_of, typed_scope};
@@ -63,6 +64,8 @@ pub struct RenewalArgs {
     /// The reasons for the proposal.
     #[arg(long, default_value = "", hide_default_value = true)]
     description: Prose,
+    #[command(flatten)]
+    pub citations: CitationArgs,
     /// Approve it at once.
     #[arg(long, conflicts_with = "out")]
     pub approve: bool,
@@ -128,6 +131,7 @@ impl RenewalArgs {
 
     pub fn request(&self, session: &CliSession) -> Result<GrantRequest, CliError> {
         let grant = self.grant.as_deref().map(whole_id).transpose()?;
+        let citations = self.citations.read()?;
         let files = self.files(session)?;
         let renewal = self.renewal(None, grant, &files)?;
         Ok(GrantRequest {
@@ -136,6 +140,7 @@ impl RenewalArgs {
             title: self.title.clone(),
             description: self.description.clone(),
             keep: BTreeSet::new(),
+            citations,
         })
     }
 

@@ -472,3 +472,38 @@ fn a_mistaken_keep_is_explained() {
     );
     assert!(unknown.stderr.says("retires no old version"), "{unknown:?}");
 }
+
+#[test]
+fn a_release_keeps_the_citations_of_its_first_run() {
+    let ci = Pipeline::against("a");
+    let evaluation = ci.group.dir.path().join("eval.txt");
+    let link = "https://ci.example/41";
+    let renewal = format!("{RENEW} {}", ci.build(1));
+
+    for request in [FIRST, &renewal] {
+        let cited = format!("{request} --cite ../eval.txt={link}");
+        let rerun = || ci.run(&format!("propose {cited} --remote --json")).exits(0);
+        fs::write(&evaluation, "First run").unwrap();
+        let id = ci.ask(&cited, "waiting");
+        assert_eq!(rerun().json().get("lacks_citations"), None);
+
+        fs::write(&evaluation, "Second run").unwrap();
+        let told = rerun();
+        assert_eq!(told.json()["proposal_id"], id);
+        assert!(told.stderr.says("--cite are not added"), "{told:?}");
+        ci.vote(&id, "approve");
+        assert_eq!(ci.ask(&cited, "approved"), id);
+        assert_eq!(ci.ask(request, "approved"), id);
+
+        let sha256 = althing::Digest::of(b"First run");
+        assert_eq!(
+            ci.show(&id)["parameters"]["citations"],
+            json!([{"name": "eval.txt", "link": link, "sha256": sha256}])
+        );
+    }
+
+    let file = json!({"name": "a", "link": link.repeat(1_000), "sha256": "0".repeat(64)});
+    let action = json!({"authorize-model": {"subject": "urn:model:fraud"}});
+    let request = json!({"title": "Long", "action": action, "citations": [file]});
+    assert_eq!(ci.post(&request).status, 400);
+}

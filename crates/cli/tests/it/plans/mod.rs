@@ -1,6 +1,7 @@
 //! What was shown is what happens, through every interface.
 
 mod advice;
+mod citations;
 mod deadlines;
 mod environments;
 mod interfaces;

@@ -10,10 +10,11 @@ use crate::wording::warnings::{self, Concern};
 use crate::wording::words::capitalized;
 use crate::wording::{model_files, reversals};
 use althing::authorization::VoteBrief;
+use althing::plan::citations::Citation;
 use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown::has_other_members;
 use althing::plan::stale::is_for_one_grant;
-use althing::plan::{Caution, Plan, Prospect};
+use althing::plan::{Caution, Plan, Prospect, Wish};
 use althing::rules::state::ProposalState;
 use althing::{Command, NodeId, ProposalId, ProposalKind, State};
 
@@ -61,6 +62,23 @@ impl WordedPlan {
             && let Some(text) = self.about_other_vote(caution, other, state, names)
         {
             self.warnings.add_about(id, text);
+        }
+    }
+
+    /// A repeat signs no proposal, so the proposer must not think that voters see the files that it cites.
+    pub(super) fn add_missing_citations(&mut self, plan: &Plan, state: &State) {
+        let Wish::Propose { draft, .. } = &plan.intent.wish else {
+            return;
+        };
+        let wanted = Citation::all(&draft.parameters);
+        for caution in &plan.cautions {
+            if let Caution::Repeat(id) | Caution::AlreadyPassed(id) = caution
+                && let Some(earlier) = state.proposals.get(*id)
+                && Citation::any_missing(&wanted, &earlier.content.parameters)
+            {
+                let text = "The earlier proposal stays as it is, so the files that you cite are not added to it.";
+                self.warnings.add(Concern::NotInEffect, [text.to_owned()]);
+            }
         }
     }
 
