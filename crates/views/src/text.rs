@@ -1,5 +1,9 @@
 //! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
+pub(crate) mod joiners;
+
+use std::ops::Range;
+
 use althing::codes;
 use althing::records::day_before;
 use althing::rules::evidence::EvidencePlace;
@@ -9,23 +13,40 @@ use althing::values::display_text;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
-/// Escapes every control and format character, so that untrusted text can't move the cursor, end a line or change the
-/// writing direction. It does not escape HTML.
+/// Escapes control and format characters, so that untrusted text can't move the cursor, end a line or change the
+/// writing direction. Only the joiners that are part of a word or an emoji are kept. It does not escape HTML.
 #[must_use]
 pub fn escaped(text: &str) -> String {
-    text.chars()
-        .flat_map(|c| {
-            let plain = display_text::is_plain(c.encode_utf8(&mut [0; 4]));
-            let escape = (!plain).then(|| c.escape_unicode());
-            escape.into_iter().flatten().chain(plain.then_some(c))
-        })
-        .collect()
+    escaped_part(text, 0..text.len())
+}
+
+/// As [`escaped`], for a part of `text`. Whether a joiner is kept depends on its neighbours outside that part too.
+pub(crate) fn escaped_part(text: &str, part: Range<usize>) -> String {
+    let mut shown = String::with_capacity(part.len());
+    let mut before = text[..part.start].chars().next_back();
+    for (offset, letter) in text[part.clone()].char_indices() {
+        let after = || text[part.start + offset..].chars().nth(1);
+        if display_text::is_plain(letter.encode_utf8(&mut [0; 4]))
+            || joiners::is_spelling(before, letter, after())
+        {
+            shown.push(letter);
+        } else {
+            shown.extend(letter.escape_unicode());
+        }
+        before = Some(letter);
+    }
+    shown
 }
 
 /// Escapes untrusted text of several lines, keeping its line breaks.
 #[must_use]
 pub fn escaped_lines(text: &str) -> Vec<String> {
-    text.lines().map(escaped).collect()
+    without_tabs(text).lines().map(escaped).collect()
+}
+
+/// Replaces the tabs in prose, which come with text that is pasted from a table or a list.
+pub(crate) fn without_tabs(prose: &str) -> String {
+    prose.replace('\t', "    ")
 }
 
 /// `count` and `noun`, pluralized if needed.
@@ -273,5 +294,44 @@ mod tests {
         ] {
             assert_eq!(escaped(text), expected);
         }
+    }
+
+    #[test]
+    fn a_joiner_is_kept_only_where_it_is_part_of_a_word_or_an_emoji() {
+        for text in [
+            "می\u{200c}خواهم",
+            "داده\u{200c} ها",
+            "क्\u{200d}ष",
+            "അവന്\u{200d}",
+            "👨\u{200d}👩\u{200d}👧",
+            "👩🏽\u{200d}⚕\u{fe0f}",
+            "🏳\u{fe0f}\u{200d}🌈",
+        ] {
+            assert_eq!(escaped(text), text);
+        }
+        for text in [
+            "tri\u{200c}age",
+            "Оль\u{200d}га",
+            "王\u{200d}芳",
+            "علی\u{200c}",
+            "\u{200c}علی",
+            "می\u{200c}\u{200c}خواهم",
+            "می\u{200b}خواهم",
+            "می\u{202e}خواهم",
+            "١\u{200c}٢",
+            "👨\u{200d}a",
+            "👨\u{200c}👩",
+            "a\tb",
+        ] {
+            assert!(display_text::is_plain(&escaped(text)), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_tab_in_prose_is_white_space() {
+        assert_eq!(escaped_lines("a\tb\r\nc"), ["a    b", "c"]);
+        let mut text = crate::layout::Text::new();
+        text.quote("ada", "a\tb");
+        assert_eq!(text.plain(), "> ada: \"a    b\"\n");
     }
 }

@@ -8,6 +8,7 @@ use super::colour::{bold, stripped, yellow};
 use super::names::quoted;
 use super::table::Table;
 use super::{FULL_WIDTH, escaped, wrap};
+use crate::text::without_tabs;
 
 /// Text for a terminal. It displays at the terminal's [width](super::width), with a line end after every line.
 #[derive(Debug, Clone, Default)]
@@ -85,7 +86,7 @@ impl Text {
             return self.push(Block::Quote(escaped(speaker)));
         }
         let lines = Vec::from_iter(words.trim().lines().map(|line| {
-            let line = quoted(line);
+            let line = quoted(&without_tabs(line));
             line[1..line.len() - 1].to_owned()
         }));
         let quote = format!("{}: \"{}\"", escaped(speaker), lines.join("\n"));

@@ -14,7 +14,7 @@ use crate::model::stopped_work::WorkInUse;
 use crate::model::vote_state::VoteState;
 use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
-use crate::text::escaped_lines;
+use crate::text::{escaped_lines, without_tabs};
 use crate::wording::consequences;
 use crate::wording::effect::Effect;
 use crate::wording::margin::deciders;
@@ -134,7 +134,7 @@ impl Card {
             heading: view.summary.title.clone(),
             has_suggested_title: words::has_suggested_title(names, &proposal.content),
             prevailing_reason: consequences::prevailing_reason(names, &VoteBrief::of(proposal))
-                .map(|reason| shortened(reason, BRIEF_CHARS)),
+                .map(|reason| shortened(&without_tabs(reason), BRIEF_CHARS)),
             effect: words::effect(state, names, proposal),
             rules,
             outline: Effect::of(state, names, proposal),

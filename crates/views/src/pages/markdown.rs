@@ -6,7 +6,7 @@
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
-use crate::text::{escaped, escaped_lines};
+use crate::text::{escaped, escaped_lines, without_tabs};
 
 /// Renders Markdown as HTML, escaping all of the author's text.
 pub(crate) fn markdown(text: &str) -> Markup {
@@ -39,7 +39,9 @@ pub(crate) fn markdown(text: &str) -> Markup {
             Event::End(tag) => out += &element(tag, "/"),
             Event::SoftBreak | Event::HardBreak => out += "<br>",
             Event::Rule => out += "<hr>",
-            Event::Code(text) => out += &html! { code { (escaped(&text)) } }.into_string(),
+            Event::Code(text) => {
+                out += &html! { code { (escaped(&without_tabs(&text))) } }.into_string()
+            }
             Event::Text(text) | Event::Html(text) | Event::InlineHtml(text) => {
                 out += &html! { (escaped_lines(&text).join("\n")) }.into_string();
                 // Keep the final line break, which separates the lines of a code block.

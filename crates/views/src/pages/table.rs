@@ -134,7 +134,7 @@ pub(super) fn table(state: &State, names: &Names<'_>, systems: &[System<'_>]) ->
 
 /// Long text gets a line of its own under the name, where it has the width of the page.
 fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
-    let text = |text: &str| said(&words::stated_day(text).replace('\n', " "));
+    let text = |text: &str| said(&words::stated_day(text).replace(['\n', '\t'], " "));
     let fact = |field: fn(&SystemFacts) -> &String| {
         let approved = field(&system.approved);
         let proposed = field(&system.proposed);

@@ -21,6 +21,7 @@ use crate::model::subjects::subject_for;
 use crate::model::system_uses::UseIndex;
 use crate::model::versions::VersionIndex;
 use crate::settled::former_names::FormerNames;
+use crate::text::joiners::is_joiner;
 use crate::{input, layout};
 use althing::plan::TOKEN_NAME;
 use althing::plan::outgrown::offered_key;
@@ -242,7 +243,7 @@ pub fn appearance(name: &str) -> Cow<'_, str> {
         };
     }
     let mut shapes = String::new();
-    for letter in name.nfd() {
+    for letter in name.nfd().filter(|letter| !is_joiner(*letter)) {
         if letter.is_ascii() {
             shapes.push(letter);
             continue;

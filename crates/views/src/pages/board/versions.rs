@@ -329,7 +329,7 @@ impl<'a> VersionList<'a> {
             prevailing_reason(self.names, &brief).unwrap_or(&title),
             REASON_CHARS,
         );
-        html! { p.words { a href=(LINKS.proposal(vote.id)) { "The decision" } ": " q { (said(&reason)) } } }
+        html! { p.words { a href=(LINKS.proposal(vote.id)) { "The decision" } ": " q { (parts::prose(&reason)) } } }
     }
 }
 

@@ -11,7 +11,7 @@ use crate::pages::icons::Icon;
 use crate::pages::markdown::{markdown, plain_text};
 use crate::pages::parts::{self, said};
 use crate::pages::tally::Tally;
-use crate::text::{distance, escaped, plural};
+use crate::text::{distance, escaped, plural, without_tabs};
 use crate::wording::owners::is_question;
 use crate::wording::warnings::Concern;
 use crate::wording::words::{self, shortened};
@@ -261,7 +261,7 @@ impl Card {
     fn fact_lines(&self) -> Markup {
         let value = |text: &str| match text {
             "" => html! { "not stated" },
-            text => said(&shortened(&words::stated_day(text), 120)),
+            text => said(&shortened(&without_tabs(&words::stated_day(text)), 120)),
         };
         html! { @for change in &self.changes { p.soft { (change.label) ": " (value(&change.old)) " → " (value(&change.new)) } } }
     }
