@@ -17,6 +17,9 @@ use crate::values::scope::{ScopeDimension, ScopeKey};
 use crate::values::slug::Slug;
 use crate::values::time::{Seconds, Timestamp};
 
+/// Turns a member's name in the ledger into the name that the reader knows it by.
+type ShownName<'a> = &'a dyn Fn(&str) -> String;
+
 /// A risk in a group's weights or policy. It displays as a sentence (CON-26).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Remark {
@@ -88,17 +91,37 @@ impl State {
     /// that count for several roles, and the conditions that have no effect.
     #[must_use]
     pub fn lint(&self) -> Vec<String> {
-        let remarks = self.remarks().into_iter().map(|remark| remark.to_string());
+        self.lint_naming(&str::to_owned)
+    }
+
+    /// As [`lint`](Self::lint), with each member under its `shown` name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lint_naming(&self, shown: ShownName<'_>) -> Vec<String> {
+        let mut remarks = self.remarks();
+        for remark in &mut remarks {
+            match remark {
+                Remark::Indispensable { name, .. }
+                | Remark::FinalKey { name }
+                | Remark::Veto { name }
+                | Remark::Brake { name }
+                | Remark::Host { name } => *name = shown(name),
+                Remark::Role { .. } => {}
+            }
+        }
+
         remarks
-            .chain(self.role_vetoes())
-            .chain(self.counted_vetoes())
-            .chain(self.combined_roles())
+            .iter()
+            .map(ToString::to_string)
+            .chain(self.role_vetoes(shown))
+            .chain(self.counted_vetoes(shown))
+            .chain(self.combined_roles(shown))
             .chain(self.policy.idle_conditions())
             .collect()
     }
 
     /// The vetoes that a requirement's weight or number of approvers gives to members who have none otherwise.
-    fn counted_vetoes(&self) -> Vec<String> {
+    fn counted_vetoes(&self, shown: ShownName<'_>) -> Vec<String> {
         let mut vetoes = Vec::new();
         if self.policy.requirements.is_empty() {
             return vetoes;
@@ -111,7 +134,7 @@ impl State {
             if members.is_empty() {
                 continue;
             }
-            let names = Vec::from_iter(members.iter().map(|it| self.members.name_of(*it)));
+            let names = Vec::from_iter(members.iter().map(|it| shown(&self.members.name_of(*it))));
             vetoes.push(format!(
                 "The requirement {} can't be met without {}, which is a veto on every proposal that it covers.",
                 requirement.name,
@@ -122,7 +145,7 @@ impl State {
     }
 
     /// The members who hold several of the roles that one grant can need.
-    fn combined_roles(&self) -> BTreeSet<String> {
+    fn combined_roles(&self, shown: ShownName<'_>) -> BTreeSet<String> {
         let requirements = &self.policy.requirements;
         let mut found = BTreeSet::new();
         for requirement in requirements.iter().filter(|it| !it.roles.is_empty()) {
@@ -131,19 +154,22 @@ impl State {
                     && other.scope.overlaps(&requirement.scope)
             });
             let roles = together.flat_map(|it| it.roles.keys()).collect();
-            found.extend(self.holders_of_several(&roles));
+            found.extend(self.holders_of_several(&roles, shown));
         }
         found
     }
 
     /// A policy that asks for a doctor and a lawyer reads as if it took two people, but each role is counted by itself.
-    fn holders_of_several(&self, required: &BTreeSet<&Slug>) -> Vec<String> {
-        let mut holders: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
+    fn holders_of_several(&self, required: &BTreeSet<&Slug>, shown: ShownName<'_>) -> Vec<String> {
+        let mut holders: BTreeMap<Vec<&str>, Vec<String>> = BTreeMap::new();
         for (_, member) in self.members.iter() {
             let held = member.roles.iter().filter(|role| required.contains(role));
             let held = Vec::from_iter(held.map(Slug::as_str));
             if held.len() > 1 {
-                holders.entry(held).or_default().push(member.name.as_str());
+                holders
+                    .entry(held)
+                    .or_default()
+                    .push(shown(member.name.as_str()));
             }
         }
 
@@ -158,7 +184,7 @@ impl State {
     }
 
     /// If a requirement needs every holder of a role, each of them has a veto, whatever its weight.
-    fn role_vetoes(&self) -> Vec<String> {
+    fn role_vetoes(&self, shown: ShownName<'_>) -> Vec<String> {
         let mut vetoes = Vec::new();
         if self.members.iter().count() < 2 {
             return vetoes;
@@ -168,7 +194,7 @@ impl State {
             for (role, needed) in &requirement.roles {
                 let members = self.members.iter().map(|(_, member)| member);
                 let holders = members.filter(|member| member.roles.contains(role));
-                let names: Vec<&str> = holders.map(|member| member.name.as_str()).collect();
+                let names = Vec::from_iter(holders.map(|member| shown(member.name.as_str())));
                 if names.is_empty() || names.len() != *needed as usize {
                     continue;
                 }
@@ -190,28 +216,33 @@ impl State {
 
     /// Returns the warnings for an action's preview: its consequences for the group, and likely mistakes in its terms.
     pub(in crate::rules) fn warnings(&self, action: &Action) -> Vec<String> {
-        [self.likely_mistakes(action), self.standing_notes(action)].concat()
+        let mistakes = self.likely_mistakes(action, &str::to_owned);
+        [mistakes, self.standing_notes(action, &str::to_owned)].concat()
     }
 
     /// Returns the warnings that are particular to an action.
     #[doc(hidden)]
     #[must_use]
-    pub fn likely_mistakes(&self, action: &Action) -> Vec<String> {
-        [self.consequences(action), self.spelling_warnings(action)].concat()
+    pub fn likely_mistakes(&self, action: &Action, shown: ShownName<'_>) -> Vec<String> {
+        [
+            self.consequences(action, shown),
+            self.spelling_warnings(action),
+        ]
+        .concat()
     }
 
     /// Returns the warnings that every similar grant gets: of roles that one member combines, limits that
     /// Althing does not count, and an expiry at midnight.
     #[doc(hidden)]
     #[must_use]
-    pub fn standing_notes(&self, action: &Action) -> Vec<String> {
+    pub fn standing_notes(&self, action: &Action, shown: ShownName<'_>) -> Vec<String> {
         let Some((_, terms)) = action.grants() else {
             return Vec::new();
         };
         let rules = self.constitution.rules(&self.policy, action);
         let roles = rules.iter().flat_map(|rule| rule.roles.keys()).collect();
 
-        let mut notes = Vec::from_iter(self.holders_of_several(&roles));
+        let mut notes = Vec::from_iter(self.holders_of_several(&roles, shown));
         for (key, _) in terms.scope.obligations() {
             notes.push(format!(
                 "Althing does not count or add up {key}. It can only check one stated number at a time, so the \
@@ -222,7 +253,7 @@ impl State {
         notes
     }
 
-    fn consequences(&self, action: &Action) -> Vec<String> {
+    fn consequences(&self, action: &Action, shown: ShownName<'_>) -> Vec<String> {
         if let Some((_, terms)) = action.grants() {
             return self.grant_warnings(action, terms);
         }
@@ -233,7 +264,7 @@ impl State {
             return vec![warning];
         }
 
-        let new = self.lint_after(action).into_iter();
+        let new = self.added_lint(action, shown).into_iter();
         new.map(|it| format!("If this passes: {it}")).collect()
     }
 
@@ -258,6 +289,10 @@ impl State {
     /// Returns the remarks of [`lint`](Self::lint) that carrying out an action would add.
     #[must_use]
     pub fn lint_after(&self, action: &Action) -> Vec<String> {
+        self.added_lint(action, &str::to_owned)
+    }
+
+    fn added_lint(&self, action: &Action, shown: ShownName<'_>) -> Vec<String> {
         // Remarks depend only on the members and the policy.
         if action.matter() != Matter::Order {
             return Vec::new();
@@ -268,8 +303,8 @@ impl State {
 
         let mut after = self.clone();
         after.carry_out(&event);
-        let known = self.lint();
-        let mut new = after.lint();
+        let known = self.lint_naming(shown);
+        let mut new = after.lint_naming(shown);
         new.retain(|it| !known.contains(it));
         new
     }

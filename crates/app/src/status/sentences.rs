@@ -199,7 +199,7 @@ impl Alert<'_> {
                     "{} has had no entry since {} became the host, so machines that read it allow what the group \
                      revokes. {cure}",
                     database.name,
-                    state.members.name_of(state.host.node)
+                    names.person(state.host.node)
                 )
             }
             Self::Retired => "This machine was retired, so it starts no model, and the group confirms stops \

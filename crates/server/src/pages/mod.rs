@@ -124,7 +124,9 @@ impl PageSource<'_> {
 
     /// How this reader can sign statements.
     fn signing(&self) -> Signing {
-        Signing::new(&self.state, self.signer).for_secretary(self.is_secretary())
+        Signing::new(&self.state, self.signer)
+            .with_names(&self.names)
+            .for_secretary(self.is_secretary())
     }
 
     fn require_member(&self) -> Result<NodeId, HttpError> {

@@ -33,7 +33,6 @@ use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::plan::{changes, if_approved};
 use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
-use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, links, parts};
 use althing_views::wording::plan::WordedPlan;
 
@@ -99,7 +98,7 @@ pub(super) fn pending_vote(source: &PageSource<'_>, id: &str) -> Content {
     let card = Card::of(state, &source.names, vote, &source.visible_work())
         .with_status(source.unrecorded(vote.id));
 
-    let form = BallotForm::until_deadline(state, &card.view, source.signer);
+    let form = BallotForm::until_deadline(state, &source.names, &card.view, source.signer);
     let form = match form {
         Some(form) if !source.is_secretary() => ballot::form(&form.with_voter(source.member)),
         _ => Markup::default(),
@@ -210,7 +209,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let has_news = news.any(|stop| stop.covers(&subject));
 
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
-    let mut signing = Signing::new(state, source.signer).for_secretary(source.is_secretary());
+    let mut signing = source.signing();
     signing.block = can_block.then(|| subject.clone());
 
     let form = markup::StopForm {

@@ -73,7 +73,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     } else if source.is_secretary() {
         Markup::default()
     } else {
-        let form = BallotForm::until_deadline(state, view, source.signer);
+        let form = BallotForm::until_deadline(state, &source.names, view, source.signer);
         form.map(|form| ballot::form(&form.with_voter(source.member)))
             .unwrap_or_default()
     };
@@ -232,7 +232,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     }
 
     let next = from.saturating_add(cards.len());
-    let signing = Signing::new(state, source.signer);
+    let signing = Signing::new(state, source.signer).with_names(&source.names);
     let body = markup::review(&signing, &cards, has_bulk, next, waiting.len());
     Ok(PageContent::titled(
         "Waiting for your vote",

@@ -26,6 +26,7 @@ impl<'a> BallotForm<'a> {
     #[must_use]
     pub fn until_deadline(
         state: &SettledState<'_>,
+        names: &Names<'_>,
         proposal: &'a ProposalView,
         signer: Option<ServerSigner>,
     ) -> Option<Self> {
@@ -45,17 +46,10 @@ impl<'a> BallotForm<'a> {
         let vote = state.proposals.get(proposal.summary.proposal_id);
         takes_ballots.then(|| Self {
             proposal,
-            signing: Signing::new(state, signer),
+            signing: Signing::new(state, signer).with_names(names),
             voter: signer.map(|signer| signer.node),
             if_rejected: vote
-                .and_then(|vote| {
-                    consequences::of_rejecting(
-                        state,
-                        &Names::of(state).for_people(),
-                        vote,
-                        state.at,
-                    )
-                })
+                .and_then(|vote| consequences::of_rejecting(state, names, vote, state.at))
                 .unwrap_or_default(),
         })
     }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{links, parts};
 use crate::SettledState;
+use crate::wording::names::Names;
 use althing::ledger::signing::ProposalDraft;
 use althing::{Digest, LedgerId, NodeId, Subject};
 
@@ -59,6 +60,15 @@ impl Signing {
             server: signer.map(|signer| (signer, state.members.name_of(signer.node))),
             is_for_secretary: false,
         }
+    }
+
+    /// Shows the member that the server signs for under its display name.
+    #[must_use]
+    pub fn with_names(mut self, names: &Names<'_>) -> Self {
+        if let Some((signer, name)) = &mut self.server {
+            *name = names.person(signer.node);
+        }
+        self
     }
 
     /// Marks the reader as the secretary, who has no vote and so can't sign.

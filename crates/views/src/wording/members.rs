@@ -4,7 +4,6 @@ use super::names::{Names, PersonName};
 use crate::model::switch_off::{met_running_work, sole_server};
 use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
 use althing::rules::action::{MemberChange, NewMember};
-use althing::rules::lint::Remark;
 use althing::rules::preview::percent;
 use althing::values::label::Name;
 use althing::{NodeId, State};
@@ -87,25 +86,7 @@ pub(crate) fn namesake_warning(
 
 /// The risks in the group's weights and policy.
 pub fn remarks(state: &State, names: &Names<'_>) -> Vec<String> {
-    let mut remarks = state.remarks();
-    for remark in &mut remarks {
-        match remark {
-            Remark::Indispensable { name, .. }
-            | Remark::FinalKey { name }
-            | Remark::Veto { name }
-            | Remark::Brake { name }
-            | Remark::Host { name } => *name = names.person_named(name),
-            Remark::Role { .. } => {}
-        }
-    }
-
-    // The lint output starts with these same remarks, so take only the rest, which is about the policy.
-    let others = state.lint().into_iter().skip(remarks.len());
-    remarks
-        .iter()
-        .map(ToString::to_string)
-        .chain(others)
-        .collect()
+    state.lint_naming(&|name| names.person_named(name))
 }
 
 pub(crate) const BOARD_SERVER: &str = "the board's server";

@@ -412,11 +412,11 @@ fn with_used_freezes(
     if !matches!(action, Action::EmergencyFreeze { .. }) || !minority_can_freeze(state) {
         return None;
     }
-    let resting = state.members.iter().filter_map(|(_, member)| {
+    let resting = state.members.iter().filter_map(|(node, member)| {
         let end = member
             .last_minority_freeze()?
             .saturating_add(State::BRAKE_REST);
-        (at < end).then(|| format!("{} (until {})", member.name, names.day(end)))
+        (at < end).then(|| format!("{} (until {})", names.person(node), names.day(end)))
     });
     Some(match resting.collect::<Vec<_>>().join(", ").as_str() {
         "" => rule.to_owned(),

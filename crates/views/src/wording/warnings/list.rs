@@ -4,6 +4,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
 use crate::SettledState;
+use crate::model::facts::member_name;
 use crate::model::register::keeps_terms;
 use crate::model::stopped_work::WorkInUse;
 use crate::model::vote_state::VoteState;
@@ -202,14 +203,20 @@ impl Warnings {
         let machines = super::stopped_machines(state, names, action);
         list.add(Concern::Consequence, machines);
 
+        // A newcomer's display name is only in the proposal so far.
+        let shown = |name: &str| match (action, member_name(parameters)) {
+            (Action::AddNode(new), Some(shown)) if new.name.as_str() == name => shown.to_string(),
+            _ => names.person_named(name),
+        };
+
         // A stop's only likely mistake is a subject without grants, which is deliberate if a grant is proposed.
         let subject = action.subject().unwrap_or_default();
         if !(action.is_stop() && state.proposals.has_grant_proposal(&subject)) {
-            list.add(Concern::Mistake, state.likely_mistakes(action));
+            list.add(Concern::Mistake, state.likely_mistakes(action, &shown));
         }
 
         list.add_overlaps(state, names, terms);
-        list.add(Concern::Background, state.standing_notes(action));
+        list.add(Concern::Background, state.standing_notes(action, &shown));
         let rules = super::background(state, names, action);
         list.add(Concern::Background, rules);
         list
