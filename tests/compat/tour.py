@@ -220,7 +220,7 @@ def routes(host, server, grant):
         /v1/proposals /v1/proposals/{grant} /v1/log /v1/log/2 /v1/segments /v1/checkpoint /v1/proofs/inclusion?entry=2
         /v1/proofs/consistency?from=2 /.well-known/althing /feed.atom /calendar.ics /grants.csv /uses.csv /healthz
         /readyz /openapi.json /metrics / /timeline /proposals /proposals/{grant} /propose /nodes /search?q=triage
-        /authorizations /evidence /verify /login"""
+        /authorizations /evidence /verify /login /decisions.csv"""
     for path in paths.split():
         server.ask(path)
 
@@ -381,6 +381,9 @@ def pipeline(host: Machine, url: str) -> None:
     job = Machine(host.program, host.home, host.env | {"ALTHING_URL": url, "ALTHING_TOKEN": server.token})
     job.transcript = host.transcript
     assert job.run(f"propose renew {RELEASED_MODEL} --artifact model --duration 10d --remote")["outcome"] == "waiting"
+    (host.home / "eval.txt").write_text("0.97")
+    rerun = f"propose renew {RELEASED_MODEL} --artifact model --duration 10d --cite eval.txt --remote"
+    assert job.run(rerun)["lacks_citations"]
     assert release_version(job, 2, keep=[1])["unknown_keep"]
     terms = {"subject": RELEASED_MODEL, "scope": {"artifact": [version(3)]}}
     request = {"title": "Title", "action": {"authorize-model": terms}, "keep": [version(1)]}

@@ -2,7 +2,7 @@
 
 pub(crate) mod excerpt;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use unicode_normalization::char::{decompose_canonical, is_combining_mark};
 
@@ -14,13 +14,12 @@ use althing::{Ballot, Digest, GrantKind, Scope};
 use super::SettledState;
 use crate::links::{self, LinkStyle, NavItem};
 use crate::model::facts::{SystemFacts, system_name};
+use crate::model::inventory::short_name;
 use crate::model::outcome::Outcome;
+use crate::text::joiners::is_joiner;
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::words;
-
-/// The maximum number of results of each kind.
-const MOST: usize = 50;
 
 /// The maximum number of passages that one result shows.
 const PASSAGES: usize = 3;
@@ -51,12 +50,6 @@ pub struct Hit {
     fields: Vec<Field>,
 }
 
-impl From<FoundItem> for Hit {
-    fn from(item: FoundItem) -> Self {
-        Self::of(item, Vec::new())
-    }
-}
-
 impl Hit {
     const fn of(item: FoundItem, fields: Vec<Field>) -> Self {
         Self {
@@ -64,11 +57,6 @@ impl Hit {
             decision: None,
             fields,
         }
-    }
-
-    /// The URL of the result.
-    pub fn link(&self) -> &str {
-        &self.item.link
     }
 
     /// Excerpts that contain the [folded] `words` that the result's name and title don't show.
@@ -100,25 +88,83 @@ impl Hit {
     }
 }
 
-/// Like [`search_with`], but each result includes the texts that it was found in.
+/// Everything that a search found: members and systems first, then decisions, the newest first.
 #[doc(hidden)]
-#[must_use]
-pub fn hits(
-    state: &SettledState<'_>,
-    names: &Names<'_>,
-    ballots: &[Ballot],
-    text: &str,
+pub struct Matches<'a> {
+    state: &'a SettledState<'a>,
+    names: &'a Names<'a>,
     links: LinkStyle,
-) -> Vec<Hit> {
-    let number = text.trim().parse().ok();
-    let number = number.filter(|it| (1..=state.recorded.entries).contains(it));
-    let mut hits = Vec::from_iter(number.map(|number| Hit::from(entry(number, links))));
+    hits: Vec<Hit>,
+    /// Wording a decision takes time, so that is left until its page is asked for.
+    decisions: Vec<(&'a ProposalState, Vec<Field>)>,
+}
 
-    let words = words_of(text);
-    hits.extend(members(state, names, &words, links));
-    hits.extend(systems(state, names, &words, links));
-    hits.extend(decisions(state, names, ballots, &words, links));
-    hits
+impl<'a> Matches<'a> {
+    #[must_use]
+    pub fn of(
+        state: &'a SettledState<'a>,
+        names: &'a Names<'a>,
+        ballots: &[Ballot],
+        text: &str,
+        links: LinkStyle,
+    ) -> Self {
+        let mut hits = Vec::new();
+        if let Ok(number) = text.trim().parse()
+            && (1..=state.recorded.entries).contains(&number)
+        {
+            hits.push(Hit::of(entry(number, links), Vec::new()));
+        }
+
+        let words = words_of(text);
+        hits.extend(members(state, names, &words, links));
+        hits.extend(systems(state, names, &words, links));
+        Self {
+            state,
+            names,
+            links,
+            hits,
+            decisions: decisions(state, names, ballots, &words),
+        }
+    }
+
+    /// Adds what was found outside the state, unless it is listed already.
+    pub fn add(&mut self, items: impl IntoIterator<Item = FoundItem>) {
+        let mut listed = BTreeSet::from_iter(self.hits.iter().map(|hit| hit.item.link.clone()));
+        for item in items {
+            if listed.insert(item.link.clone()) {
+                self.hits.push(Hit::of(item, Vec::new()));
+            }
+        }
+    }
+
+    #[must_use]
+    pub const fn total(&self) -> usize {
+        self.hits.len() + self.decisions.len()
+    }
+
+    /// Up to `most` results, after the first `from`.
+    #[must_use]
+    pub fn page(&self, from: usize, most: usize) -> Vec<Hit> {
+        let mut page = Vec::from_iter(self.hits.iter().skip(from).take(most).cloned());
+        let skipped = from.saturating_sub(self.hits.len());
+        for (vote, fields) in self.decisions.iter().skip(skipped).take(most - page.len()) {
+            page.push(self.decision(vote, fields));
+        }
+        page
+    }
+
+    fn decision(&self, vote: &ProposalState, fields: &[Field]) -> Hit {
+        let link = self.links.proposal(vote.id);
+        let text = words::effect(self.state, self.names, vote);
+        Hit {
+            item: FoundItem {
+                title: words::title_of(self.names, &vote.content),
+                ..found("decision", link, text)
+            },
+            decision: Some((Effect::of(self.state, self.names, vote), Outcome::of(vote))),
+            fields: fields.to_vec(),
+        }
+    }
 }
 
 fn members(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: LinkStyle) -> Vec<Hit> {
@@ -133,7 +179,7 @@ fn members(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: Link
         have_all(&fields, words)
             .then(|| Hit::of(found("member", links.node(id), names.person(id)), fields))
     });
-    members.take(MOST).collect()
+    members.collect()
 }
 
 /// Finds systems by any fact that was ever proposed for them, such as an earlier owner.
@@ -151,7 +197,7 @@ fn systems(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: Link
     let systems = subjects
         .into_iter()
         .filter_map(|((kind, subject), mut fields)| {
-            fields.push(("Identifier", subject.to_owned()));
+            fields.push(("Identifier", identifier(subject, words).to_owned()));
             if !have_all(&fields, words) {
                 return None;
             }
@@ -162,68 +208,52 @@ fn systems(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: Link
                 fields,
             ))
         });
-    systems.take(MOST).collect()
+    systems.collect()
 }
 
-fn decisions(
-    state: &SettledState<'_>,
+fn decisions<'a>(
+    state: &'a SettledState<'a>,
     names: &Names<'_>,
     ballots: &[Ballot],
     words: &str,
-    links: LinkStyle,
-) -> Vec<Hit> {
+) -> Vec<(&'a ProposalState, Vec<Field>)> {
     let mut reasons = BTreeMap::<Digest, Vec<&Ballot>>::new();
     for ballot in ballots {
         reasons.entry(ballot.proposal).or_default().push(ballot);
     }
 
-    let decisions = state.proposals.iter().rev().filter_map(|vote| {
-        let fields = fields_of(
-            names,
-            vote,
-            reasons.get(&vote.hash).map_or(&[], Vec::as_slice),
-        );
-        if !have_all(&fields, words) {
-            return None;
+    let mut decisions = Vec::new();
+    for vote in state.proposals.iter().rev() {
+        let ballots = reasons.get(&vote.hash).map_or(&[][..], Vec::as_slice);
+        let fields = fields_of(names, vote, ballots, words);
+        if have_all(&fields, words) {
+            decisions.push((vote, fields));
         }
-
-        let item = FoundItem {
-            title: words::title_of(names, &vote.content),
-            ..found(
-                "decision",
-                links.proposal(vote.id),
-                words::effect(state, names, vote),
-            )
-        };
-
-        let decision = Some((Effect::of(state, names, vote), Outcome::of(vote)));
-        Some(Hit {
-            item,
-            decision,
-            fields,
-        })
-    });
-    decisions.take(MOST).collect()
+    }
+    decisions
 }
 
 /// Finds the models and agents used here whose names contain all of the words, even if they were never proposed.
 #[must_use]
 pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
     let text = words_of(text);
-    let names = uses.names.keys().filter(|it| has_all(&it.name, &text));
+    let names = uses
+        .names
+        .keys()
+        .filter(|it| has_all(identifier(&it.name, &text), &text));
     let found = names.map(|it| {
         found(
             "used here",
             links.uses(it.kind, &it.name),
-            crate::model::inventory::short_name(&it.name).to_owned(),
+            short_name(&it.name).to_owned(),
         )
     });
-    found.take(MOST).collect()
+    found.collect()
 }
 
 /// The [folded] words of a query, without the punctuation that is pasted with a label or a digest.
 pub(crate) fn words_of(query: &str) -> String {
-    let is_punctuation = |letter: char| "\"'“”„‘’«»`()[],.;:\\".contains(letter);
+    let is_punctuation = |letter: char| "\"“”„‚«»‹›「」()[],.;:\\".contains(letter);
     let query = folded(query);
     let mut words = Vec::new();
     for word in query.split_whitespace() {
@@ -233,6 +263,15 @@ pub(crate) fn words_of(query: &str) -> String {
         words.push(digest.unwrap_or(word));
     }
     words.join(" ")
+}
+
+/// The part of a system's identifier that is searched. Nearly all begin with `urn:model:`, so that counts only for
+/// `words` that look like a whole identifier.
+pub(crate) fn identifier<'a>(id: &'a str, words: &str) -> &'a str {
+    if words.contains("urn:") {
+        return id;
+    }
+    short_name(id)
 }
 
 /// Returns whether `text` contains all of the `words`, which must already be [folded].
@@ -247,11 +286,11 @@ fn have_all(fields: &[Field], words: &str) -> bool {
 }
 
 /// Normalizes text for matching. It lowercases the text, and removes accents, which not every keyboard has, and
-/// hyphens, on which spellings differ.
+/// hyphens, apostrophes and joiners, on which spellings and keyboards differ.
 pub(crate) fn folded(text: &str) -> String {
     // Descriptions are long, and most need no normalizing.
     if text.is_ascii() {
-        return text.to_ascii_lowercase().replace('-', "");
+        return text.to_ascii_lowercase().replace(['-', '\'', '`'], "");
     }
     let mut folded = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -267,9 +306,10 @@ fn fold_into(folded: &mut String, letter: char) {
         for small in part.to_lowercase() {
             match small {
                 '-' | '‐' | '‑' | '–' => {}
+                '\'' | '`' | '´' | '‘' | '’' | 'ʼ' | '′' => {}
                 'ς' => folded.push('σ'),
                 'ß' => folded.push_str("ss"),
-                _ if is_combining_mark(small) => {}
+                _ if is_combining_mark(small) || is_joiner(small) => {}
                 _ => folded.push(small),
             }
         }
@@ -292,7 +332,12 @@ fn found(sort: &'static str, link: String, text: String) -> FoundItem {
 }
 
 /// The searchable texts of a decision, including its description and the reasons that voters gave.
-fn fields_of(names: &Names<'_>, proposal: &ProposalState, ballots: &[&Ballot]) -> Vec<Field> {
+fn fields_of(
+    names: &Names<'_>,
+    proposal: &ProposalState,
+    ballots: &[&Ballot],
+    words: &str,
+) -> Vec<Field> {
     let content = &proposal.content;
     let name = system_name(&content.parameters).unwrap_or_default();
     let mut fields = vec![
@@ -310,8 +355,9 @@ fn fields_of(names: &Names<'_>, proposal: &ProposalState, ballots: &[&Ballot]) -
         .filter(|reason| !reason.is_empty());
     fields.extend(reasons.map(|reason| ("A member's reason", reason.to_owned())));
 
+    let subject = content.action.subject().unwrap_or_default();
     fields.extend([
-        ("Identifier", content.action.subject().unwrap_or_default()),
+        ("Identifier", identifier(&subject, words).to_owned()),
         ("Title", content.title.to_string()),
         ("Kind", content.action.kind().to_string()),
         ("Id", proposal.id.to_string()),

@@ -258,6 +258,15 @@ fn service() -> Vec<Endpoint> {
             .says("All grants, as CSV")
             .takes("at as_known_at")
             .gives_text(feeds::CSV),
+        get(
+            "getDecisionsTable",
+            "/decisions.csv",
+            feeds::decisions,
+            Read,
+        )
+        .says("One row for each proposal, as CSV")
+        .takes("status")
+        .gives_text(feeds::CSV),
         get("getInventory", "/inventory.csv", feeds::inventory, Read)
             .says("One row for each model or agent, as CSV")
             .takes("lapsed by words kind status risk sort")

@@ -15,6 +15,7 @@ use althing_app::status::Status;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
+use althing_views::pages::board::decisions_csv;
 use althing_views::pages::table;
 use althing_views::wording::inventory_csv;
 use althing_views::wording::vocabulary::Vocabulary;
@@ -68,6 +69,27 @@ pub(crate) async fn grants(
 ) -> Result<Response, HttpError> {
     let moment = take_moment(&asker, &mut parameters).await?;
     let table = asker.read(move || Ok(authorizations::table(&moment.settled())));
+    Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
+}
+
+/// Returns the list of decisions as CSV.
+pub(crate) async fn decisions(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let status = parameters.take("status")?;
+    parameters.end()?;
+
+    let authorizer = asker.service.authorizer().await?;
+    let service = Arc::clone(&asker.service);
+    let table = asker.read(move || {
+        let situation = service.board_situation(&authorizer).for_people();
+        Ok(decisions_csv::csv(
+            &situation.state,
+            &situation.names,
+            status,
+        ))
+    });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }
 

@@ -16,7 +16,7 @@ use althing_views::pages::parts;
 use althing_views::pages::timeline::TimelinePart;
 use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
-use althing_views::search::{self, Hit};
+use althing_views::search::{self, Matches};
 use althing_views::wording::vocabulary::Vocabulary;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -89,10 +89,8 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let status = parameters.take("status")?;
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
-    let mut all = Vec::from_iter(source.state.proposals.iter());
-    let statuses = Vec::from_iter(all.iter().map(|proposal| proposal.status));
-    all.retain(|proposal| status.is_none_or(|wanted| wanted == proposal.status));
-    decisions::sort(&mut all);
+    let statuses = Vec::from_iter(source.state.proposals.iter().map(|it| it.status));
+    let all = decisions::select(&source.state, status);
 
     let from = from.min(all.len());
     let shown = &all[from..all.len().min(from + ROWS)];
@@ -119,19 +117,21 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
         return Err(HttpError::bad_request(codes::REQUEST_QUERY, message));
     }
 
+    let from = parameters.take::<usize>("from")?.unwrap_or(0);
+
     let ballots = super::voting::ballots_with_reasons(source)?;
-    let mut found = search::hits(&source.state, &source.names, &ballots, &text, LINKS);
+    let mut found = Matches::of(&source.state, &source.names, &ballots, &text, LINKS);
     if let Ok(hash) = text.trim().parse() {
-        let entry = entry_with(source, &hash)?;
-        found.extend(entry.map(|seq| Hit::from(search::entry(seq, LINKS))));
+        found.add(entry_with(source, &hash)?.map(|seq| search::entry(seq, LINKS)));
     }
     if let Some(Ok(uses)) = source.asker.uses(source.authorizer) {
-        let mut used = search::used(&uses, &text, LINKS);
-        used.retain(|it| found.iter().all(|known| known.link() != it.link));
-        found.extend(used.into_iter().map(Hit::from));
+        found.add(search::used(&uses, &text, LINKS));
     }
 
-    let body = pages::search::results(&text, &found);
+    let shown = found.page(from, ROWS);
+    let link = |from: &str| links::query("/search", [("q", text.as_str()), ("from", from)]);
+    let list = part(&shown, (from, found.total()), link);
+    let body = pages::search::results(&text, &list, found.total());
     Ok(PageContent {
         title: "Search".to_owned(),
         ..PageContent::of(NavItem::Today, "/v1/proposals", body)

@@ -20,6 +20,7 @@ mod every_route;
 mod gate;
 mod harness;
 mod lifecycle;
+mod lists;
 mod one_approval;
 mod outside;
 mod owners;

@@ -7,6 +7,7 @@ pub mod account;
 pub mod audit;
 pub mod copy;
 pub mod decisions;
+pub mod decisions_csv;
 pub mod drafts;
 pub mod first_steps;
 pub mod founders;

@@ -3,27 +3,32 @@
 use maud::{Markup, html};
 
 use super::icons::Icon;
+use super::lists::ListPage;
 use super::{effect, parts};
 use crate::model::outcome::Outcome;
 use crate::search::{Hit, excerpt, words_of};
-use crate::text::{escaped, plural};
+use crate::text::{escaped_part, plural};
 use crate::wording::effect::Effect;
 use crate::wording::words::capitalized;
 
-/// Like [`page`], but with the passages that matched.
+/// One page of the `total` results for `text`.
 #[doc(hidden)]
 #[must_use]
-pub fn results(text: &str, hits: &[Hit]) -> Markup {
+pub fn results(text: &str, list: &ListPage<'_, Hit>, total: usize) -> Markup {
     let words = words_of(text);
     html! {
         p.soft role="status" {
             @if text.is_empty() { "Search for a system, its owner, a member, a title, a reason or an entry number." }
-            @else if hits.is_empty() { "No results for “" (parts::said(text)) "”. Try fewer words, or a part of a word." }
-            @else { (plural(hits.len(), "result")) " for “" (parts::said(text)) "”." }
+            @else if total == 0 { "No results for “" (parts::said(text)) "”. Try fewer words, or a part of a word." }
+            @else {
+                @if list.shown.len() < total { (list.shown.len()) " of " }
+                (plural(total, "result")) " for “" (parts::said(text)) "”."
+            }
         }
-        @if !hits.is_empty() {
-            div.cards.wide { ol.events #results { @for hit in hits { (row(hit, &words)) } } }
+        @if !list.shown.is_empty() {
+            div.cards.wide { ol.events #results { @for hit in list.shown { (row(hit, &words)) } } }
         }
+        (list.steps("Other results"))
     }
 }
 
@@ -72,8 +77,8 @@ fn marked(text: &str, words: &str) -> Markup {
     let mut pieces = Vec::new();
     let mut position = 0;
     for found in excerpt::matches(text, words) {
-        pieces.push(html! { (escaped(&text[position..found.start])) mark { (escaped(&text[found.clone()])) } });
+        pieces.push(html! { (escaped_part(text, position..found.start)) mark { (escaped_part(text, found.clone())) } });
         position = found.end;
     }
-    html! { bdi { (parts::join(pieces)) (escaped(&text[position..])) } }
+    html! { bdi { (parts::join(pieces)) (escaped_part(text, position..text.len())) } }
 }

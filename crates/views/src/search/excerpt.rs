@@ -90,6 +90,8 @@ mod tests {
             ("Große Straße", "STRASSE", vec!["Straße"]),
             ("ΟΔΟΣΗΜΑΝΣΗ", "οδος", vec!["ΟΔΟΣ"]),
             ("Chest X-ray, x‑ray", "xray", vec!["X-ray", "x‑ray"]),
+            ("Dr O'Brien, O’Brien", "o’brien", vec!["O'Brien", "O’Brien"]),
+            ("می\u{200c}خواهم", "میخواهم", vec!["می\u{200c}خواهم"]),
             ("王芳的意见", "意见", vec!["意见"]),
             ("sepsis warning", "seps psis warn", vec!["sepsis", "warn"]),
             ("sepsis", "-", vec![]),

@@ -7,6 +7,7 @@ mod board;
 mod cards;
 mod corrections;
 mod crossing;
+mod display_names;
 mod effects;
 mod endings;
 mod forms;
@@ -33,7 +34,7 @@ use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
 use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
-use crate::search::FoundItem;
+use crate::search::{FoundItem, Matches};
 use crate::status::{StatusSection, StatusView};
 use crate::wording::names::Names;
 use crate::wording::warnings::Warnings;
@@ -50,7 +51,7 @@ fn proposal(group: &TestGroup, id: ProposalId) -> ProposalView {
 /// What a search for `text` finds.
 fn search(state: &SettledState<'_>, text: &str) -> Vec<FoundItem> {
     let names = Names::of(state).for_people();
-    let hits = crate::search::hits(state, &names, &[], text, LinkStyle::Paths);
+    let hits = Matches::of(state, &names, &[], text, LinkStyle::Paths).page(0, usize::MAX);
     hits.into_iter().map(|hit| hit.item).collect()
 }
 

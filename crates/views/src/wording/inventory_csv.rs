@@ -14,7 +14,7 @@ const COLUMNS: &str = "name owner purpose risk review_date kind subject status a
                        proposed_owner proposed_purpose proposed_risk proposed_review_date";
 const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_enforced"];
 /// Excel assumes a legacy encoding unless the file starts with this.
-const BYTE_ORDER_MARK: &str = "\u{feff}";
+pub(crate) const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The inventory as CSV. Proposed facts have their own columns. A lapsed vote is shown as rejected unless
 /// `tells_lapsed` is set.

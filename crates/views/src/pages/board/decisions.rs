@@ -14,7 +14,7 @@ use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::{thresholds, words};
 use althing::rules::state::ProposalState;
-use althing::{NodeId, ProposalStatus};
+use althing::{NodeId, ProposalStatus, State};
 
 const HEADINGS: [&str; 7] = [
     "Effect",
@@ -36,12 +36,28 @@ pub struct Decisions<'a> {
     pub wanted: Option<ProposalStatus>,
 }
 
-/// Sorts open votes first, by deadline, followed by ended votes, most recent first.
-pub fn sort(proposals: &mut [&ProposalState]) {
+/// The votes that have the `wanted` status: open votes first, by deadline, followed by ended votes, most recent first.
+pub fn select(state: &State, wanted: Option<ProposalStatus>) -> Vec<&ProposalState> {
+    let mut proposals = Vec::from_iter(state.proposals.iter());
+    proposals.retain(|proposal| wanted.is_none_or(|wanted| wanted == proposal.status));
     proposals.sort_by_key(|proposal| match &proposal.ended {
         None => (false, proposal.deadline.as_micros()),
         Some(end) => (true, u64::MAX - end.entry),
     });
+    proposals
+}
+
+/// A vote's count as the list shows it, and the weight that it needs.
+pub(super) fn shown_tally(state: &SettledState<'_>, proposal: &ProposalState) -> (Tally, u64) {
+    let mut summary = ProposalSummary::of(state, proposal);
+    let (approving, needed, _) = thresholds::shown_count(
+        state,
+        proposal,
+        summary.approve_weight,
+        summary.total_weight,
+    );
+    summary.approve_weight = approving;
+    (Tally::of(&summary), needed)
 }
 
 fn group(proposal: &ProposalState) -> String {
@@ -75,7 +91,11 @@ impl Decisions<'_> {
                         }
                     }
                 } }
-                p.soft { (list.shown.len()) " of " (plural(self.count(self.wanted), "decision")) }
+                p.foot {
+                    span.soft { (list.shown.len()) " of " (plural(self.count(self.wanted), "decision")) }
+                    @let status = self.wanted.map_or("", ProposalStatus::name);
+                    a.link href=(links::query("/decisions.csv", [("status", status)])) { (Icon::Download) "Download as CSV" }
+                }
             }
 
             (list.steps("Other decisions"))
@@ -112,15 +132,7 @@ impl Decisions<'_> {
     fn row(&self, proposal: &ProposalState) -> Markup {
         let effect = Effect::of(self.state, self.names, proposal);
         let outcome = Outcome::of(proposal);
-        let mut summary = ProposalSummary::of(self.state, proposal);
-        let (approving, needed, _) = thresholds::shown_count(
-            self.state,
-            proposal,
-            summary.approve_weight,
-            summary.total_weight,
-        );
-        summary.approve_weight = approving;
-        let tally = Tally::of(&summary);
+        let (tally, needed) = shown_tally(self.state, proposal);
         let seat = self
             .reader
             .and_then(|reader| proposal.electorate.get(&reader));

@@ -11,6 +11,7 @@ use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
 use crate::pages::table::status_words;
 use crate::pages::{links, parts};
+use crate::search;
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
 
@@ -62,8 +63,10 @@ impl Selection {
         let is = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
         let has_words = || {
             let facts = system.approved.stated().chain(system.proposed.stated());
-            let text = facts.fold(system.id.to_owned(), |text, (_, fact)| text + " " + fact);
-            crate::search::has_all(&text, &crate::search::folded(&self.words))
+            let words = search::words_of(&self.words);
+            let id = search::identifier(system.id, &words);
+            let text = facts.fold(id.to_owned(), |text, (_, fact)| text + " " + fact);
+            search::has_all(&text, &words)
         };
 
         is(&self.kind, system_kind(system.kind).name())
