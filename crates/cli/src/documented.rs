@@ -86,7 +86,15 @@ fn every_kind_has_its_own_options() {
     let propose = command.find_subcommand("propose").unwrap();
     let found = propose.get_subcommands().map(|kind| {
         let options = kind.get_arguments().filter_map(clap::Arg::get_long);
-        let common = ["title", "description", "approve", "as", "out", "dry-run"];
+        let common = [
+            "title",
+            "description",
+            "cite",
+            "approve",
+            "as",
+            "out",
+            "dry-run",
+        ];
         let own: Vec<&str> = options.filter(|it| !common.contains(it)).collect();
         (kind.get_name(), own.join(" "))
     });
