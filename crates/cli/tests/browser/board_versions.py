@@ -154,6 +154,7 @@ def incident(board: Board) -> None:
 
     page.goto(board.site.url + SYSTEM)
     page.click("text=Stop every version")
+    page.click("#freeze-only")
     board.sign_and_pass()
     board.press_every_button()
     page.goto(board.site.url)

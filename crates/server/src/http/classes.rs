@@ -150,6 +150,7 @@ const ROUTES: [(RouteClass, &[&str]); 7] = [
             "/v1/authorizations",
             "/v1/ledger",
             "/v1/receipts",
+            "/decisions.csv",
             "/grants.csv",
             "/inventory.csv",
             "/ledger.zip",

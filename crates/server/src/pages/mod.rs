@@ -129,6 +129,7 @@ impl PageSource<'_> {
     /// How this reader can sign statements.
     fn signing(&self) -> Signing {
         Signing::new(&self.state, self.signer)
+            .with_names(&self.names)
             .for_member(self.member, &self.names)
             .for_secretary(self.is_secretary())
     }

@@ -100,7 +100,7 @@ pub(super) fn pending_vote(source: &PageSource<'_>, id: &str) -> Content {
     let card = Card::of(state, &source.names, vote, &source.visible_work())
         .with_status(source.unrecorded(vote.id));
 
-    let form = BallotForm::until_deadline(state, &card.view, source.signer);
+    let form = BallotForm::until_deadline(state, &source.names, &card.view, source.signer);
     let form = match form {
         Some(form) if !source.is_secretary() => {
             ballot::form(&form.with_voter(source.member, &source.names))

@@ -72,7 +72,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     } else if source.is_secretary() {
         Markup::default()
     } else {
-        let form = BallotForm::until_deadline(state, view, source.signer);
+        let form = BallotForm::until_deadline(state, &source.names, view, source.signer);
         form.map(|form| ballot::form(&form.with_voter(source.member, &source.names)))
             .unwrap_or_default()
     };

@@ -83,6 +83,15 @@ impl Signing {
         self
     }
 
+    /// Shows the member that the server signs for under its display name.
+    #[must_use]
+    pub fn with_names(mut self, names: &Names<'_>) -> Self {
+        if let Some((signer, name)) = &mut self.server {
+            *name = names.person(signer.node);
+        }
+        self
+    }
+
     /// Marks the reader as the secretary, who has no vote and so can't sign.
     #[must_use]
     pub const fn for_secretary(mut self, is_secretary: bool) -> Self {
