@@ -63,6 +63,9 @@ def the_rest_are_only_untouched_approvals(site):
     marked = [card.get_attribute("data-heading") for card in cards]
     check(marked == ["Plain"], f"these are marked: {marked}")
     site.sign_with_file(page, "emil")
+    says(page, "What you wrote under “Questioned” is sent only with a vote")
+    page.click("[data-heading=Questioned] label:has-text('Later')")
+    site.sign_with_file(page, "emil")
     says(page, "Plain", "#effect")
     check(site.ask("old")["allowed"], "nothing is stopped")
 
@@ -146,6 +149,8 @@ def a_removal_ends_invitations_and_asks_about_secretaries(site):
         secretaries.append(secretary)
     nina, _ = join(site, invite(site, fay, "Nina"))
 
+    preview = log_in(site, "emil", "/propose?kind=remove-node&node=fay&title=Fay+has+left")
+    says(preview, "Fay appointed Sam as secretary")
     removal = propose(site, "remove-node", "fay", "--title", "Fay has left")
     asa = log_in(site, "asa", f"/proposals/{removal}")
     for text in "Fay appointed Sam as secretary", "Fay appointed Tove as secretary", "invitations end: those for Nina":
@@ -259,6 +264,7 @@ def a_second_freeze_counts_towards_a_majority(site):
     says(page, "2 for", ".verdict")
     expect(page.locator(".votes li:has-text('Counts only towards a majority')")).to_have_count(2)
     check("does not count" not in page.inner_text("main").lower(), "nothing says the opposite")
+    says(log_in(site, "emil", "/authorizations?subject=scribe"), "as it stands, 2 for")
     page.check("[value=approve]")
     site.sign_with_file(page, "chen")
     check(site.ask("scribe")["reason"] == "frozen", "all three approvals have counted")

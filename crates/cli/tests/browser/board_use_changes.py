@@ -64,6 +64,8 @@ def reject_and_propose_again(board: Board) -> Page:
     visit(board, f"/proposals/{request}").click("text=Change it and propose it again")
     preview(board.page, scope="ward=icu")
     sign_and_pass(board)
+    expect(visit(board, f"/proposals/{request}").locator("main")).not_to_contain_text("propose it again")
+    expect(visit(board, "/authorizations?subject=scribe").locator("main")).not_to_contain_text("Go to the open vote")
     return team
 
 
@@ -83,6 +85,7 @@ def a_use_is_listed_once_after_a_change_of_owner(board: Board) -> None:
     reject_and_propose_again(board)
     visit(board, "/authorizations?subject=scribe").click("text=Change the facts")
     preview(board.page, owner="Labs")
+    expect(board.page.locator("main")).not_to_contain_text("would allow more than this")
     sign_and_pass(board)
 
     for day in 0, 8:

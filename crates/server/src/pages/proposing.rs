@@ -3,18 +3,18 @@
 use axum::extract::Path;
 use axum::response::Response;
 
-use super::{Content, PageContent, PageSource, login};
+use super::{Content, PageContent, PageSource, departures, login};
 use crate::api::group::find_proposal;
 use crate::api::submit::{self};
 use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
-use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
 use althing::plan::outgrown::again;
 use althing::values::label::Title;
+use althing::{Action, GrantId};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::review::{Conclusion, current_approval};
@@ -89,15 +89,25 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
 }
 
 pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent {
-    let body = propose::page(&ProposalDesk::planned(
+    let mut removed = None;
+    let plan = |draft: &ProposalDraft| {
+        if let Action::RemoveNode { node } = draft.action {
+            removed = Some(node);
+        }
+        source.plan_draft(draft)
+    };
+    let mut desk = ProposalDesk::planned(
         &source.state,
         &source.names,
         form,
         source.signing(),
-        |draft| source.plan_draft(draft),
+        plan,
         &source.visible_work(),
-    ));
-    PageContent::titled(form.heading(), NavItem::Proposals, body)
+    );
+    if let Some(member) = removed {
+        desk.warn(&departures::warnings(source, member));
+    }
+    PageContent::titled(form.heading(), NavItem::Proposals, propose::page(&desk))
 }
 
 /// Has the server sign the previewed form.

@@ -115,6 +115,13 @@ impl<'a> ProposalDesk<'a> {
         })
     }
 
+    /// Adds warnings that only this installation knows of to the preview, if there is one.
+    pub fn warn(&mut self, warnings: &Warnings) {
+        if let Some(Ok(draft)) = &mut self.draft {
+            draft.preview.warnings.extend(warnings.texts());
+        }
+    }
+
     fn new(
         state: &SettledState<'_>,
         names: &Names<'_>,

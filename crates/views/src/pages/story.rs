@@ -23,7 +23,7 @@ use crate::uses::DayStanding;
 use crate::wording::consequences::{of_correction, prevailing_reason};
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
-use crate::wording::words;
+use crate::wording::{thresholds, words};
 use althing::authorization::{GrantStanding, LocalDenial, Standings, VoteBrief};
 use althing::records::{UseCounts, UsedName};
 use althing::rules::state::ProposalState;
@@ -426,8 +426,11 @@ impl<'a> Story<'a> {
             _ => "Comes to nothing as it stands".to_owned(),
         };
         let Count {
-            approve, reject, ..
+            approve,
+            reject,
+            total,
         } = Count::of(self.state, vote);
+        let (approve, ..) = thresholds::shown_count(self.state, vote, approve, total);
 
         html! {
             li {

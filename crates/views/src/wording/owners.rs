@@ -303,7 +303,7 @@ impl<'a> Ownership<'a> {
         let name = &self.name;
         match Outcome::of(vote) {
             Outcome::Open => format!(
-                "The board is voting on {what} {name} until {}.",
+                "The board is voting on {what} {name}. The vote ends on {}.",
                 moment(vote.deadline)
             ),
             Outcome::Passed => format!("The board has accepted {what} {name}."),

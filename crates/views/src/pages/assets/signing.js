@@ -41,6 +41,15 @@
     return decision ? [{ vote: { proposal, decision, rationale, to_owner: isForOwner } }] : [];
   });
 
+  /** A reason is sent only with a vote, so one without a choice would be lost unnoticed. */
+  const requireVotesForReasons = () => {
+    for (const part of form.querySelectorAll("[data-ballot]")) {
+      if (inputIn(part, ":checked[name^=decision]") || !inputIn(part, "[name^=rationale]")?.value.trim()) continue;
+      const heading = part.closest("[data-heading]")?.getAttribute("data-heading");
+      throw new Error(`Nothing was signed. What you wrote under “${heading}” is sent only with a vote. Choose one there, or choose Later.`);
+    }
+  };
+
   const stoppedSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
   const isFreezeOnly = Boolean(form.querySelector("[data-freeze-only]"));
   const isExtension = Boolean(form.querySelector("[name=extend]"));
@@ -231,6 +240,7 @@
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
+      requireVotesForReasons();
       if (!source && !stoppedSubject && !withdrawn && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
       // Neither the block nor the stop waits for the other, or fails with it.
       const blocking = block && blockHere(block).catch((error) => {

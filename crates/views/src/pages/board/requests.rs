@@ -188,7 +188,7 @@ fn fields(form: &RequestForm, version: Option<&str>, problem: Option<&FormProble
 
     html! {
         form.card.slim.request method="post" {
-            @if form.is_fixed("subject") { p { "This link renews or changes the use below, whose name, model and owner are fixed. Whatever you leave empty stays as it is." }
+            @if form.is_fixed("subject") { p { "This link renews or changes the use below, whose name, model and owner are fixed. Facts and limits that you leave empty stay as they are. Without a duration, it is renewed for as long as last time." }
                 @if let Some(version) = version { p #version { "It is for one version: " (parts::said(version)) "." } } }
             @else { p { "To renew or change an approved use, ask the board for a link from that use's page." } }
 

@@ -7,6 +7,7 @@ use super::versions::VersionList;
 use super::{stop, switch_off, system_answer, system_uses};
 use crate::SettledState;
 use crate::forms::ProposalForm;
+use crate::model::defeat::correction;
 use crate::model::inventory::{PARTLY_EXPIRED, Status, System, short_name};
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::model::system_uses::{Use, is_same_name};
@@ -277,6 +278,7 @@ fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<
             .action
             .grants()
             .is_some_and(|(_, terms)| terms.subject == *page.subject)
+            && correction(state, names, vote).is_none()
     });
 
     let is_own = |vote: &&ProposalState| match page.chosen {

@@ -6,6 +6,7 @@ use super::stop;
 use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::forms::{ProposalForm, review};
+use crate::model::defeat::deciding_attempt;
 use crate::model::timeline::system_of;
 use crate::model::vote_state::VoteState;
 use crate::pages::ballot::{self};
@@ -21,7 +22,7 @@ use crate::wording::warnings::{Concern, Warnings};
 use althing::Timestamp;
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantKind};
+use althing::{Action, GrantKind, ProposalStatus};
 
 /// Says who asked the server to sign on behalf of its member, and when.
 pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp) -> Markup {
@@ -45,10 +46,11 @@ pub fn after_failure(
         Some(_) if card.aftermath.is_none() => None,
         Some(_) => review::revocation_after(state, names, proposal, state.at),
     };
+    let is_settled = deciding_attempt(state, names, proposal).status == ProposalStatus::Passed;
 
     html! {
         @if let Some(form) = revocation { p.propose { a.stop href=(form.link()) { "Propose to revoke it" } } }
-        @if let Some(form) = ProposalForm::after_failure(state, proposal) {
+        @if !is_settled && let Some(form) = ProposalForm::after_failure(state, proposal) {
             p.propose { a href=(form.link()) { "Change it and propose it again" } }
         }
     }
