@@ -16,6 +16,9 @@ use crate::{Outcome, new_dir, output};
 
 const READERS: usize = 8;
 
+/// The server is restarted after a route that raises its peak memory by more than this.
+const NEGLIGIBLE_MIB: u64 = 20;
+
 /// The pages, which the OpenAPI document leaves out, and the routes that need parameters. `GRANT` stands for a live
 /// grant, and `MIDDLE` for the entry halfway through.
 const FURTHER_ROUTES: [&str; 24] = [
@@ -45,9 +48,6 @@ const FURTHER_ROUTES: [&str; 24] = [
     "/report.html?since=2020-01-01",
 ];
 
-/// It comes first, so that no other route has raised the server's memory yet.
-const CALENDAR: &str = "/calendar.ics";
-
 /// A server, with a token for each reader and one for checks.
 struct Scene {
     server: Server,
@@ -66,12 +66,14 @@ struct Load {
 pub fn measure(build: Option<&Path>, dir: &Path, entries: u64) -> Outcome {
     let address = free_address();
     let readers = (0..READERS).map(|reader| token(build, dir, &format!("r{reader} --scope read")));
-    let scene = Scene {
+    let serve = || Server::serve_with(build, dir, "tokens", address, None);
+    let mut scene = Scene {
         readers: readers.collect::<Outcome<_>>()?,
         checker: token(build, dir, "checker --scope check")?,
-        server: Server::serve_with(build, dir, "tokens", address, None)?,
+        server: serve()?,
     };
     scene.server.wait_until_idle();
+    let idle_memory = scene.peak_memory()?;
 
     let grant = live_grant(build, dir)?;
     let mut slowest = (Duration::ZERO, String::new());
@@ -89,6 +91,13 @@ pub fn measure(build: Option<&Path>, dir: &Path, entries: u64) -> Outcome {
             load.slowest_check.as_millis(),
         );
         slowest = slowest.max((load.slowest_answer, route));
+
+        // The allocator keeps memory that a route has freed, which would count against the next one.
+        if scene.peak_memory()? > idle_memory + NEGLIGIBLE_MIB {
+            scene.server.shut_down()?;
+            scene.server = serve()?;
+            scene.server.wait_until_idle();
+        }
     }
 
     let replica = new_dir()?;
@@ -142,14 +151,14 @@ impl Scene {
     fn routes(&self) -> Outcome<Vec<String>> {
         let document = self.server.connect()?.ask("GET /openapi.json")?;
         let document: Value = serde_json::from_str(&document)?;
-        let mut routes = vec![CALENDAR.to_owned()];
+        let mut routes = Vec::new();
         for (path, methods) in document["paths"].as_object().ok_or("no paths")? {
             let Some(get) = methods.get("get") else {
                 continue;
             };
             let mut parameters = get["parameters"].as_array().into_iter().flatten();
             let needs_more = parameters.any(|parameter| parameter["required"] == true);
-            if !needs_more && !["/v1/events", CALENDAR].contains(&path.as_str()) {
+            if !needs_more && path != "/v1/events" {
                 routes.push(path.clone());
             }
         }
