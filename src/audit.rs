@@ -8,6 +8,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
+use crate::ledger_files::Pager;
 use crate::rules::Constitution;
 use crate::rules::event::Consensus;
 use crate::rules::evidence::Evidence;
@@ -119,7 +120,8 @@ impl Ledger {
                 .map_err(|error| failure = Some(error))
                 .ok()?
         });
-        let selected = filter.select(entries.flat_map(|entry| log.read(&entry)));
+        let mut pager = Pager::temporary();
+        let selected = filter.select(entries.flat_map(|entry| log.read_paged(&entry, &mut pager)));
         failure.map_or(Ok(selected), Err)
     }
 }
@@ -278,6 +280,17 @@ impl AuditLog {
         }
         state.apply(at, &entry.event);
         audited(state, entry).into_iter().collect()
+    }
+
+    /// As [`read`](Self::read), in constant memory.
+    #[doc(hidden)]
+    pub fn read_paged(&mut self, entry: &Entry, pager: &mut Pager<'_>) -> Vec<AuditEntry> {
+        let entries = self.read(entry);
+        let state = self.state.as_ref();
+        if let Some(paged) = state.and_then(|state| pager.after_entry(state)) {
+            self.state = Some(paged);
+        }
+        entries
     }
 }
 

@@ -411,8 +411,8 @@ fn the_encoding_changes_only_together_with_its_version() {
     assert_eq!(
         (encoding, manifest["state"]["hash"].as_str()),
         (
-            Some("2"),
-            Some("77e02a5975317571b3de6e49bc67916cb08b2de4fafa81b50bb04c2b337b50d2")
+            Some("3"),
+            Some("35b9445867af412cefee7a94ab41c6ad5e9dba8d55506de498131227eb937d48")
         ),
         "raise VERSION in src/ledger_files/snapshot.rs, and update both values here"
     );

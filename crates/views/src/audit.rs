@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::Value;
 
+use althing::ledger::Pager;
 use althing::{Entry, NodeId, ProposalId, ProposalKind, Timestamp};
 
 /// An entry in that audit log. The exported log is an array of these.
@@ -27,16 +28,27 @@ pub struct AuditEntry {
 }
 
 /// Converts a history, starting from its first entry.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct AuditLog {
     log: althing::audit::AuditLog,
+    pager: Pager<'static>,
+}
+
+impl Default for AuditLog {
+    fn default() -> Self {
+        Self {
+            log: althing::audit::AuditLog::default(),
+            pager: Pager::temporary(),
+        }
+    }
 }
 
 impl AuditLog {
     /// Converts the next entry. The founding gives one audit entry per founder. Events that the format lacks, such as
     /// freezes, key changes and policy changes, give none.
     pub fn read(&mut self, entry: &Entry) -> Vec<AuditEntry> {
-        let entries = self.log.read(entry).into_iter().map(|entry| AuditEntry {
+        let entries = self.log.read_paged(entry, &mut self.pager);
+        let entries = entries.into_iter().map(|entry| AuditEntry {
             timestamp: entry.timestamp,
             operation: entry.operation.name(),
             proposal_id: entry.proposal_id,

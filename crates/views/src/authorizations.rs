@@ -11,7 +11,7 @@ use crate::model::renewal;
 use crate::model::system_uses::{Use, Uses};
 use crate::wording::answers;
 use crate::wording::vocabulary::Vocabulary;
-use althing::authorization::{GrantStanding, LocalDenial, Question, Standings};
+use althing::authorization::{GrantStanding, LocalDenial, Question};
 use althing::rules::action::{FreezeTarget, GrantTerms};
 use althing::rules::grants::{CheckReason, Freeze};
 use althing::values::scope::ScopeKey;
@@ -47,7 +47,7 @@ impl GrantView {
     /// One grant.
     #[must_use]
     pub fn of(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
-        ListedGrant::of(state, &state.standings(), id, grant).grant
+        ListedGrant::of(state, id, grant).grant
     }
 
     /// How long this grant lasts from its start, as a renewal proposes it.
@@ -113,27 +113,30 @@ pub struct ListedGrant {
 impl GrantList {
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
-        let standings = state.standings();
         let subjects = state
             .grants
             .iter()
             .map(|(_, grant)| (&grant.terms.subject, system_kind(grant.kind)));
-        let uses = BTreeSet::from_iter(subjects)
-            .into_iter()
-            .flat_map(|(subject, kind)| Uses::of(state, kind, subject).all().to_vec());
-        let grants = state.grants.iter();
+        let uses = state.map_briefly(BTreeSet::from_iter(subjects), |state, (subject, kind)| {
+            Uses::of(state, *kind, subject).all().to_vec()
+        });
         Self {
             at: state.at,
-            uses: uses.collect(),
-            authorizations: grants
-                .map(|(id, grant)| ListedGrant::of(state, &standings, id, grant))
-                .collect(),
+            uses: uses.flatten().collect(),
+            authorizations: ListedGrant::all(state).collect(),
         }
     }
 }
 
 impl ListedGrant {
-    fn of(state: &SettledState<'_>, standings: &Standings<'_>, id: GrantId, grant: &Grant) -> Self {
+    fn all(state: &SettledState<'_>) -> impl Iterator<Item = Self> {
+        state.map_briefly(state.grants.iter(), |state, (id, grant)| {
+            Self::of(state, *id, grant)
+        })
+    }
+
+    fn of(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
+        let standings = state.standings();
         let standing = standings.grant(id, state.at);
         let standing = standing.as_ref();
         // A delegation also ends with the revocation of its holder, which the grant itself does not record.
@@ -186,7 +189,7 @@ impl AuthorizationList {
     /// Lists all grants that the group has ever issued.
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
-        let grants = GrantList::of(state).authorizations.into_iter();
+        let grants = ListedGrant::all(state);
         Self {
             at: state.at,
             authorizations: grants.map(|listed| listed.grant).collect(),
@@ -208,7 +211,7 @@ pub fn table(state: &SettledState<'_>) -> String {
         "sentence",
     ]);
 
-    for listed in GrantList::of(state).authorizations {
+    for listed in ListedGrant::all(state) {
         let (grant, id) = (&listed.grant, listed.grant.id);
         let at = |time: Option<Timestamp>| time.map_or_else(String::new, |it| it.to_string());
         text += &csv_line([

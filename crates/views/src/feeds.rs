@@ -47,8 +47,8 @@ pub fn atom_of(
 /// As [`calendar`], with the names that an installation knows.
 #[doc(hidden)]
 #[must_use]
-pub fn calendar_of(timeline: &Timeline<'_>, names: &Names<'_>) -> String {
-    let state = timeline.state;
+pub fn calendar_of(state: &SettledState<'_>, names: &Names<'_>) -> String {
+    let timeline = Timeline::for_notices(state);
     let mut lines = vec![
         "BEGIN:VCALENDAR".to_owned(),
         "VERSION:2.0".to_owned(),
@@ -81,7 +81,7 @@ pub fn calendar_of(timeline: &Timeline<'_>, names: &Names<'_>) -> String {
             ),
             format!("DTSTAMP:{}", instant(timeline.now)),
             start,
-            format!("SUMMARY:{}", value(&caption(timeline, names, event))),
+            format!("SUMMARY:{}", value(&caption(&timeline, names, event))),
             "END:VEVENT".to_owned(),
         ]);
     }

@@ -93,6 +93,22 @@ impl<'a> SettledState<'a> {
         })
     }
 
+    /// Maps `items` a part at a time, each part [briefly](Self::briefly).
+    pub(crate) fn map_briefly<I, T>(
+        &self,
+        items: impl IntoIterator<Item = I>,
+        map: impl Fn(&SettledState<'_>, &I) -> T,
+    ) -> impl Iterator<Item = T> {
+        let mut items = items.into_iter();
+        let parts = std::iter::from_fn(move || {
+            let part = Vec::from_iter(items.by_ref().take(Self::PART));
+            (!part.is_empty()).then_some(part)
+        });
+        parts.flat_map(move |part| {
+            self.briefly(|state| Vec::from_iter(part.iter().map(|item| map(state, item))))
+        })
+    }
+
     /// Calls `each` for every proposal, oldest first, without holding all of them in memory.
     pub(crate) fn try_each_proposal<E>(
         &self,

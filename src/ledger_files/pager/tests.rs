@@ -237,10 +237,8 @@ fn a_counterfactual_replay_that_pages_out_equals_one_in_memory() {
     let without = OmittedCause::Entry(3);
     let expected = counterfactual(&*bytes, &StandInVerifier, without).unwrap();
     assert!(!expected.states.proposals.is_empty());
-    assert_eq!(
-        counterfactual(paged, &StandInVerifier, without).unwrap(),
-        expected
-    );
+    let found = counterfactual(paged, &StandInVerifier, without).unwrap();
+    assert_eq!(serde_json::json!(found), serde_json::json!(expected));
 }
 
 #[test]

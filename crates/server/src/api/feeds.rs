@@ -13,7 +13,6 @@ use althing_app::invitations::Invitations;
 use althing_app::situation::Situation;
 use althing_app::status::Status;
 use althing_views::model::inventory;
-use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::pages::board::decisions_csv;
 use althing_views::pages::table;
@@ -54,7 +53,7 @@ pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
     let text = asker.read(move || {
         let state = now.settled();
         let names = Invitations::new(&dir, &state, state.at).names();
-        Ok(feeds::calendar_of(&Timeline::for_notices(&state), &names))
+        Ok(feeds::calendar_of(&state, &names))
     });
     Ok(([(header::CONTENT_TYPE, CALENDAR)], text.await?).into_response())
 }

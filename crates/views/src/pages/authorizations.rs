@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 
 use super::links::{LinkStyle, NavItem, grant_anchor};
+use super::long_lists::LongList;
 use super::parts;
 use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
@@ -16,8 +17,7 @@ use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::{GrantId, GrantKind, Scope, Subject, Timestamp};
 
 /// Grants as of `at`, and where each comes from.
-#[must_use]
-pub fn page(at: Timestamp, grants: &[GrantView], trees: &[WhyView], links: LinkStyle) -> Markup {
+pub(super) fn page(at: Timestamp, grants: &[GrantView], links: LinkStyle) -> Markup {
     html! {
         p.quiet { "As of " (parts::utc(at)) ". These answers assume no context, so a grant that is limited to an environment or version shows as out of scope." }
         @if grants.is_empty() { p { "Nothing has been approved yet." } }
@@ -25,7 +25,7 @@ pub fn page(at: Timestamp, grants: &[GrantView], trees: &[WhyView], links: LinkS
             (list(grants, links))
             @if links == LinkStyle::Paths { p { a href="/grants.csv" { "All grants as a table" } } }
         }
-        @for why in trees { (tree(why, &html! {}, links)) }
+        (LongList::Answers)
     }
 }
 

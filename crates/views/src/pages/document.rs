@@ -3,13 +3,13 @@
 use std::io;
 
 use crate::SettledState;
+use crate::authorizations::CheckView;
 use crate::checkpoint::CheckpointView;
 use crate::evidence::EvidenceView;
 use crate::filter::EntryFilter;
 use crate::overview::StateView;
 use crate::status::StatusView;
 use crate::timeline::{TimelineReader, TimelineRow};
-use crate::why::WhyView;
 use althing::chain::line::Line;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Entry, Event};
@@ -25,8 +25,8 @@ pub struct LedgerDocument<'a> {
     pub status: StatusView,
     /// The Merkle root of all entries.
     pub root: Digest,
-    /// For every subject and kind that ever had a grant, why it may or may not act.
-    pub authorizations: Vec<WhyView>,
+    /// For every subject and kind that ever had a grant, whether it may act.
+    pub answers: Vec<CheckView>,
     /// The evidence, in the order in which it was recorded.
     pub evidence: Vec<EvidenceView>,
     /// Whether the file includes every stored line, so that it can be verified without the ledger's files.
@@ -81,10 +81,10 @@ impl<'a> LedgerDocument<'a> {
 
         Ok(Self {
             source: state,
-            state: state.briefly(|state| StateView::of(state, head, true)),
+            state: StateView::of(state, head, true),
             status: StatusView::of(state, None, None),
             root,
-            authorizations: answers(state),
+            answers: answers(state),
             evidence,
             has_lines: false,
             checkpoint: None,
@@ -115,24 +115,14 @@ impl<'a> LedgerDocument<'a> {
 }
 
 /// One answer for each subject and kind, in the order in which their first grants were given.
-fn answers(state: &SettledState<'_>) -> Vec<WhyView> {
+fn answers(state: &SettledState<'_>) -> Vec<CheckView> {
     let firsts = state.grants.iter().filter(|(id, grant)| {
         let all = state.grants.of(grant.kind, &grant.terms.subject);
         all.first() == Some(id)
     });
     let anywhere = Context::default();
-    let mut answers = Vec::new();
-    for part in Vec::from_iter(firsts).chunks(SettledState::PART) {
-        state.briefly(|state| {
-            for (_, grant) in part {
-                answers.push(WhyView::of(
-                    state,
-                    grant.kind,
-                    &grant.terms.subject,
-                    &anywhere,
-                ));
-            }
-        });
-    }
-    answers
+    let answers = state.map_briefly(firsts, |state, (_, grant)| {
+        CheckView::of(state, grant.kind, &grant.terms.subject, &anywhere)
+    });
+    answers.collect()
 }

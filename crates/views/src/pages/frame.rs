@@ -136,10 +136,7 @@ fn page(place: NavItem, document: &LedgerDocument<'_>, links: LinkStyle) -> Mark
         NavItem::Timeline => timeline::page(),
         NavItem::Proposals => proposals::page(document.source),
         NavItem::Nodes => nodes::page(&state.members, links),
-        NavItem::Authorizations => {
-            let (grants, trees) = (&state.authorizations, &document.authorizations);
-            authorizations::page(state.at, grants, trees, links)
-        }
+        NavItem::Authorizations => authorizations::page(state.at, &state.authorizations, links),
         NavItem::Evidence => evidence::page(&document.evidence, links),
         NavItem::Verify if document.simulation.is_some() => html! {
             p { "This is a simulation. To verify its ledger, run it with --export." }

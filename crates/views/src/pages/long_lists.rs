@@ -6,8 +6,9 @@ use std::io::{self, Write};
 use maud::{Markup, PreEscaped, Render};
 
 use super::links::LinkStyle;
-use super::{LedgerDocument, proposals, timeline};
+use super::{LedgerDocument, authorizations, proposals, timeline};
 use crate::proposals::{ProposalSummary, ProposalView};
+use crate::why::WhyView;
 
 /// Users' text is escaped, so it can't contain this.
 const GAP: &str = "<!--gap:";
@@ -18,10 +19,16 @@ pub(super) enum LongList {
     Entries,
     ProposalRows,
     Proposals,
+    Answers,
 }
 
 impl LongList {
-    const ALL: [Self; 3] = [Self::Entries, Self::ProposalRows, Self::Proposals];
+    const ALL: [Self; 4] = [
+        Self::Entries,
+        Self::ProposalRows,
+        Self::Proposals,
+        Self::Answers,
+    ];
 
     /// What follows [`GAP`].
     const fn name(self) -> &'static str {
@@ -29,6 +36,7 @@ impl LongList {
             Self::Entries => "entries-->",
             Self::ProposalRows => "rows-->",
             Self::Proposals => "proposals-->",
+            Self::Answers => "answers-->",
         }
     }
 
@@ -46,6 +54,15 @@ impl LongList {
                     let view = ProposalView::of(state, proposal);
                     write(proposals::article(&view, folds, links))
                 })
+            }
+            Self::Answers => {
+                let mut trees = document
+                    .source
+                    .map_briefly(&document.answers, |state, answer| {
+                        let why = WhyView::explaining(state, (*answer).clone());
+                        authorizations::tree(&why, &Markup::default(), links)
+                    });
+                trees.try_for_each(write)
             }
         }
     }

@@ -59,7 +59,7 @@ fn search(state: &SettledState<'_>, text: &str) -> Vec<FoundItem> {
 
 fn calendar(group: &TestGroup) -> String {
     let state = settled(group);
-    crate::feeds::calendar_of(&Timeline::of(&state), &Names::of(&state))
+    crate::feeds::calendar_of(&state, &Names::of(&state))
 }
 
 fn approve(group: &mut TestGroup, members: &[usize], on: ProposalId) {

@@ -56,14 +56,14 @@ pub(super) fn run(
     document.has_lines = keeps_lines;
     document.checkpoint = checkpoint;
 
-    for why in &mut document.authorizations {
-        let (subject, context) = (why.check.subject.clone(), Context::default());
-        let question = Question::new(why.check.kind, &subject, &context);
+    for check in &mut document.answers {
+        let (subject, context) = (check.subject.clone(), Context::default());
+        let question = Question::new(check.kind, &subject, &context);
         match authorizer.authorize(question) {
-            Ok(answer) => why.check = AnswerView::check(&authorizer, question, &answer).view,
+            Ok(answer) => *check = AnswerView::check(&authorizer, question, &answer).view,
             Err(unavailable) => {
-                why.check.allowed = false;
-                why.check.sentence = format!(
+                check.allowed = false;
+                check.sentence = format!(
                     "This installation can't confirm that the grant still holds: {unavailable}."
                 );
             }

@@ -94,7 +94,9 @@ fn old_votes_keep_the_name_of_the_time() {
     );
 
     for order in ["", "--reverse"] {
-        let log = place.ok(&format!("log --operation vote_cast {order}")).stdout;
+        let log = place
+            .ok(&format!("log --operation vote_cast {order}"))
+            .stdout;
         let approved = |id: &str, name| log.says(&format!("{}: {name} approves", &id[..8]));
         assert!(approved(old, "bea") && approved(&new, "eve"), "{log}");
     }
