@@ -8,6 +8,8 @@ pub mod canonical;
 mod decimal;
 pub mod digest;
 pub mod display_text;
+#[doc(hidden)]
+pub mod encoding;
 pub mod id;
 pub mod key;
 pub mod label;
