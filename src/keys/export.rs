@@ -4,6 +4,7 @@ use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
 
+use crate::values::encoding;
 use crate::values::id::NodeId;
 use crate::values::key::PublicKey;
 
@@ -68,15 +69,14 @@ impl PublicKeyExport {
     /// # Errors
     /// [`ExportError`] if the text is too long or malformed.
     pub fn read(source: impl Read) -> Result<Self, ExportError> {
-        let mut text = Vec::new();
-        let mut source = source.take(Self::MAX_BYTES as u64 + 1);
-        source.read_to_end(&mut text)?;
-        if text.len() > Self::MAX_BYTES {
-            return Err(ExportError::TooLong);
-        }
+        let text = encoding::read(source, Self::MAX_BYTES).map_err(|error| match error.kind() {
+            io::ErrorKind::FileTooLarge => ExportError::TooLong,
+            io::ErrorKind::InvalidData => ExportError::Malformed(error.to_string()),
+            _ => ExportError::Io(error),
+        })?;
         let malformed = |problem: String| ExportError::Malformed(problem);
-        let export: Self = serde_json::from_slice(&text)
-            .or_else(|error| super::first_release::public_key(&text).ok_or(error))
+        let export: Self = serde_json::from_str(&text)
+            .or_else(|error| super::first_release::public_key(text.as_bytes()).ok_or(error))
             .map_err(|error| malformed(error.to_string()))?;
         if export.node != NodeId::of_first_key(&export.key) {
             return Err(malformed("the id does not match the key".to_owned()));

@@ -2,13 +2,14 @@
 
 mod signers;
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
 use crate::codes;
 use crate::storage::files;
+use crate::values::encoding::{self, MAX_SECRET_BYTES};
 use crate::values::key::{KeyAlgorithm, PublicKey};
 
 use super::export::{ExportError, PublicKeyExport};
@@ -22,8 +23,6 @@ const SECRET_SUFFIX: &str = ".pem";
 const PUBLIC_SUFFIX: &str = ".pub.json";
 /// The longest key name, in bytes.
 const MAX_NAME_BYTES: usize = 64;
-/// More than the longest private key file, in bytes.
-const MAX_SECRET_BYTES: usize = 16 * 1024;
 
 /// A private directory with two files for each key: `NAME.pem`, the private key (PKCS#8, optionally
 /// encrypted), and `NAME.pub.json`, the [public key export](PublicKeyExport) (KEY-4). A key that
@@ -277,7 +276,7 @@ impl KeyStore {
     ) -> Result<SigningKey, KeyStoreError> {
         let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
         let text = read_secret(file, path)?;
-        let pem = PrivateKeyPem::parse_foreign(without_byte_order_mark(&text));
+        let pem = PrivateKeyPem::parse_foreign(text.as_bytes());
         decode(&path.to_string_lossy(), path, pem, passphrase)
     }
 
@@ -428,7 +427,12 @@ impl KeyStore {
         let path = self.secret_path(name)?;
         let file = private_files::open_key(&path).map_err(|error| not_found_error(name, error))?;
         let text = read_secret(file, &path)?;
-        let key = decode(name, &path, PrivateKeyPem::parse(&text), passphrase)?;
+        let key = decode(
+            name,
+            &path,
+            PrivateKeyPem::parse(text.as_bytes()),
+            passphrase,
+        )?;
         if export.is_ok_and(|export| export.key != *key.public_key()) {
             return Err(KeyStoreError::Mismatch(name.to_owned()));
         }
@@ -543,32 +547,30 @@ fn not_found_error(name: &str, error: PrivateFileError) -> KeyStoreError {
     }
 }
 
-fn read_secret(file: std::fs::File, path: &Path) -> Result<Zeroizing<Vec<u8>>, PrivateFileError> {
-    // Allocated in full, because growing the buffer would leave unwiped copies of the secret in memory.
-    let mut text = Zeroizing::new(Vec::with_capacity(MAX_SECRET_BYTES + 1));
-    file.take(MAX_SECRET_BYTES as u64)
-        .read_to_end(&mut text)
-        .map_err(private_files::io_error(path))?;
-    Ok(text)
+fn read_secret(file: std::fs::File, path: &Path) -> Result<Zeroizing<String>, KeyStoreError> {
+    encoding::read(file, MAX_SECRET_BYTES).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge => KeyStoreError::Malformed {
+            path: path.to_owned(),
+            problem: error.to_string(),
+        },
+        _ => private_files::io_error(path)(error).into(),
+    })
 }
 
 fn secret_status(path: &Path) -> Result<StoredSecret, KeyStoreError> {
-    const FIRST_LINE_BYTES: u64 = 64;
-    let mut start = Vec::new();
-    let read = match files::open(&files::resolve(path)) {
+    let file = match files::open(&files::resolve(path)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(StoredSecret::Missing),
-        file => file.and_then(|file| file.take(FIRST_LINE_BYTES).read_to_end(&mut start)),
+        file => file.map_err(private_files::io_error(path))?,
     };
-    read.map_err(private_files::io_error(path))?;
-    Ok(match pem::is_encrypted(&start) {
+    let text = match read_secret(file, path) {
+        Err(KeyStoreError::Malformed { .. }) => return Ok(StoredSecret::Missing),
+        text => text?,
+    };
+    Ok(match pem::is_encrypted(text.as_bytes()) {
         Some(true) => StoredSecret::Encrypted,
         Some(false) => StoredSecret::Plain,
         None => StoredSecret::Missing,
     })
-}
-
-fn without_byte_order_mark(text: &[u8]) -> &[u8] {
-    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }
 
 fn encode(key: &SigningKey, passphrase: Option<&str>) -> Result<Zeroizing<String>, KeyStoreError> {

@@ -5,6 +5,12 @@ use std::io::{self, Read};
 use encoding_rs::{DecoderResult, UTF_8};
 use zeroize::Zeroizing;
 
+/// The size limit for a file with a passphrase, a token or another secret.
+pub const MAX_SECRET_BYTES: usize = 64 << 10;
+
+/// The size limit for a file of certificates. A system's whole bundle has about 200 kB.
+pub const MAX_CERTIFICATE_BYTES: usize = 4 << 20;
+
 /// A file is in an encoding that it does not name, so any reading of it would be a guess.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("line {line} is not valid UTF-8; save the file again with the encoding UTF-8")]
@@ -43,13 +49,14 @@ pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
 /// # Errors
 /// [`io::ErrorKind::FileTooLarge`] above the limit, [`NotText`], or the error of the source.
 pub fn read(source: impl Read, limit: usize) -> io::Result<Zeroizing<String>> {
-    /// Enough for any key, so that its buffer never moves.
-    const FIRST_BYTES: usize = 64 << 10;
-
-    let mut bytes = Zeroizing::new(Vec::with_capacity(limit.min(FIRST_BYTES) + 1));
+    // Any secret fits, so its buffer never moves.
+    let mut bytes = Zeroizing::new(Vec::with_capacity(limit.min(MAX_SECRET_BYTES) + 1));
     source.take(limit as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > limit {
-        let message = format!("it is larger than {limit} bytes; check that it is the right file");
+        let message = format!(
+            "expected at most {} KiB, found more; check that it is the right file",
+            limit >> 10
+        );
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
     Ok(decode(&bytes)?)

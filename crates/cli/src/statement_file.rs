@@ -3,7 +3,7 @@
 //! Each is one JSON object. A file holds one, or several one after the other.
 
 use std::fs;
-use std::io::{self, BufWriter, ErrorKind, Read as _, Write};
+use std::io::{self, BufWriter, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
@@ -14,10 +14,11 @@ use super::exit::ExitReason;
 use super::output::CliOutput;
 use althing::rules::Command;
 use althing::storage::files;
+use althing::values::encoding::{self, MAX_SECRET_BYTES};
 use althing_views::layout::escaped;
 
 /// The size limit for an input file or standard input.
-const MAX_FILE_BYTES: u64 = 64 << 20;
+const MAX_FILE_BYTES: usize = 64 << 20;
 
 /// Writes a signed statement to a file, or to standard output for `-`.
 pub fn write(path: &Path, command: &Command, output: &CliOutput) -> Result<(), CliError> {
@@ -142,29 +143,32 @@ fn restrict(path: &Path) -> io::Result<()> {
 }
 
 /// Reads a whole text file, or standard input for `-`.
-pub fn read_text(path: &Path) -> Result<String, CliError> {
-    let mut text = Vec::new();
-    let read = if path == Path::new("-") {
-        let input = std::io::stdin().take(MAX_FILE_BYTES + 1);
-        { input }.read_to_end(&mut text)
-    } else {
-        let file = fs::File::open(path);
-        file.and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut text))
-    };
-    read.map_err(|error| CliError::file(path, &error))?;
-
-    if text.len() as u64 > MAX_FILE_BYTES {
-        let message = format!("{}: expected at most 64 MiB, found more", path.display());
-        return Err(CliError::usage("file.too-large", message));
-    }
-    althing_logs::unicode_text(&text).map_err(|error| CliError::file(path, &error))
+pub fn read_text(path: &Path) -> Result<Zeroizing<String>, CliError> {
+    read_at_most(path, MAX_FILE_BYTES)
 }
 
-/// Reads the first line of a file, in UTF-8 or with a byte-order mark.
+/// As [`read_text`], for a token, a password or a passphrase.
+pub fn read_secret(path: &Path) -> Result<Zeroizing<String>, CliError> {
+    read_at_most(path, MAX_SECRET_BYTES)
+}
+
+fn read_at_most(path: &Path, limit: usize) -> Result<Zeroizing<String>, CliError> {
+    let text = if path == Path::new("-") {
+        encoding::read(io::stdin(), limit)
+    } else {
+        fs::File::open(path).and_then(|file| encoding::read(file, limit))
+    };
+    text.map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => {
+            CliError::usage("file.too-large", format!("{}: {error}", path.display()))
+        }
+        _ => CliError::file(path, &error),
+    })
+}
+
+/// Reads the first line of a file.
 pub fn read_passphrase(path: &Path) -> Result<Zeroizing<String>, CliError> {
-    let bytes = fs::read(path).map(Zeroizing::new);
-    let text = bytes.and_then(|bytes| althing_logs::unicode_text(&bytes));
-    let text = Zeroizing::new(text.map_err(|error| CliError::file(path, &error))?);
+    let text = read_secret(path)?;
     Ok(Zeroizing::new(
         text.lines().next().unwrap_or_default().to_owned(),
     ))

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::error::ClusterError;
 use super::store::put;
 use althing::side_files::CLUSTER;
+use althing::values::encoding;
 use althing::values::id::NodeId;
 
 const CONFIG_FILE: &str = CLUSTER.name();
@@ -61,8 +62,11 @@ impl ClusterConfig {
 }
 
 fn read_table(dir: &Path) -> Result<toml::Table, ClusterError> {
+    const MAX_BYTES: usize = 1 << 20;
+
     let path = CLUSTER.path(dir);
-    let text = fs::read_to_string(&path).map_err(ClusterError::file(&path))?;
+    let text = fs::File::open(&path).and_then(|file| encoding::read(file, MAX_BYTES));
+    let text = text.map_err(ClusterError::file(&path))?;
     text.parse()
         .map_err(|error| ClusterError::malformed(&path, error))
 }

@@ -1,6 +1,6 @@
 //! The commands of `althing-cluster`.
 
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -21,6 +21,8 @@ use crate::run::{KEY_DIR, NodeExit, run_with_state};
 use crate::setup;
 use althing::Command;
 use althing::ledger::cluster::{QuorumCount, RunningNodes};
+use althing::values::encoding;
+use zeroize::Zeroizing;
 
 /// Runs a ledger on nodes that do not trust each other.
 #[derive(Debug, Parser)]
@@ -267,18 +269,15 @@ fn run_again() -> ClusterError {
 }
 
 /// The maximum size of the statements that `submit` reads.
-const MAX_INPUT_BYTES: u64 = 64 << 20;
+const MAX_INPUT_BYTES: usize = 64 << 20;
 
-fn read(path: &Path) -> Result<String, ClusterError> {
-    let mut text = String::new();
-    let read = if path == Path::new("-") {
-        io::stdin().take(MAX_INPUT_BYTES).read_to_string(&mut text)
+fn read(path: &Path) -> Result<Zeroizing<String>, ClusterError> {
+    let text = if path == Path::new("-") {
+        encoding::read(io::stdin(), MAX_INPUT_BYTES)
     } else {
-        let file = std::fs::File::open(path);
-        file.and_then(|file| file.take(MAX_INPUT_BYTES).read_to_string(&mut text))
+        std::fs::File::open(path).and_then(|file| encoding::read(file, MAX_INPUT_BYTES))
     };
-    read.map_err(ClusterError::file(path))?;
-    Ok(text)
+    text.map_err(ClusterError::file(path))
 }
 
 /// Submits statements one after the other, and stops at the first refusal.

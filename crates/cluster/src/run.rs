@@ -23,6 +23,7 @@ use althing::authorization::{Fault, Installation};
 use althing::codes;
 use althing::keys::{ConsensusJournal, KeyStore, MlDsaVerifier};
 use althing::side_files::{CLUSTER, NODE_KEYS};
+use althing::values::encoding::{self, MAX_SECRET_BYTES};
 use althing::{Member, PublicKey, State};
 use althing_hosting::internal::{ClusterRole, ClusterStart};
 use althing_hosting::{Node, known_checkpoint};
@@ -236,7 +237,8 @@ fn key_finder(dir: &Path, config: &ClusterConfig) -> Result<FindKey, ClusterErro
 }
 
 pub(crate) fn read_passphrase(path: &Path) -> Result<Zeroizing<String>, ClusterError> {
-    let text = Zeroizing::new(fs::read_to_string(path).map_err(ClusterError::file(path))?);
+    let text = fs::File::open(path).and_then(|file| encoding::read(file, MAX_SECRET_BYTES));
+    let text = text.map_err(ClusterError::file(path))?;
     Ok(Zeroizing::new(
         text.lines().next().unwrap_or_default().to_owned(),
     ))

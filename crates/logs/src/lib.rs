@@ -42,7 +42,6 @@ pub use error::LogError;
 pub use importer::{ImportReport, Importer};
 pub use preview::Unmapped;
 pub use table::Table;
-pub use text::unicode_text;
 pub use workbook::Workbook;
 pub use zone::{Zone, read_draft, read_mapping};
 

@@ -138,20 +138,6 @@ pub(crate) fn repair(bytes: &[u8]) -> Cow<'_, str> {
         })
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark as PowerShell saves it, and drops the mark.
-///
-/// # Errors
-/// If the bytes are not valid in that encoding.
-pub fn unicode_text(bytes: &[u8]) -> io::Result<String> {
-    match encoding_rs::UTF_8.decode(bytes) {
-        (text, _, false) => Ok(text.into_owned()),
-        _ => Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the text is not valid UTF-8; save it again as UTF-8",
-        )),
-    }
-}
-
 pub(crate) fn without_bom(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
 }

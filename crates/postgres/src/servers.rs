@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
@@ -125,9 +126,10 @@ fn client_config(roots: Option<&Path>) -> io::Result<ClientConfig> {
     let mut store = RootCertStore::empty();
     match roots {
         Some(path) => {
-            let pem = fs::read(path)
+            let pem = fs::File::open(path)
+                .and_then(|file| encoding::read(file, MAX_CERTIFICATE_BYTES))
                 .map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
-            for certificate in CertificateDer::pem_slice_iter(&pem) {
+            for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
                 let bad = |error: &dyn std::error::Error| {
                     io::Error::other(format!("{}: {error}", path.display()))
                 };

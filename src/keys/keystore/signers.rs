@@ -1,17 +1,19 @@
 //! Stored keys that sign through a program. `NAME.signer.json` takes the place of the private key's file.
 
-use std::io;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
 
-use super::{KeyStore, KeyStoreError, check_name, read_secret, without_byte_order_mark};
+use super::{KeyStore, KeyStoreError, check_name, read_secret};
 use crate::keys::private_files::{self, PrivateFileError};
 use crate::keys::signer::{SignerProgram, from_base64};
 use crate::keys::verifier::key_of_subject_public_key_info;
 use crate::keys::{PublicKeyExport, SigningKey};
 use crate::storage::files;
+use crate::values::encoding::{self, MAX_SECRET_BYTES};
 use crate::values::key::{KeyAlgorithm, PublicKey};
 
 const SIGNER_SUFFIX: &str = ".signer.json";
@@ -31,9 +33,8 @@ struct SignerFile {
 }
 
 impl SignerFile {
-    fn parse(text: &[u8]) -> Result<Self, String> {
-        let file: Self = serde_json::from_slice(without_byte_order_mark(text))
-            .map_err(|error| error.to_string())?;
+    fn parse(text: &str) -> Result<Self, String> {
+        let file: Self = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if file.version != VERSION {
             return Err(format!(
                 "expected version {VERSION}, found {}",
@@ -126,8 +127,10 @@ impl KeyStore {
 
 fn read_public_key(path: &Path) -> Result<PublicKey, KeyStoreError> {
     let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
-    // Read as a secret, because the user may have named the private key by mistake.
-    let content = read_secret(file, path)?;
+    // The user may have named the private key by mistake.
+    let mut content = Zeroizing::new(Vec::with_capacity(MAX_SECRET_BYTES));
+    let read = file.take(MAX_SECRET_BYTES as u64).read_to_end(&mut content);
+    read.map_err(private_files::io_error(path))?;
 
     // Text comes first, because it could have the length of a raw key by chance.
     key_of_text(&content)
@@ -142,11 +145,11 @@ fn read_public_key(path: &Path) -> Result<PublicKey, KeyStoreError> {
 
 /// Reads PEM, or the bare Base64 that key services print.
 fn key_of_text(content: &[u8]) -> Option<PublicKey> {
-    let text = std::str::from_utf8(without_byte_order_mark(content)).ok()?;
+    let text = encoding::decode(content).ok()?;
     let body = match text.split_once("-----BEGIN PUBLIC KEY-----") {
         Some((_, rest)) => rest.split_once("-----END PUBLIC KEY-----")?.0,
         None if text.contains("-----") => return None,
-        None => text,
+        None => &text,
     };
     key_of_bytes(&from_base64(body.as_bytes())?)
 }

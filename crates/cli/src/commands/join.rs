@@ -1,7 +1,5 @@
 //! `althing join`: follow a ledger that another member writes.
 
-use std::fs::File;
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -13,6 +11,7 @@ use crate::exit::{ExitReason, help};
 use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
+use crate::statement_file::read_secret;
 use althing::authorization::{Installation, Role};
 use althing::records::RecordLog;
 use althing::values::id::LedgerId;
@@ -178,16 +177,7 @@ pub fn run(
 
 /// Reads a token from a file, or from standard input for `-`.
 pub fn read_token(path: &Path) -> Result<Zeroizing<String>, CliError> {
-    let read = |source: &mut dyn Read| io::read_to_string(source.take(4096));
-    let text = if path == Path::new("-") {
-        read(&mut io::stdin())
-    } else {
-        File::open(path).and_then(|mut file| read(&mut file))
-    };
-    let text = text.map_err(|error| {
-        CliError::file(path, &error).hint("expected a UTF-8 text file that holds the token")
-    });
-    token_in(&Zeroizing::new(text?), &path.display().to_string())
+    token_in(&read_secret(path)?, &path.display().to_string())
 }
 
 /// Finds the token in a text, which may be the whole output of `token create`. `source` names the text in an error.

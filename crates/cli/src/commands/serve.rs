@@ -16,6 +16,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
+use crate::statement_file::read_secret;
 use althing::ledger::signing::JournaledKey;
 use althing::log_writer;
 use althing::values::time::Seconds;
@@ -283,7 +284,7 @@ fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {
     let Some(path) = &serve.proxy_secret_file else {
         return Ok(None);
     };
-    let secret = Zeroizing::new(crate::statement_file::read_text(path)?);
+    let secret = read_secret(path)?;
     let login = ProxyLogin::new(secret.trim(), serve.proxy_allow.clone());
     login.map(Some).map_err(|problem| {
         CliError::usage(
@@ -299,10 +300,9 @@ fn smtp_relay(serve: &ServeArgs) -> Result<Option<SmtpRelay>, CliError> {
         return Ok(None);
     };
     let text = match &serve.smtp_password_file {
-        Some(path) => crate::statement_file::read_text(path)?,
-        None => std::env::var("ALTHING_SMTP_PASSWORD").unwrap_or_default(),
+        Some(path) => read_secret(path)?,
+        None => Zeroizing::new(std::env::var("ALTHING_SMTP_PASSWORD").unwrap_or_default()),
     };
-    let text = Zeroizing::new(text);
     let relay = SmtpRelay::new(url, first_line(&text)).map_err(|problem| {
         CliError::usage("server.smtp", format!("--smtp: {problem}")).hint(
             "name the user in the URL, and give the password with --smtp-password-file or ALTHING_SMTP_PASSWORD",
@@ -312,7 +312,7 @@ fn smtp_relay(serve: &ServeArgs) -> Result<Option<SmtpRelay>, CliError> {
     // Only a regular file can be read again for a changed password; a pipe can be read only once.
     Ok(Some(match serve.smtp_password_file.clone() {
         Some(path) if path.is_file() => relay.with_password_source(move || {
-            let text = Zeroizing::new(crate::statement_file::read_text(&path).ok()?);
+            let text = read_secret(&path).ok()?;
             first_line(&text).map(str::to_owned)
         }),
         _ => relay,

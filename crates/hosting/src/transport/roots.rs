@@ -1,12 +1,15 @@
 //! The certificate authorities that clients trust. They are read again for new connections, so that a running process
 //! keeps working after its server's CA is replaced.
 
+use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use ureq::config::Config;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::unversioned::transport::{ConnectionDetails, Connector, RustlsConnector, Transport};
@@ -76,15 +79,18 @@ pub fn trusted_authorities() -> io::Result<Vec<CertificateDer<'static>>> {
     let mut found = rustls_native_certs::load_native_certs().certs;
     if let Some(file) = std::env::var_os(CA_FILE).filter(|file| !file.is_empty()) {
         let file = Path::new(&file);
-        let own = rustls_native_certs::load_certs_from_paths(Some(file), None);
-        if own.certs.is_empty() {
-            let problem = match own.errors.first() {
-                Some(error) => error.to_string(),
-                None => format!("expected PEM certificates in {}", file.display()),
-            };
-            return Err(io::Error::other(format!("{CA_FILE}: {problem}")));
-        }
-        found.extend(own.certs);
+        found.extend(authorities_in(file).map_err(|error| {
+            io::Error::other(format!("{CA_FILE}: {}: {error}", file.display()))
+        })?);
+    }
+    Ok(found)
+}
+
+fn authorities_in(file: &Path) -> io::Result<Vec<CertificateDer<'static>>> {
+    let pem = encoding::read(File::open(file)?, MAX_CERTIFICATE_BYTES)?;
+    let found = Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
+    if found.is_empty() {
+        return Err(io::Error::other("expected PEM certificates"));
     }
     Ok(found)
 }

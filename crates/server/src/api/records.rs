@@ -4,7 +4,6 @@ mod otlp;
 pub(crate) mod traces;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -26,9 +25,10 @@ use althing::records::{
     RecordKind, Records, RecordsError,
 };
 use althing::storage::files;
+use althing::values::encoding;
 use althing::values::slug::Slug;
 use althing::{GrantKind, SubjectName};
-use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
+use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping};
 
 /// The route of records.
 pub(crate) const ROUTE: &str = "/v1/records/{what}";
@@ -37,7 +37,7 @@ pub(crate) const ROUTE: &str = "/v1/records/{what}";
 const INLINE_BYTES: usize = 16 << 10;
 
 /// Enough to tell that a mapping is too long.
-const MAX_MAPPING_BYTES: u64 = 4 << 20;
+const MAX_MAPPING_BYTES: usize = 4 << 20;
 
 type RecordResult = Result<LogReport, Arc<RecordsError>>;
 
@@ -248,13 +248,10 @@ fn load_mapping(ledger: &std::path::Path, name: &Slug) -> Result<Mapping, HttpEr
         )
     };
 
-    let mut bytes = Vec::new();
     // Configuration is often mounted through links.
     let opened = files::open(&files::resolve(&ledger.join(&file)));
-    let read = opened.and_then(|opened| opened.take(MAX_MAPPING_BYTES).read_to_end(&mut bytes));
-    let text = read
-        .and_then(|_| unicode_text(&bytes))
-        .map_err(|error| invalid(&error.kind()))?;
+    let text = opened.and_then(|opened| encoding::read(opened, MAX_MAPPING_BYTES));
+    let text = text.map_err(|error| invalid(&error))?;
     read_mapping(&text).map_err(|error| invalid(&error))
 }
 

@@ -1,10 +1,12 @@
 //! The server's certificate, reloaded when its files are renewed.
 
-use std::fs;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -16,6 +18,7 @@ use tokio_rustls::rustls::{self, crypto};
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 use x509_cert::time::Time;
+use zeroize::Zeroizing;
 
 use crate::{ServeError, TlsFiles};
 use althing::Timestamp;
@@ -55,14 +58,14 @@ impl Validity {
 /// Loads the certificate, and watches it until the receiver is dropped.
 pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<ServedCertificate>, ServeError> {
     // Contents are compared, because mounted secrets change through symbolic links.
-    let mut loaded = fs::read(&files.certificate).ok();
+    let mut loaded = read_pem(&files.certificate).ok();
     let ((current, receiver), files) = (watch::channel(load(files)?), files.clone());
 
     tokio::spawn(async move {
         let mut refused = None;
         while !current.is_closed() {
             sleep(POLL).await;
-            let found = block_in_place(|| fs::read(&files.certificate).ok());
+            let found = block_in_place(|| read_pem(&files.certificate).ok());
             if found == loaded {
                 continue;
             }
@@ -85,20 +88,25 @@ pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<ServedCertific
     Ok(receiver)
 }
 
+fn read_pem(path: &Path) -> io::Result<Zeroizing<String>> {
+    encoding::read(File::open(path)?, MAX_CERTIFICATE_BYTES)
+}
+
 fn load(files: &TlsFiles) -> Result<ServedCertificate, ServeError> {
     let problem = |path: &PathBuf, problem: &dyn ToString| ServeError::Tls {
         path: path.clone(),
         problem: problem.to_string(),
     };
-    let read = |path: &PathBuf| fs::read(path).map_err(|error| problem(path, &error));
+    let read = |path: &PathBuf| read_pem(path).map_err(|error| problem(path, &error));
     let TlsFiles { certificate, key } = files;
 
-    let chain = CertificateDer::pem_slice_iter(&read(certificate)?).collect::<Result<Vec<_>, _>>();
+    let chain = CertificateDer::pem_slice_iter(read(certificate)?.as_bytes())
+        .collect::<Result<Vec<_>, _>>();
     let chain = chain.map_err(|error| problem(certificate, &error))?;
     let validities = chain.iter().filter_map(Validity::of);
     let validity = validities.min_by_key(|validity| validity.until);
 
-    let private = PrivateKeyDer::from_pem_slice(&read(key)?);
+    let private = PrivateKeyDer::from_pem_slice(read(key)?.as_bytes());
     let private = private.map_err(|error| problem(key, &error))?;
 
     let provider = Arc::new(crypto::aws_lc_rs::default_provider());
