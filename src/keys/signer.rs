@@ -3,11 +3,9 @@
 //! One such program can reach any HSM or key service, so Althing needs a client for none of them. The program is
 //! trusted with the key, but its output is not: each signature is verified before it is journaled or returned.
 
-mod process;
-
 use std::io;
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -16,6 +14,7 @@ use shake::Shake256;
 use shake::digest::{ExtendableOutput as _, Update as _};
 
 use super::MlDsaVerifier;
+use crate::storage::program;
 use crate::values::key::{KeyAlgorithm, PublicKey, Signature, SignatureVerifier as _};
 
 /// The longest excerpt of a program's standard error that an error repeats, in characters.
@@ -64,11 +63,14 @@ pub enum SignerError {
 impl SignerProgram {
     /// Has the program sign, and verifies the result.
     pub(super) fn sign(&self, key: &PublicKey, message: &[u8]) -> Result<Signature, SignerError> {
+        // The program stays in our process group, so that it can ask for a PIN on the terminal and Ctrl-C reaches it.
         let mut command = Command::new(&self.path);
         command
             .arg(&self.key_name)
-            .arg(STANDARD.encode(mu(key, message)));
-        let output = process::run(command, message, self.timeout)
+            .arg(STANDARD.encode(mu(key, message)))
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let output = program::run(&mut command, message, self.timeout)
             .map_err(SignerError::Run)?
             .ok_or(SignerError::Timeout(self.timeout))?;
 

@@ -39,6 +39,8 @@ pub(crate) mod memory;
 mod open;
 pub(crate) mod ownership;
 mod prefix;
+#[doc(hidden)]
+pub mod program;
 pub(crate) mod reader;
 pub(crate) mod recovery;
 mod seals;

@@ -3,17 +3,14 @@
 //! `lettre` has a sendmail transport, but it has no timeout, and its arguments differ from those of released versions
 //! of Althing.
 
-use std::io::{self, ErrorKind, Write as _};
+use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
+use althing::storage::program;
 use lettre::Message;
-use rustix::process::{Pid, Signal, kill_process_group};
-
-const POLL: Duration = Duration::from_millis(10);
 
 pub(super) fn send(program: &Path, message: &Message, timeout: Duration) -> io::Result<()> {
     // Local programs expect Unix line endings.
@@ -22,53 +19,18 @@ pub(super) fn send(program: &Path, message: &Message, timeout: Duration) -> io::
         .map_err(|error| io::Error::other(format!("{}: {error}", program.display())))
 }
 
-fn run(program: &Path, input: &[u8], timeout: Duration) -> io::Result<()> {
-    let mut child = Command::new(program)
-        .args(["-t", "-i"])
-        .stdin(Stdio::piped())
-        .process_group(0)
-        .spawn()?;
+fn run(path: &Path, input: &[u8], timeout: Duration) -> io::Result<()> {
+    let mut command = Command::new(path);
+    // A timeout kills the whole process group, because a surviving child could deliver a duplicate after the retry.
+    command.args(["-t", "-i"]).process_group(0);
 
-    let outcome = feed_and_wait(&mut child, input, timeout);
-    if outcome.is_err() && child.try_wait()?.is_none() {
-        // Kill the whole process group, because a surviving child could deliver a duplicate after the retry.
-        kill_process_group(Pid::from_child(&child), Signal::KILL)?;
-        child.wait()?;
-    }
-    outcome
-}
-
-fn feed_and_wait(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Result<()> {
-    let start = Instant::now();
-    let pause = || {
-        if start.elapsed() >= timeout {
-            let seconds = timeout.as_secs();
-            return Err(io::Error::other(format!("did not end within {seconds} s")));
-        }
-        thread::sleep(POLL);
-        Ok(())
+    let problem = match program::run(&mut command, input, timeout)? {
+        None => format!("did not end within {} s", timeout.as_secs()),
+        Some(finished) if !finished.status.success() => finished.status.to_string(),
+        Some(finished) if !finished.took_input => "did not read the message".to_owned(),
+        Some(_) => return Ok(()),
     };
-
-    if let Some(mut pipe) = child.stdin.take() {
-        rustix::io::ioctl_fionbio(&pipe, true)?;
-        while !input.is_empty() {
-            match pipe.write(input) {
-                Ok(written) => input = &input[written..],
-                Err(error) if error.kind() == ErrorKind::WouldBlock => pause()?,
-                // The program has stopped reading, and its exit status says more about why.
-                Err(_) => break,
-            }
-        }
-    }
-
-    loop {
-        match child.try_wait()? {
-            None => pause()?,
-            Some(status) if !status.success() => return Err(io::Error::other(status.to_string())),
-            Some(_) if input.is_empty() => return Ok(()),
-            Some(_) => return Err(io::Error::other("did not read the message")),
-        }
-    }
+    Err(io::Error::other(problem))
 }
 
 #[cfg(test)]

@@ -1,20 +1,19 @@
 //! Runs a program with a deadline.
 //!
 //! The pipes never block. A program may not read its input, or leave behind an agent that keeps its output open, and
-//! neither may hold up the signer's caller. The program stays in our process group, so that it can ask for a PIN on the
-//! terminal and Ctrl-C reaches it.
+//! neither may hold up the caller.
 
 use std::io::{self, Read, Write as _};
 use std::os::fd::AsFd;
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::fs::{OFlags, fcntl_setfl};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-use crate::storage::files;
+use super::files;
 
 /// How much of each output is kept, and the most that is read between two checks of the deadline. A pipe holds no more.
 const MAX_OUTPUT_BYTES: usize = 64 * 1024;
@@ -22,21 +21,30 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// How long a program has between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Gives the program its input, and returns the end of what it printed. Returns `None` if the time ran out.
-pub(super) fn run(
-    mut command: Command,
-    input: &[u8],
-    timeout: Duration,
-) -> io::Result<Option<Output>> {
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()?;
+/// A program that has ended in time.
+#[derive(Debug)]
+pub struct Finished {
+    /// How it ended.
+    pub status: ExitStatus,
+    /// Whether its standard input took all of the input.
+    pub took_input: bool,
+    /// The end of its standard output, if that was piped.
+    pub stdout: Vec<u8>,
+    /// The end of its standard error, if that was piped.
+    pub stderr: Vec<u8>,
+}
 
+/// Gives the program its input, and waits for it. Returns `None` if the time ran out, after ending the program.
+///
+/// # Errors
+/// If the program can't be started, or a pipe fails.
+pub fn run(command: &mut Command, input: &[u8], timeout: Duration) -> io::Result<Option<Finished>> {
+    let mut child = command.stdin(Stdio::piped()).spawn()?;
     let output = converse(&mut child, input, timeout);
     if !matches!(output, Ok(Some(_))) {
         end(&mut child)?;
+        // There is no such group unless the caller has given the program one of its own.
+        let _ = kill_process_group(Pid::from_child(&child), Signal::KILL);
     }
     output
 }
@@ -81,9 +89,13 @@ fn with_descendants(root: Pid) -> Vec<Pid> {
     found
 }
 
-fn converse(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Result<Option<Output>> {
+fn converse(
+    child: &mut Child,
+    mut input: &[u8],
+    timeout: Duration,
+) -> io::Result<Option<Finished>> {
     let started = Instant::now();
-    let mut stdin = Some(non_blocking(child.stdin.take())?);
+    let mut stdin = non_blocking(child.stdin.take())?;
     let mut stdout_pipe = non_blocking(child.stdout.take())?;
     let mut stderr_pipe = non_blocking(child.stderr.take())?;
     let mut stdout = Vec::new();
@@ -94,8 +106,7 @@ fn converse(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Resul
             match pipe.write(input) {
                 Ok(written) => input = &input[written..],
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                // A program that signs μ has no use for the message.
-                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => input = &[],
+                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => stdin = None,
                 Err(error) => return Err(error),
             }
         }
@@ -105,11 +116,12 @@ fn converse(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Resul
 
         // The status is checked before reading, so that no output of a finished program is missed.
         let status = child.try_wait()?;
-        read_available(&mut stdout_pipe, &mut stdout)?;
-        read_available(&mut stderr_pipe, &mut stderr)?;
+        read_available(stdout_pipe.as_mut(), &mut stdout)?;
+        read_available(stderr_pipe.as_mut(), &mut stderr)?;
         if let Some(status) = status {
-            return Ok(Some(Output {
+            return Ok(Some(Finished {
                 status,
+                took_input: input.is_empty(),
                 stdout,
                 stderr,
             }));
@@ -119,13 +131,17 @@ fn converse(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Resul
     Ok(None)
 }
 
-fn non_blocking<P: AsFd>(pipe: Option<P>) -> io::Result<P> {
-    let pipe = pipe.ok_or(io::ErrorKind::NotConnected)?;
-    fcntl_setfl(&pipe, OFlags::NONBLOCK)?;
+fn non_blocking<P: AsFd>(pipe: Option<P>) -> io::Result<Option<P>> {
+    if let Some(pipe) = &pipe {
+        fcntl_setfl(pipe, OFlags::NONBLOCK)?;
+    }
     Ok(pipe)
 }
 
-fn read_available(pipe: &mut impl Read, output: &mut Vec<u8>) -> io::Result<()> {
+fn read_available(pipe: Option<&mut impl Read>, output: &mut Vec<u8>) -> io::Result<()> {
+    let Some(pipe) = pipe else {
+        return Ok(());
+    };
     let read = pipe.take(MAX_OUTPUT_BYTES as u64).read_to_end(output);
     output.drain(..output.len().saturating_sub(MAX_OUTPUT_BYTES));
     match read {
