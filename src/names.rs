@@ -322,6 +322,8 @@ fn nearest(state: &State, subject: &Subject, letters_per_typo: usize) -> Option<
 }
 
 /// Whether at most `typos` insertions, deletions, substitutions or swaps separate two names, ignoring case.
+///
+/// It gives up after `typos` differences. `strsim` takes quadratic time, which is too slow for a check.
 fn is_within(left: &[u8], right: &[u8], typos: usize) -> bool {
     if left.len().abs_diff(right.len()) > typos {
         return false;

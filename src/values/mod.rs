@@ -10,6 +10,8 @@ pub mod digest;
 pub mod display_text;
 #[doc(hidden)]
 pub mod encoding;
+#[doc(hidden)]
+pub mod host_name;
 pub mod id;
 pub mod key;
 pub mod label;

@@ -101,7 +101,7 @@ pub enum Appointment {
 pub fn spoken(digest: &Digest) -> String {
     let groups = digest.as_bytes()[..12]
         .chunks(2)
-        .map(|pair| format!("{:02x}{:02x}", pair[0], pair[1]));
+        .map(base16ct::lower::encode_string);
     groups.collect::<Vec<_>>().join(" ")
 }
 

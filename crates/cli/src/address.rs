@@ -1,9 +1,10 @@
 //! Network addresses as people type them.
 
 use std::fmt::Display;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::str::FromStr;
 
+use althing::values::host_name;
 use althing_hosting::internal::NO_PASSWORD;
 
 /// Parses a URL whose scheme may be missing: `localhost:8460` means HTTP, and any other host HTTPS.
@@ -20,8 +21,7 @@ pub fn url<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
     };
     let scheme = match host.unwrap_or_default() {
         host if host.is_empty() || text.contains("://") => "",
-        "localhost" => "http://",
-        host if host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) => "http://",
+        host if host_name::is_loopback(host) => "http://",
         _ => "https://",
     };
 

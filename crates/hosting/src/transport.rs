@@ -18,6 +18,7 @@ pub(crate) mod roots;
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use althing::values::host_name;
 use ureq::Agent;
 use ureq::config::Config;
 use ureq::http::Uri;
@@ -26,7 +27,7 @@ use ureq::unversioned::transport::{ConnectProxyConnector, Connector};
 use crate::transport::connection::HostError;
 use connecting::InterruptibleTcp;
 use private::PublicOnly;
-use resolver::{SystemResolver, literal_address};
+use resolver::SystemResolver;
 use roots::CurrentRoots;
 
 /// How long the other side may stay silent.
@@ -145,8 +146,7 @@ pub(crate) fn was_closed(error: &ureq::Error) -> bool {
 }
 
 pub(crate) fn is_loopback(uri: &Uri) -> bool {
-    uri.host() == Some("localhost")
-        || literal_address(uri).is_some_and(|address| address.is_loopback())
+    uri.host().is_some_and(host_name::is_loopback)
 }
 
 /// Parses an address, and accepts it only if it is safe from eavesdropping: HTTPS, or HTTP on loopback.

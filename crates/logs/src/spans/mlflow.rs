@@ -109,5 +109,5 @@ fn hexadecimal(id: &Value) -> Option<String> {
     let bytes = STANDARD
         .decode(id.as_str().filter(|id| id.ends_with('='))?)
         .ok()?;
-    Some(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Some(base16ct::lower::encode_string(&bytes))
 }

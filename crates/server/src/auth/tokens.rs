@@ -10,7 +10,6 @@
 
 mod bindings;
 
-use std::fmt::Write as _;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -329,14 +328,7 @@ fn random<const N: usize>() -> Result<Zeroizing<String>, TokenError> {
     let mut bytes = Zeroizing::new([0_u8; N]);
     let filled = SystemRandom::new().fill(&mut *bytes);
     filled.map_err(|_| TokenError::Randomness)?;
-
-    // A string that grows would leave copies behind.
-    let mut text = Zeroizing::new(String::with_capacity(2 * N));
-    for byte in bytes.iter() {
-        // Writing to a string can't fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    Ok(text)
+    Ok(Zeroizing::new(base16ct::lower::encode_string(&*bytes)))
 }
 
 #[cfg(test)]

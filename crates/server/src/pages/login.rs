@@ -68,8 +68,7 @@ impl LoginCookies {
     pub(crate) fn sign(&self, id: &str, end: Timestamp) -> String {
         let text = format!("{id}.{}", end.as_micros());
         let tag = hmac::sign(&self.key, text.as_bytes());
-        let tag = tag.as_ref().iter().map(|byte| format!("{byte:02x}"));
-        format!("{text}.{}", tag.collect::<String>())
+        format!("{text}.{}", base16ct::lower::encode_string(tag.as_ref()))
     }
 
     /// Verifies a value that `sign` made, and returns its id and expiry. Returns `None` if it is invalid, spent or

@@ -229,9 +229,7 @@ const fn is_unset(time: &u64) -> bool {
 }
 
 fn hex<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&String::from_iter(
-        bytes.iter().map(|byte| format!("{byte:02x}")),
-    ))
+    serializer.serialize_str(&base16ct::lower::encode_string(bytes))
 }
 
 fn base64<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,11 +1,11 @@
 //! Hands a message to an SMTP server.
 
 use std::error::Error as _;
-use std::net::IpAddr;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use althing::values::host_name;
 use lettre::Message;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{
@@ -71,8 +71,7 @@ impl SmtpRelay {
             (user, Some(password)) => Some(Login::new(user, password)),
         };
 
-        let is_local = host.eq_ignore_ascii_case("localhost")
-            || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        let is_local = host_name::is_loopback(host);
         let (encryption, default_port) = match url.scheme() {
             "smtps" => (Encryption::Implicit, SUBMISSIONS_PORT),
             "smtp" if is_local && login.is_none() => (Encryption::None, SUBMISSION_PORT),
