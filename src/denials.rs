@@ -6,10 +6,12 @@
 )]
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::records::{DeniedRequest, EventKind, RecordEvent, Records, RecordsError};
 use crate::rules::grants::CheckReason;
@@ -68,7 +70,7 @@ impl DenialLog {
                 let mut backoff = Backoff::default();
                 while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout)
                 {
-                    let has_denials = !log.tallies().is_empty();
+                    let has_denials = !log.tallies.lock().is_empty();
                     if backoff.tick(has_denials) {
                         log.flush();
                     }
@@ -121,12 +123,8 @@ impl Drop for DenialLog {
 }
 
 impl Shared {
-    fn tallies(&self) -> MutexGuard<'_, Tallies> {
-        self.tallies.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn add(&self, mut key: (Option<Subject>, String), mut new: Tally) {
-        let mut tallies = self.tallies();
+        let mut tallies = self.tallies.lock();
         if key.1 == CheckReason::NoGrant.name()
             && tallies.len() >= MAX_UNKNOWN
             && !tallies.contains_key(&key)
@@ -154,8 +152,8 @@ impl Shared {
 
     fn flush(&self) {
         // Hold this lock throughout, so that the flush before exit waits for a flush that is already under way.
-        let records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
-        let tallies = std::mem::take(&mut *self.tallies());
+        let records = self.records.lock();
+        let tallies = std::mem::take(&mut *self.tallies.lock());
 
         let mut events = Vec::new();
         for ((subject, reason), same_key) in &tallies {

@@ -8,9 +8,9 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::Fault;
@@ -191,7 +191,8 @@ impl Marker {
             return Note::default();
         }
         let name = self.name();
-        let kept = unsaved()
+        let kept = UNSAVED
+            .lock()
             .get(dir)
             .and_then(|names| names.get(&name)?.clone());
         let stored = || {
@@ -283,7 +284,8 @@ impl Marker {
 
     /// Makes the marker present (`Some`) or absent for this process, whatever the directory holds.
     pub(super) fn set_in_memory(self, dir: &Path, note: Option<Note>) {
-        unsaved()
+        UNSAVED
+            .lock()
             .entry(dir.to_owned())
             .or_default()
             .insert(self.name(), note);
@@ -328,7 +330,7 @@ pub(super) fn names(dir: &Path) -> io::Result<Vec<String>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         names => names?,
     };
-    if let Some(changes) = unsaved().get(dir) {
+    if let Some(changes) = UNSAVED.lock().get(dir) {
         names.retain(|name| !changes.contains_key(name));
         let added = changes.iter().filter(|(_, note)| note.is_some());
         names.extend(added.map(|(name, _)| name.clone()));
@@ -341,12 +343,9 @@ pub(super) fn unsaved_changes() -> u64 {
     UNSAVED_CHANGES.load(SeqCst)
 }
 
-fn unsaved() -> MutexGuard<'static, Unsaved> {
-    UNSAVED.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn forget_unsaved(dir: &Path, name: &str) {
-    if unsaved()
+    if UNSAVED
+        .lock()
         .get_mut(dir)
         .and_then(|names| names.remove(name))
         .is_some()

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
 
 use super::dropped::target_with;
 use super::facts::{Facts, FactsCache, Stamp};
@@ -240,18 +242,18 @@ impl Monitor {
     }
 
     pub(crate) fn max_staleness(&self) -> Option<Seconds> {
-        self.known().max_staleness
+        self.known.lock().max_staleness
     }
 
     pub(crate) fn set_max_staleness(&self, limit: Option<Seconds>) {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         known.max_staleness = limit;
         known.snapshot = None;
     }
 
     /// Replaces the heads that the ledger has to contain.
     pub(crate) fn require(&self, pinned: Vec<PinnedHead>) {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         known
             .checked
             .take_if(|checked| pinned.iter().any(|pinned| pinned.head() == *checked));
@@ -264,7 +266,7 @@ impl Monitor {
     pub(crate) fn facts(&self) -> io::Result<Arc<Facts>> {
         let dir = &self.installation.dir;
         let stamp = Stamp::of(dir);
-        self.known().facts.get(dir, stamp)
+        self.known.lock().facts.get(dir, stamp)
     }
 
     pub(crate) fn snapshot<S: Storage>(
@@ -274,7 +276,7 @@ impl Monitor {
         files: &LedgerFiles<S>,
         verifier: &dyn SignatureVerifier,
     ) -> Arc<Snapshot> {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         let is_stalled = stalls::is_stalled();
         if let Some(last) = &known.snapshot
             && last.is_stalled == is_stalled
@@ -332,10 +334,6 @@ impl Monitor {
 
         snapshot.add_checkpoint(view, files);
         Arc::clone(known.snapshot.insert(Arc::new(snapshot)))
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

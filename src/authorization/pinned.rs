@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{HeadError, Installation};
@@ -37,12 +37,8 @@ static EMPTIED: PinFiles = PinFiles(Mutex::new(BTreeSet::new()));
 struct PinFiles(Mutex<BTreeSet<PathBuf>>);
 
 impl PinFiles {
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<PathBuf>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn take_under(&self, dir: &Path) -> BTreeSet<PathBuf> {
-        let mut files = self.lock();
+        let mut files = self.0.lock();
         let (taken, others) = files.iter().cloned().partition(|it| it.starts_with(dir));
         *files = others;
         taken
@@ -376,7 +372,7 @@ fn advance_file(file: PathBuf, head: &PinnedHead, is_copy: bool) -> Result<(), H
     };
     if known.as_ref() != Some(&next) {
         store(&file, &next).map_err(|error| failure("state.unwritable", &file, error))?;
-        UNSYNCED.lock().insert(file);
+        UNSYNCED.0.lock().insert(file);
     }
     Ok(())
 }
@@ -401,7 +397,7 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
         .as_ref()
         .is_some_and(|it| it.bytes().all(|byte| byte == 0))
     {
-        EMPTIED.lock().insert(file.to_owned());
+        EMPTIED.0.lock().insert(file.to_owned());
         return Ok(None);
     }
     // A pin from the first release belongs to a ledger that has to be migrated, and does not apply to the migrated

@@ -7,9 +7,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use ml_dsa::{MlDsa44, MlDsa65, MlDsa87, MlDsaParams, Signer as _};
+use parking_lot::Mutex;
 
 use crate::keys::{MlDsaVerifier, SEED_BYTES, SigningKey};
 use crate::rules::consensus::{ConsensusChoice, ConsensusPlace, SignedChoice};
@@ -146,7 +147,6 @@ impl SeededKey {
     pub fn nth(signatures: SignatureMode, index: usize) -> Self {
         SIGNERS
             .lock()
-            .unwrap_or_else(PoisonError::into_inner)
             .entry((signatures, index))
             .or_insert_with(|| Self::of_seed(signatures, &seed_of(index)))
             .clone()

@@ -12,11 +12,13 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
+
 use super::freshness::CacheFreshness;
-use super::live::{LiveView, lock};
+use super::live::LiveView;
 use super::{Ledger, LedgerError};
 use crate::authorization::{DatabaseProblem, Fault, Installation, Role, Unavailable};
 use crate::storage::Upstream;
@@ -46,7 +48,7 @@ pub(super) struct Cache {
 
 impl Cache {
     pub(super) fn freshness(&self) -> MutexGuard<'_, CacheFreshness> {
-        lock(&self.freshness)
+        self.freshness.lock()
     }
 
     /// Returns whether the ledger requires its database, and has not read it lately.
@@ -55,7 +57,7 @@ impl Cache {
     }
 
     pub(super) fn stop_refreshing(&self) {
-        lock(&self.refreshers).clear();
+        self.refreshers.lock().clear();
         self.is_followed.store(false, SeqCst);
     }
 }
@@ -69,7 +71,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> LiveView<S> {
             return Ok(());
         };
         let asked = Instant::now();
-        let mut last = lock(&self.cache.reading);
+        let mut last = self.cache.reading.lock();
         if let Some((begun, result)) = &*last
             && *begun >= asked
         {
@@ -110,7 +112,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> LiveView<S> {
 
         let live = Arc::downgrade(self);
         let (stop, stopped) = channel();
-        lock(&self.cache.refreshers).push(stop);
+        self.cache.refreshers.lock().push(stop);
 
         let repeat = move || {
             while stopped.recv_timeout(REFRESH) == Err(RecvTimeoutError::Timeout) {

@@ -7,9 +7,11 @@
 )]
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::clock::system_time;
 use super::live::LiveView;
@@ -431,7 +433,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
 
     fn queue(&self) -> std::sync::MutexGuard<'_, Queue> {
         // A panic under this lock leaves the queue as it was.
-        (self.0.queue.lock()).unwrap_or_else(PoisonError::into_inner)
+        (self.0.queue.lock())
     }
 
     /// Returns the channel to the writer thread, and starts that thread if it is not running.

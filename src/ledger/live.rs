@@ -12,9 +12,11 @@
 
 use std::borrow::Cow;
 use std::os::unix::fs::MetadataExt as _;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
 
 use super::cache::Cache;
 use super::threads::Threads;
@@ -61,11 +63,6 @@ pub(super) struct LiveView<S: Storage> {
     damage: Mutex<Option<SharedError>>,
 }
 
-/// Nothing that can panic happens under these locks.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl<S: Storage> LiveView<S> {
     pub(super) fn new(files: LedgerFiles<S>, options: LedgerOptions) -> Self {
         Self {
@@ -91,7 +88,7 @@ impl<S: Storage> LiveView<S> {
 
     /// Returns the view's state with the deadlines up to `now` applied, and caches the result.
     pub(super) fn settled(&self, view: &LedgerView, now: Timestamp) -> Arc<State> {
-        let mut last = lock(&self.settled);
+        let mut last = self.settled.lock();
         let known = last
             .as_ref()
             .filter(|(head, state)| *head == view.head && state.now <= now);
@@ -108,7 +105,7 @@ impl<S: Storage> LiveView<S> {
 
     /// The view as it was last published; `None` before the first.
     pub(super) fn last(&self) -> Option<Arc<LedgerView>> {
-        lock(&self.view).clone()
+        self.view.lock().clone()
     }
 
     /// Opens a writer that continues from the last view. It holds the write lock.
@@ -154,7 +151,7 @@ impl<S: Storage> LiveView<S> {
         next: LedgerView,
         is_news: impl FnOnce(&Bookmark, &Bookmark) -> bool,
     ) {
-        let mut view = lock(&self.view);
+        let mut view = self.view.lock();
         if (view.as_ref()).is_some_and(|last| !is_news(next.bookmark(), last.bookmark())) {
             return;
         }
@@ -177,12 +174,12 @@ impl<S: Storage> LiveView<S> {
         let mut next = LedgerView::clone(&last);
         next.state = state;
 
-        let mut view = lock(&self.view);
+        let mut view = self.view.lock();
         if view.as_ref().is_some_and(|view| Arc::ptr_eq(view, &last)) {
             *view = Some(Arc::new(next));
         }
         drop(view);
-        *lock(&self.settled) = None;
+        *self.settled.lock() = None;
         self.has_new_state.store(true, SeqCst);
     }
 
@@ -215,7 +212,7 @@ impl<S: Storage> LiveView<S> {
     /// Publishes the history that another process put in place of `last`, if it comes from a verified failover.
     fn adopt_later_term(&self, last: &LedgerView) -> Option<()> {
         let dir = self.files.dir();
-        let mut examined = lock(&self.examined);
+        let mut examined = self.examined.lock();
         if self.last()?.state.term > last.state.term {
             return Some(());
         }
@@ -233,7 +230,7 @@ impl<S: Storage> LiveView<S> {
 
     /// Returns whether the view has every acknowledged entry. This takes at most two metadata lookups.
     pub(super) fn is_current(&self) -> bool {
-        if lock(&self.damage).is_some() || self.cache.is_behind() {
+        if self.damage.lock().is_some() || self.cache.is_behind() {
             return false;
         }
         let now = Instant::now();
@@ -252,7 +249,7 @@ impl<S: Storage> LiveView<S> {
     /// [`LedgerError`] if new entries can't be read, the ledger is damaged, or a database's cache is stale.
     pub(super) fn current(&self) -> Result<Arc<LedgerView>, SharedError> {
         if !self.is_current() {
-            if let Some(damage) = &*lock(&self.damage) {
+            if let Some(damage) = &*self.damage.lock() {
                 return Err(Arc::clone(damage));
             }
             // A reader syncs an unacknowledged batch, so it would hang with the writer.
@@ -268,8 +265,8 @@ impl<S: Storage> LiveView<S> {
     /// is used instead.
     fn read_for_all(&self) -> Result<(), SharedError> {
         let asked = Instant::now();
-        let mut failure = lock(&self.reading);
-        if *lock(&self.as_of) >= asked {
+        let mut failure = self.reading.lock();
+        if *self.as_of.lock() >= asked {
             return Ok(());
         }
         match &*failure {
@@ -285,16 +282,16 @@ impl<S: Storage> LiveView<S> {
     }
 
     pub(super) fn set_damage(&self, damage: Option<SharedError>) {
-        *lock(&self.damage) = damage;
+        *self.damage.lock() = damage;
     }
 
     /// Why the ledger can't be written to.
     pub(super) fn trouble(&self) -> Option<WriteTrouble> {
-        lock(&self.trouble).clone()
+        self.trouble.lock().clone()
     }
 
     pub(super) fn set_trouble(&self, trouble: Option<WriteTrouble>) {
-        let mut known = lock(&self.trouble);
+        let mut known = self.trouble.lock();
         let code = |trouble: &Option<WriteTrouble>| trouble.as_ref().map(|it| it.code);
         if code(&known) != code(&trouble) {
             self.options.observer.trouble_changed(trouble.as_ref());
@@ -303,20 +300,20 @@ impl<S: Storage> LiveView<S> {
     }
 
     fn mark_current_at(&self, now: Instant) {
-        let mut as_of = lock(&self.as_of);
+        let mut as_of = self.as_of.lock();
         *as_of = now.max(*as_of);
     }
 
     /// Returns the time since the view was last known to be current.
     pub(super) fn age(&self) -> Duration {
-        let of_files = lock(&self.as_of).elapsed();
+        let of_files = self.as_of.lock().elapsed();
         of_files.max(self.cache.freshness().age().unwrap_or_default())
     }
 
     /// Ends the subscriptions.
     pub(super) fn close(&self) {
         // Set under the lock, so that no subscriber can miss the notification between its check and its wait.
-        let _view = lock(&self.view);
+        let _view = self.view.lock();
         self.is_closed.store(true, SeqCst);
         self.changed.notify_all();
     }
@@ -327,10 +324,10 @@ impl<S: Storage> LiveView<S> {
 
     /// Waits until the view has an entry after `seq`, the ledger is closed, or the timeout expires.
     pub(super) fn wait_beyond(&self, seq: u64, timeout: Duration) {
-        let view = lock(&self.view);
+        let mut view = self.view.lock();
         let must_wait = |view: &mut Option<Arc<LedgerView>>| {
             !self.is_closed() && view.as_ref().is_none_or(|view| view.head.seq <= seq)
         };
-        drop(self.changed.wait_timeout_while(view, timeout, must_wait));
+        self.changed.wait_while_for(&mut view, must_wait, timeout);
     }
 }

@@ -3,7 +3,8 @@
 #![allow(clippy::disallowed_types, reason = "the writer's thread reads this")]
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::Ledger;
 use crate::ledger_files::dating::ClockBaseline;
@@ -21,14 +22,8 @@ impl TimeControl {
     /// Returns the reading that the writer should trust from now on: `now` if the clock is always trusted, or else the
     /// time by a confirmation since the last call. A confirmation does not cover a jump that came after it.
     pub(super) fn take_confirmation(&self, now: Timestamp) -> Option<Timestamp> {
-        let confirmed = std::mem::take(&mut *self.confirmed()).expected();
+        let confirmed = std::mem::take(&mut *self.confirmed.lock()).expected();
         self.is_trusted.load(SeqCst).then_some(now).or(confirmed)
-    }
-
-    fn confirmed(&self) -> MutexGuard<'_, ClockBaseline> {
-        self.confirmed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn is_paused(&self) -> bool {
@@ -54,7 +49,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     pub fn confirm_time(&self) {
         let confirmed = ClockBaseline::default();
         confirmed.note(self.now());
-        *self.live().time.confirmed() = confirmed;
+        *self.live().time.confirmed.lock() = confirmed;
     }
 
     /// Stops or resumes recording deadlines in the background. A submission still records what is due before it.

@@ -20,8 +20,9 @@ use std::io::{self, Read};
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
+
+use parking_lot::Mutex;
 
 use super::LedgerError;
 use super::pager::Pager;
@@ -183,7 +184,7 @@ fn check_all(
 ) {
     let holds = |(key, message, signature): &Claim| verifier.verify(key, message, signature);
     loop {
-        let next = claims.lock().unwrap_or_else(PoisonError::into_inner).recv();
+        let next = claims.lock().recv();
         let Ok(bundle) = next else {
             return;
         };

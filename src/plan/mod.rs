@@ -35,8 +35,9 @@ mod reversal;
 pub mod stale;
 mod wider;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::authorization::VoteBrief;

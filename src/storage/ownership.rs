@@ -12,8 +12,8 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError, RwLock};
 
+use parking_lot::{Mutex, RwLock};
 use rustix::process::geteuid;
 use uuid::Uuid;
 
@@ -27,7 +27,7 @@ static PROTECTED: RwLock<Vec<PathBuf>> = RwLock::new(Vec::new());
 /// Keeps this process from changing anything below `dir`, caches and locks included.
 #[doc(hidden)]
 pub fn forbid_writes(dir: &Path) {
-    let mut protected = PROTECTED.write().unwrap_or_else(PoisonError::into_inner);
+    let mut protected = PROTECTED.write();
     protected.push(super::files::without_links(dir));
 }
 
@@ -35,7 +35,7 @@ pub(super) fn check_not_protected(path: &Path) -> io::Result<()> {
     let parent = || super::files::without_links(super::files::parent_of(path));
     let covers =
         |dir: &PathBuf| parent().starts_with(dir) || super::files::without_links(path) == *dir;
-    let protected = PROTECTED.read().unwrap_or_else(PoisonError::into_inner);
+    let protected = PROTECTED.read();
     if protected.iter().any(covers) {
         return Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
@@ -55,7 +55,7 @@ fn owner_of_new_files(dir: &Path) -> io::Result<u32> {
     static BY_DEVICE: Mutex<BTreeMap<u64, u32>> = Mutex::new(BTreeMap::new());
 
     let device = fs::metadata(dir)?.dev();
-    let mut known = BY_DEVICE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut known = BY_DEVICE.lock();
     if let Some(owner) = known.get(&device) {
         return Ok(*owner);
     }

@@ -4,8 +4,9 @@
 //! and each check looks at the oldest one. The write itself is left alone, because it may yet succeed.
 
 use std::cell::Cell;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// How long a write may take.
 pub const LIMIT: Duration = Duration::from_secs(20);
@@ -20,7 +21,7 @@ thread_local! {
 /// Returns whether a write that entries or stops have to wait for is overdue.
 #[must_use]
 pub fn is_stalled() -> bool {
-    writes().iter().any(|begun| begun.elapsed() >= LIMIT)
+    WRITES.lock().iter().any(|begun| begun.elapsed() >= LIMIT)
 }
 
 /// Times a write until it is dropped. Never hold one while waiting for the network or for another process.
@@ -32,7 +33,7 @@ impl TimedWrite {
     /// For a write that holds up entries or stops on any thread, if only through a lock.
     pub fn begin() -> Self {
         let now = Instant::now();
-        writes().push(now);
+        WRITES.lock().push(now);
         Self(now)
     }
 
@@ -44,7 +45,7 @@ impl TimedWrite {
 
 impl Drop for TimedWrite {
     fn drop(&mut self) {
-        let mut writes = writes();
+        let mut writes = WRITES.lock();
         if let Some(index) = writes.iter().position(|begun| *begun == self.0) {
             writes.swap_remove(index);
         }
@@ -72,8 +73,4 @@ impl Drop for Receiving {
     fn drop(&mut self) {
         IS_RECEIVING.set(self.0);
     }
-}
-
-fn writes() -> MutexGuard<'static, Vec<Instant>> {
-    WRITES.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::LedgerFiles;
@@ -64,13 +64,9 @@ impl OwnAppends {
 /// The current run of each segment that was its ledger's last when it was stamped, by device and inode.
 static OWN_APPENDS: Mutex<BTreeMap<(u64, u64), OwnAppends>> = Mutex::new(BTreeMap::new());
 
-fn own_appends() -> MutexGuard<'static, BTreeMap<(u64, u64), OwnAppends>> {
-    OWN_APPENDS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Appends to a file, and records the change as this process's own.
 pub(super) fn append(file: &mut File, bytes: &[u8]) -> io::Result<()> {
-    let mut runs = own_appends();
+    let mut runs = OWN_APPENDS.lock();
     let before = file.metadata()?;
     let Some(run) = runs.get_mut(&(before.dev(), before.ino())) else {
         drop(runs);
@@ -104,7 +100,7 @@ impl Stamps {
     pub(crate) fn of(files: &LedgerFiles) -> io::Result<Self> {
         let mut stamps = Self::default();
         let segments = files.segments()?;
-        let mut runs = own_appends();
+        let mut runs = OWN_APPENDS.lock();
         for segment in &segments {
             let found = fs::symlink_metadata(files.layout.segment(segment.first_seq))?;
             let file = FileStamp::of(&found);

@@ -7,7 +7,9 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::copy;
 use crate::invitations::Invitations;
@@ -205,7 +207,7 @@ pub struct RecordCache(Mutex<UseCounts>);
 
 impl RecordCache {
     pub fn assessed(&self, dir: &Path, authorizer: &Authorizer) -> io::Result<Arc<UseCounts>> {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.0.lock();
         let assessed = counts.assessed(dir, authorizer.state(), authorizer.now())?;
         Ok(Arc::new(assessed))
     }

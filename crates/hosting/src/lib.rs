@@ -42,8 +42,6 @@ mod time;
 mod transport;
 mod witness;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use candidacy::Candidacy;
 pub use driver::follower::Follower;
 pub use error::{CopyError, KeptCause};
@@ -110,10 +108,4 @@ pub mod internal {
     pub use crate::transport::http::{ISOLATION_HEADER, OUT_OF_TOUCH_HEADER, http_date};
     pub use crate::transport::liveness::WRITER_BUSY_HEADER;
     pub use crate::transport::roots::trusted_authorities;
-}
-
-/// Locks a mutex even if it is poisoned. The values are caches of what is on disk, so a panic can't leave them
-/// inconsistent.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -143,11 +143,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
+
+use parking_lot::Mutex;
 
 use crate::error::CopyError;
 use crate::heads::SignedHeads;
-use crate::lock;
 use crate::protocol::situation::Situation;
 use crate::replica::{Replica, Settings};
 use crate::store::installation::pins::Pins;
@@ -273,9 +274,9 @@ impl Node {
             return Ok(());
         };
         let pinned = if self.options.is_offline {
-            lock(pins).verify(&self.ledger, self.dir())
+            pins.lock().verify(&self.ledger, self.dir())
         } else {
-            let advanced = lock(pins).advance(&self.ledger, self.dir());
+            let advanced = pins.lock().advance(&self.ledger, self.dir());
             advanced.inspect(|()| self.update_snapshot_if_due())
         };
         match pinned {
@@ -293,7 +294,8 @@ impl Node {
         if self.options.is_offline || stalls::is_stalled() {
             return;
         }
-        lock(pins).advance_once(view.head, &self.ledger, self.dir());
+        pins.lock()
+            .advance_once(view.head, &self.ledger, self.dir());
     }
 
     pub(crate) fn has_head_to_pin(&self) -> bool {
@@ -301,7 +303,7 @@ impl Node {
             return false;
         };
         // A thread that has the mutex is pinning already, and may hang on the disk.
-        !self.options.is_offline && pins.try_lock().is_ok_and(|pins| pins.is_new(view.head))
+        !self.options.is_offline && pins.try_lock().is_some_and(|pins| pins.is_new(view.head))
     }
 
     /// Runs `work` on another thread, so that the caller can still answer if the disk stalls. It then returns false.
@@ -427,7 +429,7 @@ impl Node {
         if std::mem::take(&mut replica.copy.has_switched) {
             self.ledger.begin_anew(self.dir())?;
             if let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) {
-                lock(pins).reset(self.dir(), view.state.ledger)?;
+                pins.lock().reset(self.dir(), view.state.ledger)?;
             }
         }
 

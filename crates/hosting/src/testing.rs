@@ -2,11 +2,12 @@
 
 #![allow(clippy::expect_used, reason = "fixtures fail the test that uses them")]
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use crate::{Node, lock};
+use crate::Node;
 use althing::Timestamp;
 use althing::authorization::PinnedHeads;
 use althing::ledger::LedgerOptions;
@@ -51,7 +52,7 @@ impl TestNode {
             .keys(installed.keys().clone())
             .pinned_heads(PinnedHeads::new(dir.path().join("state")))
             .ledger_options(LedgerOptions {
-                clock: Arc::new(move || *lock(&time)),
+                clock: Arc::new(move || *time.lock()),
                 ..LedgerOptions::default()
             })
             .open()
@@ -79,6 +80,6 @@ impl TestNode {
 
     /// Sets the node's clock, such as to a deadline.
     pub fn set_time(&self, now: Timestamp) {
-        *lock(&self.clock) = now;
+        *self.clock.lock() = now;
     }
 }

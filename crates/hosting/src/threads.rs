@@ -5,12 +5,12 @@
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::lock;
 use althing::ledger::reading_pages;
+use parking_lot::{Condvar, Mutex};
 
 pub(crate) fn sleep(duration: Duration) {
     thread::sleep(duration);
@@ -135,16 +135,15 @@ pub(crate) struct StopSignal {
 
 impl StopSignal {
     pub(crate) fn is_stopped(&self) -> bool {
-        lock(&self.waits).is_stopped
+        self.waits.lock().is_stopped
     }
 
     /// Sleeps for `duration`, or until the signal comes. Returns false if the thread has to stop.
     pub(crate) fn pause(&self, duration: Duration) -> bool {
-        let waits = lock(&self.waits);
-        let waited = self
-            .stopped
-            .wait_timeout_while(waits, duration, |waits| !waits.is_stopped);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.is_stopped
+        let mut waits = self.waits.lock();
+        self.stopped
+            .wait_while_for(&mut waits, |waits| !waits.is_stopped, duration);
+        !waits.is_stopped
     }
 
     /// Runs `work`, and calls `interrupt` if the signal comes before that has finished.
@@ -153,7 +152,7 @@ impl StopSignal {
         interrupt: impl Fn() + Send + 'static,
         work: impl FnOnce() -> T,
     ) -> T {
-        let mut waits = lock(&self.waits);
+        let mut waits = self.waits.lock();
         if waits.is_stopped {
             interrupt();
         }
@@ -162,14 +161,15 @@ impl StopSignal {
         waits.interrupts.push((id, Box::new(interrupt)));
         drop(waits);
         let outcome = work();
-        lock(&self.waits)
+        self.waits
+            .lock()
             .interrupts
             .retain(|(other, _)| *other != id);
         outcome
     }
 
     fn stop(&self) {
-        let mut waits = lock(&self.waits);
+        let mut waits = self.waits.lock();
         waits.is_stopped = true;
         for (_, interrupt) in &waits.interrupts {
             interrupt();

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use althing::records::{LogOptions, LogReport, LogWarning, Positions, RecordKind, RecordedLog};
 use althing::{Digest, Ledger, Records};
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::check::Checker;
@@ -461,7 +462,7 @@ impl Importer {
     }
 
     pub(crate) fn warn_of(&self, report: &LogReport) {
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned = self.warned.lock();
         for warning in report.warnings().map(ToString::to_string) {
             if warned.insert(warning.clone()) {
                 (self.warn)(&warning);

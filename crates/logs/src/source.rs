@@ -4,10 +4,11 @@
 //! of rows with their hash, filed under the hash of the first row.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use althing::Digest;
 use althing::records::{LogReport, PositionLock, Positions, Retraction};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -180,7 +181,7 @@ impl Source {
         let progress = self.progress.clone();
         let written = Arc::clone(&self.written);
         move |report| {
-            let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut written = written.lock();
             written.import.add(report);
             written.has_other_kind |= report.warnings().any(|it| it.code() == OTHER_KIND);
             serde_json::json!(progress.position_after(&start, &written)).to_string()
@@ -196,7 +197,7 @@ impl Source {
         if !may_lag && !ends_repetition {
             return Ok(());
         }
-        let written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let written = self.written.lock();
         let mut position = self.progress.position_after(&self.start, &written);
         position.history.is_repeating = false;
         Ok(self.lock.set(serde_json::json!(position).to_string())?)

@@ -4,11 +4,11 @@ use std::fmt;
 use std::io;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
+use parking_lot::{Mutex, MutexGuard};
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error, Statement};
 
@@ -163,19 +163,17 @@ impl PostgresTable {
 
     fn lock(&self) -> MutexGuard<'_, Slot> {
         // The connection is still usable after a panic, because the server knows what was committed.
-        self.slot.lock().unwrap_or_else(PoisonError::into_inner)
+        self.slot.lock()
     }
 
     /// Locks the usual connection, or the spare one if that stays busy. A commit can wait a minute for a standby, and
     /// a server that has not read for two seconds stops answering checks.
     fn lock_for_reading(&self) -> MutexGuard<'_, Slot> {
-        let mut spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut spare = self.spare.lock();
         let began = Instant::now();
         let slot = loop {
-            match self.slot.try_lock() {
-                Ok(slot) => break slot,
-                Err(TryLockError::Poisoned(poisoned)) => break poisoned.into_inner(),
-                Err(TryLockError::WouldBlock) => {}
+            if let Some(slot) = self.slot.try_lock() {
+                break slot;
             }
             if spare.connection.is_some() || began.elapsed() >= BUSY_TIMEOUT {
                 return spare;

@@ -18,7 +18,7 @@ use althing::{Checkpoint, Command, Genesis, Head, State, Timestamp};
 use althing_hosting::{Node, NodeError};
 
 use crate::founding::START;
-use crate::machines::{Machines, Usage, ask, lock, submit};
+use crate::machines::{Machines, Usage, ask, submit};
 use crate::network::MemberSet;
 use crate::promise::Promise;
 use crate::replica::read_entries;
@@ -288,7 +288,7 @@ impl World<'_> {
         let Some(machines) = self.machines() else {
             return;
         };
-        let accepted = std::mem::take(&mut *lock(&machines.accepted));
+        let accepted = std::mem::take(&mut *machines.accepted.lock());
         for (from, command) in accepted {
             self.receive(from, command);
         }
@@ -404,7 +404,7 @@ impl World<'_> {
     /// Prepares the older head that a dishonest host shows to a member, if it hides entries from it.
     fn hide_from(&mut self, member: usize) {
         if let Some(machines) = self.machines().filter(|machines| machines.attacks()) {
-            let mut hidden = lock(&machines.hidden);
+            let mut hidden = machines.hidden.lock();
             hidden.remove(&member);
             hidden.extend(self.older_head(member).map(|head| (member, head)));
         }

@@ -11,8 +11,8 @@ mod wire;
 
 use std::ops::{Deref, Range};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -26,6 +26,7 @@ use althing::{
 };
 use althing_hosting::internal::{Connection, Elections, JoinOptions, Serving};
 use althing_hosting::{CopyError, Node, NodeBuilder, NodeError, SyncReport};
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 pub use wire::{Faults, Wire, machine_at, submit, unreachable, url};
@@ -98,11 +99,6 @@ impl<F: Faults> Drop for Machines<F> {
     }
 }
 
-/// Ignores poisoning. Each value is replaced as a whole, so a panic can't leave it inconsistent.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl<F: Faults> Network<F> {
     /// Every machine.
     pub fn all(&self) -> Range<usize> {
@@ -122,7 +118,7 @@ impl<F: Faults> Network<F> {
 
     /// A machine's node, if it is running.
     pub fn node(&self, machine: usize) -> Option<Arc<Node>> {
-        lock(&self.machines.get(machine)?.node).clone()
+        self.machines.get(machine)?.node.lock().clone()
     }
 
     /// A machine's ledger directory.
@@ -132,12 +128,12 @@ impl<F: Faults> Network<F> {
 
     /// How a machine is used.
     pub fn usage(&self, machine: usize) -> Usage {
-        *lock(&self.machines[machine].usage)
+        *self.machines[machine].usage.lock()
     }
 
     /// Changes how a machine is used, from its next start on.
     pub fn set_usage(&self, machine: usize, usage: Usage) {
-        *lock(&self.machines[machine].usage) = usage;
+        *self.machines[machine].usage.lock() = usage;
     }
 
     /// Returns whether a machine has an open port.
@@ -267,13 +263,13 @@ impl<F: Faults> Machines<F> {
             })?,
         };
         flush(&node);
-        *lock(&self.machines[machine].node) = Some(node);
+        *self.machines[machine].node.lock() = Some(node);
         Ok(())
     }
 
     /// Stops a machine's server.
     pub fn stop(&self, machine: usize) {
-        let node = lock(&self.machines[machine].node).take();
+        let node = self.machines[machine].node.lock().take();
         if let Some(node) = node {
             node.ledger().pause_deadlines(true);
             flush(&node);

@@ -2,8 +2,9 @@
 
 #![allow(clippy::disallowed_methods, reason = "it starts a thread")]
 
-use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
+
+use parking_lot::Mutex;
 
 /// The write that is under way, if there is one. Dropping this waits for it, so a short command still leaves a snapshot.
 #[derive(Default)]
@@ -24,7 +25,7 @@ impl BackgroundWrite {
     }
 
     fn replace(&self, next: impl FnOnce() -> Option<JoinHandle<()>>) {
-        let mut current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.0.lock();
         if let Some(thread) = current.take() {
             // A failed write only makes the next opening take longer.
             let _ = thread.join();

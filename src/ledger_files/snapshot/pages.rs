@@ -12,8 +12,10 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::rebuilt::RebuiltPages;
 use crate::rules::State;
@@ -85,7 +87,7 @@ impl PageFile {
 
     /// Rebuilds all pages by replay, once.
     fn rebuilt(&self) -> Option<&RebuiltPages> {
-        let mut retry_at = self.retry_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut retry_at = self.retry_at.lock();
         let started = Instant::now();
         if self.rebuilt.get().is_some() || retry_at.is_some_and(|at| started < at) {
             return self.rebuilt.get();

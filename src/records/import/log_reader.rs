@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::PoisonError;
 
 use serde::Serialize;
 
@@ -320,7 +319,7 @@ impl<'a> LogReader<'a> {
         tip: u64,
     ) -> Result<LogReport, RecordsError> {
         if let Some(repeats) = &options.repeats {
-            let mut repeats = repeats.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut repeats = repeats.lock();
             return self.read_new(options, log, authorizer, tip, Some(&mut repeats));
         }
         if !options.skips_duplicates {

@@ -13,8 +13,9 @@ use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
+
+use parking_lot::Mutex;
 
 use super::book::records_dir;
 use super::completeness::{Completeness, Omissions};
@@ -564,7 +565,7 @@ fn check_chunks<R: Read>(
 ) {
     let mut buffer = vec![0; CHUNK];
     loop {
-        let mut source = chunks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut source = chunks.lock();
         let (number, lines) = (source.next, source.read(&mut buffer));
         drop(source);
 

@@ -1,9 +1,10 @@
 //! Where a wrapper gets decisions and writes records: a local ledger, or the server in `ALTHING_URL`.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use clap::Args;
+use parking_lot::Mutex;
 use serde_json::json;
 use uuid::Uuid;
 
@@ -58,7 +59,7 @@ impl Authority {
         let authority = Arc::new(Self::open(session, token.token_file.as_deref())?);
         let outcome = work(&authority);
         if let Self::Local { node, worker, .. } = &*authority {
-            let worker = worker.lock().unwrap_or_else(PoisonError::into_inner).take();
+            let worker = worker.lock().take();
             worker.into_iter().for_each(BackgroundWorker::finish);
 
             let points = EnforcementPoints::of(node);
@@ -116,7 +117,7 @@ impl Authority {
         let Self::Local { worker, .. } = self else {
             return false;
         };
-        let mut worker = worker.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut worker = worker.lock();
         worker.as_mut().is_some_and(BackgroundWorker::tick)
     }
 

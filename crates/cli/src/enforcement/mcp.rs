@@ -45,7 +45,7 @@ use althing::{GrantKind, SubjectName};
 use arguments::Mappings;
 use authority::AgentAuthority;
 use calls::CANCEL_TIMEOUT;
-use guard::{Guard, lock};
+use guard::Guard;
 use leases::Interruption;
 use reply::Refusal;
 use requests::Requests;
@@ -126,7 +126,7 @@ fn relay(
     let mut process = Supervised::start(&launch, signals).map_err(not_started)?;
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
     let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
-    *lock(&guard.server) = Some(Box::new(to_server));
+    *guard.server.lock() = Some(Box::new(to_server));
 
     let (page_sender, pages) = channel();
     let responses = Responses::new(Arc::clone(guard), page_sender);
@@ -160,7 +160,10 @@ fn relay(
         authority.tick();
         signals.wait(TICK);
         // Cap the elapsed time, so that time spent suspended does not count as an outage.
-        lock(&guard.contact).add_silence(started.elapsed().min(TICK * 2));
+        guard
+            .contact
+            .lock()
+            .add_silence(started.elapsed().min(TICK * 2));
     };
 
     authority.flush();
@@ -185,7 +188,7 @@ fn relay(
 /// connection.
 fn answer_open_requests(guard: &Guard, interruption: &Interruption) {
     let text = interruption.text_for_client();
-    let unanswered = lock(&guard.calls).take_unanswered();
+    let unanswered = guard.calls.lock().take_unanswered();
     for (id, takes_tool_result) in unanswered {
         // The client may have left already.
         let _ = Refusal::denied(text.clone(), takes_tool_result).send(guard, &id);

@@ -5,9 +5,9 @@ mod checks;
 use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
@@ -92,7 +92,7 @@ impl Server {
     /// Returns the token, rereading its file for every request. While the file is being replaced, the last token stays
     /// in use.
     fn token(&self) -> Option<Zeroizing<String>> {
-        let mut known = self.token.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.token.lock();
         // Opening a pipe again would wait for ever.
         let file = self.token_file.as_deref().filter(|path| path.is_file());
         if let Some(read) = file.and_then(|path| read_token(path).ok()) {

@@ -1,8 +1,10 @@
 //! A progress line on the terminal while a long ledger is replayed or fetched, or records are verified.
 
 use std::io::{IsTerminal as _, Write as _, stderr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::CliSession;
 use althing::ledger::{OnProgress, Progress};
@@ -23,7 +25,7 @@ impl CliSession {
 
         let line = Mutex::new(ProgressLine::new(task));
         Some(Arc::new(move |progress| {
-            let mut line = line.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut line = line.lock();
             if let Some(text) = line.update(progress, Instant::now()) {
                 // The work goes on even if the terminal has gone.
                 let _ = write!(stderr(), "{ERASE}{text}");

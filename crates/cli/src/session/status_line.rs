@@ -2,9 +2,10 @@
 
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::progress::ERASE;
 
@@ -31,7 +32,7 @@ impl StatusLine {
     }
 
     fn replace(&self, text: &'static str) -> MutexGuard<'_, &'static str> {
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.lock();
         if *shown != text && stderr().is_terminal() {
             // The work goes on even if the terminal has gone.
             let _ = write!(stderr(), "{ERASE}{text}");

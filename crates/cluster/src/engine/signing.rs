@@ -1,12 +1,13 @@
 //! Signing and checking the engine's messages with the nodes' own keys.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_malachitebft_app_channel::app::types::core::{
     NilOrVal, Round, SignedMessage, ValidatorProof, VoteExtensionScope,
 };
 use arc_malachitebft_signing::{Error, Signer, VerificationResult, Verifier};
 use async_trait::async_trait;
+use parking_lot::Mutex;
 
 use super::message::{self, PlacedChoice};
 use super::types::{
@@ -215,7 +216,7 @@ impl SharedSigner {
     /// Uses the signer.
     pub fn with<T>(&self, action: impl FnOnce(&mut ConsensusSigner) -> T) -> T {
         // The journal on disk says what was signed, whatever a panicking thread left in memory.
-        action(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        action(&mut self.0.lock())
     }
 }
 

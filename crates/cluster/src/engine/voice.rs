@@ -4,11 +4,12 @@
 //! with the journal, the node has voted there before, and a second vote would be evidence against its own member. The
 //! engine can't be told to wait, and stalls if its signer refuses. So it talks to the network through a relay.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_malachitebft_app_channel::app::consensus::LivenessMsg;
 use arc_malachitebft_app_channel::app::engine::network::{Msg, NetworkRef};
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SpawnErr};
 
 use super::types::{AlthingContext, Height};
@@ -51,7 +52,7 @@ impl Voice {
 
     /// Sends messages from this height on, including those that were held back.
     pub(crate) fn join_at(&self, height: Height) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.from = Some(height);
         for (_, message) in state.held.drain(..).filter(|(at, _)| *at >= height) {
             // Sending fails only if the engine is shutting down.
@@ -59,16 +60,12 @@ impl Voice {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, VoiceState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the message if it may be sent now.
     fn admit(&self, message: Message) -> Option<Message> {
         let Some(height) = signed_height(&message) else {
             return Some(message);
         };
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if let Some(from) = state.from {
             return (height >= from).then_some(message);
         }

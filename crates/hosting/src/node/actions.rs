@@ -22,7 +22,6 @@ mod stop_wording;
 use std::io;
 
 use super::{Node, NodeError};
-use crate::lock;
 use crate::protocol::codes;
 use crate::protocol::role::Reason;
 use althing::ledger::signing::JournaledKey;
@@ -181,7 +180,7 @@ impl Node {
         mut log: impl FnMut(&Command) -> io::Result<()>,
     ) -> Result<Committed, NodeError> {
         // Held to the end, so that two threads can't both open the vote.
-        let mut opened = lock(&plan.opened);
+        let mut opened = plan.opened.lock();
         if let Some(vote) = *opened {
             let reason = Reason::Guarded {
                 code: "plan.committed",

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use super::{Node, Plans};
-use crate::lock;
 
 /// The person who watches a node send a stop. The node knows of it until it is dropped.
 #[derive(Debug, Default)]
@@ -37,14 +36,14 @@ impl Plans<'_> {
     #[must_use]
     pub fn attend(self) -> Arc<Attendant> {
         let attendant = Arc::default();
-        *lock(&self.node.attendant) = Arc::downgrade(&attendant);
+        *self.node.attendant.lock() = Arc::downgrade(&attendant);
         attendant
     }
 }
 
 impl Node {
     pub(super) fn attendant(&self) -> Option<Arc<Attendant>> {
-        lock(&self.attendant).upgrade()
+        self.attendant.lock().upgrade()
     }
 
     pub(super) fn tell_attendant(&self) {

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::database::{date_cache_by_last_entry, explain_refused_row, fill_empty_cache};
 use super::former_database::ClosingAttempt;
@@ -11,7 +13,6 @@ use super::second_server::SecondServer;
 use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
 use crate::heads::SignedHeads;
-use crate::lock;
 use crate::machine_key::MachineKey;
 use crate::replica::{Replica, Settings};
 use crate::state_directory::state_directory;
@@ -475,14 +476,14 @@ impl NodeBuilder {
         let replica = self.replica()?;
         let mut node = self.open_from(replica)?;
 
-        lock(&node.heads).key = match serving.key.map(|key| key.open()).transpose() {
+        node.heads.lock().key = match serving.key.map(|key| key.open()).transpose() {
             // A replica can follow without signing.
             Err(_) if !node.is_host() => None,
             key => key?,
         };
 
         // Only a server has the background work that stores the end of a batch.
-        lock(&node.heads).batches = true;
+        node.heads.lock().batches = true;
 
         node.server = Some(Server {
             instance: uuid::Uuid::new_v4().to_string(),

@@ -19,7 +19,7 @@ use crate::store::queue;
 use crate::store::statements::sent;
 use crate::transport::cluster::{self, ClusterStatus, Ordered};
 use crate::transport::connection::{ClusterStart, HostError};
-use crate::{history, lock, threads};
+use crate::{history, threads};
 use althing::authorization::{Fault, Role};
 use althing::ledger::LedgerView;
 use althing::ledger::cluster::{ClusterRisk, changes_members};
@@ -64,7 +64,7 @@ impl ClusterRole<'_> {
     pub fn cluster_start(&self) -> Result<ClusterStart, NodeError> {
         if self.node.role() == Role::Replica {
             self.node.sync()?;
-            let (url, server) = lock(&self.node.follower).followed()?;
+            let (url, server) = self.node.follower.lock().followed()?;
             let start = server.cluster_start();
             return start.map_err(|cause| LocalError::NotAClusterNode { url, cause }.into());
         }

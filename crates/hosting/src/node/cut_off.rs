@@ -1,12 +1,12 @@
 //! Stores when this installation was last in touch with the group, and tries to get in touch before that makes an
 //! answer unavailable. The `Authorizer` decides from those times.
 
-use std::sync::Mutex;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::parts::Replication;
 use super::{Node, SyncOptions};
-use crate::lock;
 use crate::store::contacts;
 use crate::time::difference;
 use althing::Timestamp;
@@ -33,7 +33,7 @@ impl Replication<'_> {
             return Ok(authorizer);
         }
 
-        let _running = lock(&node.attempts.running);
+        let _running = node.attempts.running.lock();
         if !node.has_just_attempted() {
             // The health reports a failure of either.
             let _ = node.read_database();
@@ -58,11 +58,11 @@ impl Replication<'_> {
 impl Node {
     /// Notes that this process has just asked the host and the peers, whether or not they answered.
     pub(super) fn note_attempt(&self) {
-        *lock(&self.attempts.ended_at) = Some(self.now());
+        *self.attempts.ended_at.lock() = Some(self.now());
     }
 
     fn has_just_attempted(&self) -> bool {
-        let Some(ended_at) = *lock(&self.attempts.ended_at) else {
+        let Some(ended_at) = *self.attempts.ended_at.lock() else {
             return false;
         };
         Duration::from_micros(difference(self.now(), ended_at).unsigned_abs()) < PAUSE

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::parts::{ClusterRole, EnforcementPoints, Replication};
 use super::{Node, NodeError, NodeReport};
-use crate::lock;
 use crate::peers::SyncMessage;
 use crate::protocol::delivery::{self, Delivery, Listing, Selection, UnrecordedStop};
 use crate::protocol::exchange::id_of;
@@ -33,16 +34,16 @@ pub(super) struct Acknowledgements {
 
 impl Acknowledgements {
     pub(super) fn begin_attempt(&self) {
-        lock(&self.answering).clear();
+        self.answering.lock().clear();
     }
 
     pub(super) fn is_answering(&self, url: &str) -> bool {
-        lock(&self.answering).contains(key(url))
+        self.answering.lock().contains(key(url))
     }
 
     /// Returns whether each of `stops` is at a server whose address `counts`.
     pub(super) fn cover(&self, stops: &[UnrecordedStop], counts: impl Fn(&str) -> bool) -> bool {
-        let listings = lock(&self.listings);
+        let listings = self.listings.lock();
         stops.iter().all(|stop| {
             let mut servers = listings.iter();
             servers.any(|(url, listing)| listing.has(stop) && counts(url))
@@ -88,7 +89,7 @@ impl Node {
         let pending = self.shared_stops(&view);
         let complete = pending.complete();
 
-        let mut listings = lock(&self.acknowledgements.listings);
+        let mut listings = self.acknowledgements.listings.lock();
         let known = listings.entry(key(url).to_owned()).or_default();
         known.ids.extend(new.ids);
         known.ids.retain(|id| pending.ids.contains(id));
@@ -96,7 +97,10 @@ impl Node {
         known.complete.retain(|hash| complete.contains(hash));
         drop(listings);
 
-        lock(&self.acknowledgements.answering).insert(key(url).to_owned());
+        self.acknowledgements
+            .answering
+            .lock()
+            .insert(key(url).to_owned());
         self.tell_attendant();
     }
 

@@ -16,7 +16,7 @@ use crate::replica::Replica;
 use crate::store::installation::restored;
 use crate::store::place::{change_role, is_same_url};
 use crate::transport::connection::HostError;
-use crate::{history, lock, transport};
+use crate::{history, transport};
 use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::statements::HostElection;
@@ -227,7 +227,7 @@ impl Elections<'_> {
     /// Adds signatures to this member's candidacy, and takes over once they are a majority. A node that is shown a
     /// majority for another member follows that one.
     pub fn elect(&self, given: &HostElection) -> Result<HostElection, NodeError> {
-        let _changing = lock(&self.node.changing);
+        let _changing = self.node.changing.lock();
         let (current, now) = (self.node.ledger.view()?, self.node.now());
         let other = || {
             Reason::OtherCandidacy

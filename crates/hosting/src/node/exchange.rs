@@ -7,7 +7,6 @@ use super::requests::no_member;
 use super::{Node, NodeError, UseLists};
 use crate::heads::{shorten, signers_tag};
 use crate::history::{RestoredEntries, Seen, SeenHash, contains, has_entry, recorded_statements};
-use crate::lock;
 use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage};
 use crate::protocol::election::newest_won;
 use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
@@ -70,7 +69,11 @@ impl Replication<'_> {
         let poll_token = self.node.poll_token(header.from, state);
         self.node.heard_from(header.from, header.at, &view);
         self.node.unpack(&message);
-        lock(&self.node.peers.terms).insert(header.from, message.summary.term);
+        self.node
+            .peers
+            .terms
+            .lock()
+            .insert(header.from, message.summary.term);
 
         let view = self.node.view_for_peers()?;
         if !self.node.speaks_for(header.from, &view.state) {
@@ -81,7 +84,7 @@ impl Replication<'_> {
             });
             let replica = ReplicaId::Member(header.from);
             // Note the exact claim before the size, so that the size alone never ends a restored host's wait.
-            lock(&self.node.gate).claims.note_exact(&replica, seen);
+            self.node.gate.lock().claims.note_exact(&replica, seen);
             let entries = (seen.term <= view.state.term).then_some(seen.entries);
             self.node
                 .note_replica(&replica, Some(header.version.as_str()), entries);
@@ -106,7 +109,7 @@ impl Replication<'_> {
             ExchangeMode::Full
         };
         let mut reply = SyncMessage {
-            visitors: lock(&self.node.gate).roster.peers(&view.state),
+            visitors: self.node.gate.lock().roster.peers(&view.state),
             ticket: self.node.ticket(header.from),
             poll_token,
             host_time,
@@ -180,7 +183,7 @@ impl Replication<'_> {
     /// The tag of the [`stop_feed`](Self::stop_feed), as of the last change that was noticed.
     #[must_use]
     pub fn stop_feed_tag(&self) -> Option<Digest> {
-        Some(lock(&self.node.peers.published).latest()?.feed_tag())
+        Some(self.node.peers.published.lock().latest()?.feed_tag())
     }
 }
 
@@ -465,7 +468,7 @@ impl Node {
         if elections.is_empty() {
             return Ok(());
         }
-        let (_changing, view) = (lock(&self.changing), self.ledger.view()?);
+        let (_changing, view) = (self.changing.lock(), self.ledger.view()?);
         let known = self.book(&view).elections.keys().next_back().copied();
         let facts = Facts::new(&view.state, self.now());
         let Some(election) = newest_won(elections, known, facts) else {
@@ -501,14 +504,14 @@ impl Node {
         if self.role() != Role::Replica {
             return self.restore(offered).map(drop);
         }
-        let (_changing, view) = (lock(&self.changing), self.ledger.view()?);
+        let (_changing, view) = (self.changing.lock(), self.ledger.view()?);
         let (Some((lines, state)), Some(signed)) = (offered.verified(&view), offered.checkpoint())
         else {
             return Ok(());
         };
 
         let followed = followed_host(self.dir())?;
-        self.with(&mut lock(&self.receiver), |replica| {
+        self.with(&mut self.receiver.lock(), |replica| {
             replica.copy.store(view.head, lines)?;
             let stored = replica.copy.current()?;
             // If the entries remove this member, this reports the fault, as a sync with the host would.

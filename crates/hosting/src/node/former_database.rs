@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::{Node, NodeError, Replication};
 use crate::local_error::LocalError;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
-use crate::{history, lock, threads};
+use crate::{history, threads};
 use althing::State;
 use althing::authorization::Role;
 use althing::storage::closing::{has_batch, is_closed};
@@ -98,7 +98,7 @@ impl Node {
         let state = Arc::clone(&self.ledger.last_view()?.state);
         let database = self.former_database(&state)?;
 
-        let mut attempt = lock(&server.closing);
+        let mut attempt = server.closing.lock();
         let Some(attempt) = attempt.as_mut().filter(|it| it.term == state.term) else {
             let (report, outcome) = channel();
             let (_is_wanted, is_wanted) = channel();
@@ -162,7 +162,7 @@ impl Replication<'_> {
         let is_open = match &node.server {
             // A server's pages must not wait for the database, which it polls anyway.
             Some(server) => {
-                let has_failed = lock(&server.closing).as_ref()?.has_failed;
+                let has_failed = server.closing.lock().as_ref()?.has_failed;
                 has_failed && node.ledger.contradicts_database()
             }
             None => examine(&*database, &node.files(), state).ok()? == Standing::Abandoned,

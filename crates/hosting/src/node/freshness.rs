@@ -2,12 +2,12 @@
 //! replicas know for how long they could have missed a revocation.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::Node;
 use super::parts::Replication;
-use crate::lock;
 use crate::time::difference;
 use althing::authorization::{Contacts, Fault, Role};
 use althing::{Head, NodeId, Seconds, State, Timestamp};
@@ -74,7 +74,7 @@ impl Node {
 
     fn strictest_grant(&self) -> Option<Seconds> {
         let view = self.ledger.last_view()?;
-        let mut known = lock(&self.freshness.strictest);
+        let mut known = self.freshness.strictest.lock();
         if let Some((head, limit)) = *known
             && head == view.head
         {
@@ -98,17 +98,17 @@ impl Node {
         // A server that follows a later host no longer brings this installation the group's decisions.
         let view = self.ledger.last_view();
         if view.is_some_and(|view| term <= view.state.term) {
-            lock(&self.freshness.unstored).insert(member, self.now());
+            self.freshness.unstored.lock().insert(member, self.now());
         }
     }
 
     pub(crate) fn has_unstored_contacts(&self) -> bool {
-        !lock(&self.freshness.unstored).is_empty()
+        !self.freshness.unstored.lock().is_empty()
     }
 
     /// Stores the contacts, so that every process of this directory sees them.
     pub(crate) fn store_contacts(&self) {
-        let mut unstored = lock(&self.freshness.unstored);
+        let mut unstored = self.freshness.unstored.lock();
         let heard = std::mem::take(&mut *unstored);
         let Some(view) = self.ledger.last_view() else {
             return;

@@ -12,7 +12,6 @@ use super::restoring::Claims;
 use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
-use crate::lock;
 use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
@@ -91,7 +90,7 @@ impl Replication<'_> {
     /// host too.
     pub fn heard_from_fleet(&self, at: Timestamp) {
         if let Some(view) = self.node.ledger.last_view()
-            && !lock(&self.node.gate).roster.has_members(&view.state)
+            && !self.node.gate.lock().roster.has_members(&view.state)
         {
             self.node.confirm_clock(at, &view);
         }
@@ -106,7 +105,7 @@ impl Node {
         let mut roster = Roster::load(self.dir());
         roster.skip_outage(self.dir(), now);
         roster.forget_silent(self.dir(), now, now);
-        lock(&self.gate).roster = roster;
+        self.gate.lock().roster = roster;
         self.announce();
 
         if !self.is_host() {
@@ -217,7 +216,7 @@ impl Node {
             Reason::Unfinished => "only a part of the host's ledger has been copied to it".to_owned(),
             Reason::Restored => "this installation was restored from a backup, and signs nothing until its peers have reported".to_owned(),
             Reason::Clock => {
-                let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));
+                let last = self.gate.lock().trusted_at.map_or(state.now, |at| at.max(state.now));
                 format!("the host's clock has advanced by more than a day since {last}, and no replica has confirmed it")
             }
             Reason::Standing => "the host is standing for re-election and adds no entries until that is decided".to_owned(),
@@ -296,14 +295,14 @@ impl Node {
             return Ok(());
         };
         if let Some(wait) = &wait {
-            lock(&self.gate).was_restored = true;
+            self.gate.lock().was_restored = true;
             // The wait also goes on if the fault's description can't be stored.
             if !self.is_wait_over(wait, view).unwrap_or(false) {
                 return Ok(());
             }
         }
 
-        let mut gate = lock(&self.gate);
+        let mut gate = self.gate.lock();
         if !std::mem::take(&mut gate.was_restored) {
             return Ok(());
         }
@@ -326,7 +325,7 @@ impl Node {
     /// The phase of this host's wait at its start. A server also publishes it through [`HOSTING_LOCK`], where commands
     /// read it.
     pub(super) fn phase(&self, state: &State) -> Phase {
-        let (mut gate, now) = (lock(&self.gate), self.now());
+        let (mut gate, now) = (self.gate.lock(), self.now());
         let is_overdue = is_overdue(state, now);
         if self.server.is_none() {
             return self.phase_for_command(is_overdue);
@@ -377,7 +376,7 @@ impl Node {
 
     /// Ends the wait for replicas that may be ahead, because a member's statement is about to be recorded.
     pub(super) fn stop_gathering(&self) {
-        if let Some(start) = &mut lock(&self.gate).start {
+        if let Some(start) = &mut self.gate.lock().start {
             start.unreported.clear();
         }
     }
@@ -385,7 +384,7 @@ impl Node {
     /// Sets up the clock guard when this process first acts as the host. If `waits`, a server also begins to wait for
     /// its replicas; otherwise any such wait ends.
     pub(super) fn start_hosting(&self, view: &LedgerView, waits: bool) {
-        let mut gate = lock(&self.gate);
+        let mut gate = self.gate.lock();
         if std::mem::replace(&mut gate.is_hosting, true) {
             if !waits {
                 gate.start = None;
@@ -466,7 +465,7 @@ impl Node {
     }
 
     pub(super) fn stop_hosting(&self) {
-        let mut gate = lock(&self.gate);
+        let mut gate = self.gate.lock();
         if std::mem::take(&mut gate.is_hosting) {
             (gate.start, gate.serving) = (None, None);
             self.is_entitled.store(false, SeqCst);
@@ -483,7 +482,7 @@ impl Node {
         version: Option<&str>,
         entries: Option<u64>,
     ) {
-        let (mut gate, now) = (lock(&self.gate), self.now());
+        let (mut gate, now) = (self.gate.lock(), self.now());
         gate.roster.note(self.dir(), replica, version, now);
 
         let here = self.ledger.last_view().map(|view| view.head.seq);
@@ -501,7 +500,7 @@ impl Node {
 
     /// Notes that a member has handed over the ballots that it kept.
     pub(super) fn note_delivery(&self, member: NodeId) {
-        if let Some(start) = &mut lock(&self.gate).start {
+        if let Some(start) = &mut self.gate.lock().start {
             start.undelivered.remove(&ReplicaId::Member(member).key());
         }
     }
@@ -517,7 +516,7 @@ impl Node {
         let now = self.now();
         if agree(at, now) && self.is_host() {
             self.start_hosting(view, true);
-            self.trust(&mut lock(&self.gate), now);
+            self.trust(&mut self.gate.lock(), now);
             self.ledger.confirm_time();
         }
     }
@@ -540,7 +539,7 @@ impl Node {
     /// Returns whether the host's clock is trusted: it is at most a day past the last entry or the last trusted time,
     /// or it is not guarded. Reports or clears the fault accordingly.
     pub(super) fn trusts_clock(&self, view: &LedgerView) -> bool {
-        let (mut gate, now) = (lock(&self.gate), self.now());
+        let (mut gate, now) = (self.gate.lock(), self.now());
         let Some(last) = gate
             .trusted_at
             .map(|at| at.max(view.state.now))

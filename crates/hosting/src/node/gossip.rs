@@ -4,10 +4,11 @@
 //! that sign for both.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde_json::value::to_raw_value;
 
 use super::exchange::{ExchangeMode, summary};
@@ -27,7 +28,7 @@ use crate::replica::Settings;
 use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
 use crate::transport::connection::{Connection, HostError};
-use crate::{keyring, lock, transport};
+use crate::{keyring, transport};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::statement::StatementContent;
@@ -80,7 +81,7 @@ pub(super) struct Peers {
 impl Peers {
     /// The summary that the peers have last been told of.
     pub(super) fn summary(&self) -> Option<Summary> {
-        Some(lock(&self.published).latest()?.summary)
+        Some(self.published.lock().latest()?.summary)
     }
 
     pub(super) fn mark_received(&self) {
@@ -182,7 +183,10 @@ impl Node {
 
     /// Notes that a peer's address can't be used.
     pub(crate) fn note_unreachable(&self, peer: &Peer, error: &HostError) {
-        lock(&self.peers.answers).insert(peer.clone(), Err(error.to_string()));
+        self.peers
+            .answers
+            .lock()
+            .insert(peer.clone(), Err(error.to_string()));
     }
 
     /// Returns whether this is a host that knows of no peer.
@@ -261,8 +265,12 @@ impl Node {
         let former = book.former_hosts().filter(|_| with_former_hosts);
         // The followed server counts as the host's, unless it has turned out to be a relay.
         let named = self.named_host(state);
-        let is_relay =
-            |url: &str| lock(&self.peers.relays).contains(&(state.host.node, url.to_owned()));
+        let is_relay = |url: &str| {
+            self.peers
+                .relays
+                .lock()
+                .contains(&(state.host.node, url.to_owned()))
+        };
         let host = followed
             .as_deref()
             .filter(|url| !is_relay(url))
@@ -353,10 +361,13 @@ impl Node {
             return outcome;
         }
         let answer = outcome.as_ref().map(|message| message.visitors.clone());
-        lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
+        self.peers
+            .answers
+            .lock()
+            .insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
             self.note_success();
-            lock(&self.peers.terms).insert(peer.member, summary.term);
+            self.peers.terms.lock().insert(peer.member, summary.term);
             self.note_contact(peer.member, summary.term);
 
             let is_former =
@@ -383,7 +394,10 @@ impl Node {
     /// of members was recorded during the election. One member's claim must not depose a host, so the operator decides.
     pub(super) fn unconfirmed_term(&self) -> Option<NodeError> {
         let state = &self.ledger.last_view()?.state;
-        let (member, term) = lock(&self.peers.terms)
+        let (member, term) = self
+            .peers
+            .terms
+            .lock()
             .iter()
             .filter(|(member, term)| {
                 **term > state.term && state.members.present(**member).is_some()
@@ -433,7 +447,10 @@ impl Node {
             .exchange(&self.sign_request(message, peer.member)?)
             .inspect_err(|error| {
                 if peer.is_followed && error.code() == Reason::Recipient.code() {
-                    lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
+                    self.peers
+                        .relays
+                        .lock()
+                        .insert((peer.member, peer.url.clone()));
                 }
             })?;
         if mode == ExchangeMode::Urgent && !reply.stops.is_empty() {
@@ -441,7 +458,7 @@ impl Node {
             self.deny_first(&reply.stops, &reply.complete, &served.collect());
         }
         // Every peer sends the same missed stops. Side by side, each thread would verify and store them all.
-        let turn = (mode == ExchangeMode::Enrolments).then(|| lock(&self.peers.unpacking));
+        let turn = (mode == ExchangeMode::Enrolments).then(|| self.peers.unpacking.lock());
         self.unpack(&reply);
         drop(turn);
         self.peers
@@ -631,7 +648,7 @@ impl Node {
         confirmations: impl FnOnce(Option<Summary>) -> Option<Digest>,
     ) -> Option<Summary> {
         // Under the lock, so that an older summary can't replace a newer one.
-        let mut published = lock(&self.peers.published);
+        let mut published = self.peers.published.lock();
         let view = self.view_for_peers().ok()?;
         let stops = self.shared_stops(&view);
         let confirmations = confirmations(published.latest().map(|latest| latest.summary));
@@ -726,11 +743,14 @@ impl Node {
     }
 
     pub(super) fn shared_stops(&self, view: &LedgerView) -> Arc<SharedStops> {
-        lock(&self.peers.stops).load(self.dir(), view, self.ledger.now())
+        self.peers
+            .stops
+            .lock()
+            .load(self.dir(), view, self.ledger.now())
     }
 
     pub(super) fn stored_book(&self) -> Arc<AddressBook> {
-        lock(&self.peers.book).load(self.dir())
+        self.peers.book.lock().load(self.dir())
     }
 
     pub(super) fn sign<T: StatementContent>(
@@ -766,7 +786,7 @@ impl Node {
 
     /// The machine keys that are here, with their members, including those who have left.
     fn machine_keys(&self, state: &State) -> MachineKeys {
-        let mut cached = lock(&self.peers.keys);
+        let mut cached = self.peers.keys.lock();
         let is_current = |(member, key): &(NodeId, SigningKey)| {
             state
                 .members

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use super::submit::BRIEF;
 use super::{Node, NodeError};
-use crate::lock;
 use crate::time::ClockSetting;
 use crate::transport::connection::Connection;
 
@@ -34,7 +33,7 @@ impl Node {
         if self.breaker().is_none() {
             return;
         }
-        *lock(&self.host_clock) = Some(ClockReading {
+        *self.host_clock.lock() = Some(ClockReading {
             url: url.to_owned(),
             offset_seconds: host.clock_offset(),
             taken_at: Instant::now(),
@@ -44,7 +43,7 @@ impl Node {
 
     /// How many seconds the server at `url` is ahead of this machine, or `None` if it does not say.
     pub(super) fn host_clock_offset(&self, url: &str) -> Result<Option<i64>, NodeError> {
-        if let Some(reading) = &*lock(&self.host_clock)
+        if let Some(reading) = &*self.host_clock.lock()
             && reading.is_valid(url, Instant::now())
         {
             return Ok(reading.offset_seconds);

@@ -10,7 +10,6 @@ use super::parts::{EnforcementPoints, Replication};
 use super::report::remaining_grants;
 use super::{Node, NodeError};
 use crate::history::head_keys_of;
-use crate::lock;
 use crate::protocol::exchange::Budget;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid, tag_of};
@@ -279,14 +278,14 @@ impl Node {
 
         // Finding them reads the whole ledger, which a peer must not be able to cause with every message.
         let slot = (node, current.fingerprint());
-        if let Some(keys) = lock(&self.confirming.head_keys).get(&slot) {
+        if let Some(keys) = self.confirming.head_keys.lock().get(&slot) {
             return keys.clone();
         }
         // The enrolment is offered again with the next exchange.
         let Ok(keys) = head_keys_of(node, &self.files(), state.entries) else {
             return Vec::new();
         };
-        lock(&self.confirming.head_keys).insert(slot, keys.clone());
+        self.confirming.head_keys.lock().insert(slot, keys.clone());
         keys
     }
 
@@ -316,7 +315,7 @@ impl Node {
             Some(member.head_key()?.fingerprint())
         };
 
-        let mut known = lock(&self.confirming.verified);
+        let mut known = self.confirming.verified.lock();
         let verify = |name: &String| {
             let cached = known.get(name);
             if let Some((_, statement)) = cached.filter(|(key, it)| key_of(it) == Some(*key)) {
@@ -347,14 +346,14 @@ impl Node {
         let stamp = stamp(&CONFIRMATIONS.path(self.dir()));
         let stamp = stamp.filter(|(_, _, nanos, is_new)| *nanos != 0 && !is_new);
         let stops = self.compared_stops();
-        if let Some((at, of, known)) = &*lock(&self.confirming.holdings)
+        if let Some((at, of, known)) = &*self.confirming.holdings.lock()
             && (Some(*at), of) == (stamp, &stops)
         {
             return Arc::clone(known);
         }
 
         let listed = Arc::new(ConfirmationStore::open(self.dir()).holdings(stops.iter().copied()));
-        *lock(&self.confirming.holdings) = stamp.map(|at| (at, stops, Arc::clone(&listed)));
+        *self.confirming.holdings.lock() = stamp.map(|at| (at, stops, Arc::clone(&listed)));
         listed
     }
 

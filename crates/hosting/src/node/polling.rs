@@ -12,7 +12,7 @@ use crate::protocol::queue::Queue;
 use crate::protocol::role::Reason;
 use crate::protocol::timers::head_start;
 use crate::store::queue;
-use crate::{lock, threads};
+use crate::threads;
 use althing::{Command, Digest, NodeId, State};
 
 /// How often an installation that is pausing after a denial looks for a poll that depends on it.
@@ -51,7 +51,7 @@ impl<'a> Replication<'a> {
         if view.and_then(|view| self.node.poll_token(member, &view.state)) != Some(token) {
             return Err(wrong_ticket());
         }
-        let reply = lock(&self.node.peers.published).since(seen);
+        let reply = self.node.peers.published.lock().since(seen);
         Ok(reply.unwrap_or(summary.into()))
     }
 

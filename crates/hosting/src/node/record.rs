@@ -9,7 +9,6 @@ use super::submit::SubmitResult;
 use super::{Node, NodeError};
 use crate::error::CopyError;
 use crate::local_error::LocalError;
-use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::role::{Admission, Reason};
@@ -333,7 +332,7 @@ impl Node {
             return Ok(());
         }
 
-        let _collecting = lock(&self.collecting);
+        let _collecting = self.collecting.lock();
         let view = self.ledger.view()?;
         if !is_overdue(&view.state, self.ledger.now()) {
             return Ok(());

@@ -6,7 +6,6 @@
 use std::time::{Duration, Instant};
 
 use super::Node;
-use crate::lock;
 use crate::protocol::reliance::{Fitness, RECENT};
 use crate::store::place::{Lock, is_node_running};
 use crate::time::age;
@@ -23,7 +22,7 @@ const NODE_SILENCE: Duration = Duration::from_secs(4);
 impl Node {
     /// Notes that the host or a peer has just answered this process.
     pub(crate) fn note_success(&self) {
-        *lock(&self.peers.succeeded_at) = Some(Instant::now());
+        *self.peers.succeeded_at.lock() = Some(Instant::now());
     }
 
     /// How well this process can do the directory's background work.
@@ -35,7 +34,7 @@ impl Node {
     }
 
     fn has_recent_success(&self) -> bool {
-        let succeeded_at = *lock(&self.peers.succeeded_at);
+        let succeeded_at = *self.peers.succeeded_at.lock();
         if succeeded_at.is_some_and(|at| at.elapsed() < RECENT) {
             return true;
         }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::gate::is_overdue;
 use super::parts::Replication;
 use super::{Node, NodeError};
+use crate::history;
 use crate::protocol::facts::Facts;
 use crate::protocol::links::Peer;
 use crate::protocol::statements::{describe, is_recorded};
@@ -18,7 +19,6 @@ use crate::store::installation::roster::Roster;
 use crate::store::place;
 use crate::store::queue;
 use crate::store::statements::{SentStatement, dropped_statements, sent};
-use crate::{history, lock};
 use althing::authorization::{Authorizer, DroppedDecision, Fault, Role};
 use althing::rules::grants::CheckReason;
 use althing::side_files::{EVIDENCE, LAST_SHARED, REPLICAS};
@@ -260,9 +260,9 @@ impl Node {
 
         let (mut reached, mut problems) = (BTreeSet::from([own]), Vec::new());
         if self.server.is_some() && !self.is_host() {
-            reached.extend(lock(&self.gate).roster.peers(state));
+            reached.extend(self.gate.lock().roster.peers(state));
         }
-        let (peers, answers) = (self.peer_list(false), lock(&self.peers.answers));
+        let (peers, answers) = (self.peer_list(false), self.peers.answers.lock());
         for peer in &peers {
             match answers.get(peer) {
                 Some(Ok(visitors)) if carries(peer) => {

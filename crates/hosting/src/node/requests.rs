@@ -7,12 +7,12 @@ use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches, rotation_of};
+use crate::keyring;
 use crate::login::{self, HostLogin};
 use crate::protocol::role::Reason;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::known_checkpoint;
 use crate::time::{agree, from_seconds};
-use crate::{keyring, lock};
 use althing::authorization::{Fault, Role, host_signature};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
@@ -102,7 +102,7 @@ impl Node {
     /// The entry at which a former key stopped signing heads. The search reads the ledger, and a machine that is turned
     /// away keeps asking, so the result is cached.
     fn rotation_of(&self, key: &PublicKey, view: &LedgerView) -> Result<Option<u64>, NodeError> {
-        let mut rotations = lock(&self.rotations);
+        let mut rotations = self.rotations.lock();
         Ok(
             match rotations.entry((view.state.term, key.fingerprint())) {
                 Entry::Occupied(known) => *known.get(),
@@ -182,7 +182,7 @@ impl Node {
     ) -> Result<Checkpoint, NodeError> {
         // Read the view under the lock, because the journal would refuse to sign an older head than another request has
         // signed.
-        let mut heads = lock(&self.heads);
+        let mut heads = self.heads.lock();
         loop {
             let view = self.ledger.view()?;
             self.check_history(&view.state)?;
@@ -247,7 +247,7 @@ impl Node {
     pub(super) fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
         // The entries may be missing only from the cache.
         self.catch_up_with_database();
-        let _changing = lock(&self.changing);
+        let _changing = self.changing.lock();
         let view = self.ledger.view()?;
         let is_longer = |shown: &Checkpoint| {
             shown.head().origin.ledger == view.state.ledger
@@ -282,7 +282,7 @@ impl Node {
             // Go back to the offered checkpoint. One that was signed since the restore is void, and its later date
             // would rule out the ballots from the outage.
             if self.ledger.view()?.tree_head() == *shown.head() {
-                lock(&self.heads).return_to(&shown)?;
+                self.heads.lock().return_to(&shown)?;
             }
         }
         Ok(self.ledger.view()?.head.seq)

@@ -6,7 +6,6 @@ use std::io;
 use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::history::Seen;
-use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::restore::{Heard, PeerReport};
 use crate::protocol::role::Reason;
@@ -103,7 +102,7 @@ impl Node {
             }
         }
 
-        let gate = lock(&self.gate);
+        let gate = self.gate.lock();
         // A replica that joined after the backup counts once it has been heard.
         for (key, member) in gate.roster.current(state) {
             if counts(key, member) && gate.claims.0.contains_key(key) {

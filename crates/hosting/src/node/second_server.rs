@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use super::{ExchangeMode, Node, Replication};
 use crate::local_error::LocalError;
-use crate::lock;
 use crate::node::NodeError;
 use crate::protocol::links::Peer;
 use crate::store::place::Lock;
@@ -47,7 +46,7 @@ impl Node {
     /// On a server whose ledger is in a database, looks for a second one now and then. Returns the warning.
     pub(super) fn check_for_second_server(&self) -> Option<NodeError> {
         let server = self.server.as_ref().filter(|_| self.is_cache)?;
-        let mut second = lock(&server.second_server);
+        let mut second = server.second_server.lock();
         if second.asked_at.is_none_or(|at| at.elapsed() >= INTERVAL) {
             if self.reaches_second_server(server.url.as_deref()) {
                 second.answered_at = Some(Instant::now());

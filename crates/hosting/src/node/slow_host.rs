@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use super::submit::BRIEF;
 use super::{Node, SyncPurpose};
-use crate::lock;
 use crate::protocol::links::Peer;
 use crate::transport::allowance::Allowance;
 
@@ -37,7 +36,7 @@ impl Node {
     }
 
     pub(super) fn has_answer_from(&self, is_meant: impl Fn(&Peer) -> bool) -> bool {
-        let answers = lock(&self.peers.answers);
+        let answers = self.peers.answers.lock();
         answers
             .iter()
             .any(|(peer, answer)| is_meant(peer) && answer.is_ok())

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::Node;
-use crate::lock;
 use crate::threads::{StopSignal, Threads};
 use althing::ledger::LedgerView;
 use althing::{Head, LedgerError};
@@ -38,7 +37,7 @@ impl LastUpdate {
 
 impl Node {
     pub(super) fn update_snapshot_if_due(&self) {
-        let is_due = lock(&self.snapshot).at.elapsed() >= UPDATE_INTERVAL;
+        let is_due = self.snapshot.lock().at.elapsed() >= UPDATE_INTERVAL;
         if is_due {
             self.update_snapshot();
         }
@@ -48,7 +47,7 @@ impl Node {
         let Some(view) = self.ledger.last_view() else {
             return;
         };
-        let mut last = lock(&self.snapshot);
+        let mut last = self.snapshot.lock();
         if last.head != Some(view.head) {
             *last = LastUpdate::now(Some(view.head));
             drop(last);
@@ -64,7 +63,7 @@ impl Node {
         self.ledger.replace_state(view.state);
         for replica in [&self.follower, &self.sender, &self.receiver] {
             // `with` hands the new state to the replica. If it fails, the next sync reports that.
-            let _ = self.with(&mut lock(replica), |replica| {
+            let _ = self.with(&mut replica.lock(), |replica| {
                 replica.copy.close_writer();
                 Ok(())
             });

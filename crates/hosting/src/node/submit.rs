@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::gate::is_overdue;
 use super::{Node, NodeError};
 use crate::error::CopyError;
-use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::situation::Situation;
@@ -369,7 +368,7 @@ impl Node {
 
     fn forward(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         let is_in_flight = |sent: &SentStatement| commands.contains(&sent.command);
-        if self.sender.try_lock().is_err() && sent(self.dir())?.iter().any(is_in_flight) {
+        if self.sender.is_locked() && sent(self.dir())?.iter().any(is_in_flight) {
             // Waiting for the lock would deadlock two servers that follow each other.
             return Err(CopyError::kept(HostError::Unreachable {
                 url: "the host".to_owned(),
@@ -380,7 +379,7 @@ impl Node {
         }
 
         let is_down = self.local().has(Fault::Unreachable);
-        let outcomes = self.with(&mut lock(&self.sender), |replica| {
+        let outcomes = self.with(&mut self.sender.lock(), |replica| {
             let host = match (place::followed_host(self.dir())?, &replica.copy.view) {
                 (Some(url), _) if is_down => self.settings.within(BRIEF).connect(&url)?,
                 // A copy sends to the host without following it.

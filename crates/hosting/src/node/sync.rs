@@ -9,7 +9,6 @@ use super::{ExchangeMode, Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::local_error::LocalError;
-use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
@@ -140,7 +139,7 @@ impl Node {
             (true, _) => Ok(SyncReport::default()),
             // The node's own process keeps the ledger up to date.
             _ if self.role() == Role::ClusterNode => Ok(SyncReport::default()),
-            (false, false) => self.sync_host(&mut lock(&self.follower)),
+            (false, false) => self.sync_host(&mut self.follower.lock()),
             (false, true) => {
                 self.sync_host(brief.get_or_insert_with(|| self.brief_replica(allowance.clone())))
             }
@@ -294,13 +293,14 @@ impl Node {
 
     /// As [`step`](Self::step), for a follower, which reads a database on another thread.
     pub(crate) fn step_with_host(&self) -> Result<Option<NodeError>, NodeError> {
-        let mut replica = lock(&self.follower);
+        let mut replica = self.follower.lock();
         if let Some(server) = &self.server {
-            lock(&self.gate)
+            self.gate
+                .lock()
                 .roster
                 .forget_silent(self.dir(), server.started_at, self.now());
             if Candidacy::of(self.dir()).is_ok_and(|own| own.is_some()) {
-                let _changing = lock(&self.changing);
+                let _changing = self.changing.lock();
                 self.with(&mut replica, |replica| replica.settle_candidacy(self.now()))?;
             }
         }
@@ -336,7 +336,7 @@ impl Node {
         let period = seconds(self.ledger.now()) / JUDGING_PERIOD;
         let view = self.ledger.last_view();
         let current = view.map(|view| (view.head.hash, self.shared_stops(&view).tag, period));
-        let last = std::mem::replace(&mut *lock(&self.peers.judged), current);
+        let last = std::mem::replace(&mut *self.peers.judged.lock(), current);
         last != current || queue::has_unsaved(self.dir()) || self.local().has_unstored_stop()
     }
 
@@ -368,18 +368,18 @@ impl Node {
         ) else {
             return Ok(());
         };
-        if lock(&server.other_url).as_ref() == Some(&url) || replica.has_host_key(&view.state) {
+        if server.other_url.lock().as_ref() == Some(&url) || replica.has_host_key(&view.state) {
             return Ok(());
         }
 
         let answer = self.settings.within(PROBE).connect(&url)?.instance();
         if answer.as_ref() != Some(&server.instance) {
-            *lock(&server.other_url) = answer.map(|_| url);
+            *server.other_url.lock() = answer.map(|_| url);
             return Ok(());
         }
 
         let named = view.state.host.url.as_ref().map(ToString::to_string);
-        let mut earlier = lock(&server.other_url).clone().into_iter().chain(named);
+        let mut earlier = server.other_url.lock().clone().into_iter().chain(named);
         if let Some(other) = earlier.find(|other| !is_same_url(other, &url)) {
             return Ok(change_role(self.dir(), Some(&other))?);
         }
@@ -401,7 +401,7 @@ impl Node {
             self.check_key(replica, &view);
         }
 
-        lock(&self.heads).flush(&view, self.now());
+        self.heads.lock().flush(&view, self.now());
 
         let admission = self.admission(&[])?;
         if admission == Admission::Record {
@@ -420,7 +420,9 @@ impl Node {
     /// answering, because its own ledger is current.
     fn check_key(&self, replica: &Replica, view: &LedgerView) {
         let (state, local) = (&view.state, replica.copy.local());
-        let signer = lock(&self.heads)
+        let signer = self
+            .heads
+            .lock()
             .key
             .as_ref()
             .map(|key| key.head_signer(state).ok());
@@ -487,7 +489,7 @@ impl Node {
         let lines = server.entries(head.seq, wait).unwrap_or_default();
         if !lines.is_empty() && self.followed_url() == followed {
             // On an error, the sync that follows fetches the entries again and diagnoses the problem.
-            let _ = self.with(&mut lock(&self.follower), |replica| {
+            let _ = self.with(&mut self.follower.lock(), |replica| {
                 Ok(replica.copy.store(head, &lines)?)
             });
             self.refresh_stops();
@@ -497,12 +499,12 @@ impl Node {
 
     /// The server that this node follows.
     pub(crate) fn connection(&self) -> Option<Connection> {
-        Some(lock(&self.follower).followed().ok()?.1)
+        Some(self.follower.lock().followed().ok()?.1)
     }
 
     /// Makes the next sync connect again.
     pub(crate) fn disconnect(&self) {
-        lock(&self.follower).disconnect();
+        self.follower.lock().disconnect();
     }
 }
 

@@ -1,10 +1,9 @@
 //! The polls that are waiting at this server, and the replies to its own polls that are being processed.
 
 use std::collections::BTreeSet;
-use std::sync::{Condvar, Mutex, PoisonError};
 
-use crate::lock;
 use althing::{Digest, NodeId};
+use parking_lot::{Condvar, Mutex};
 
 /// The sender of each waiting poll: a member, or `None` for a replica with a token.
 #[derive(Debug, Default)]
@@ -20,7 +19,7 @@ pub struct OpenPoll<'a> {
 
 impl OpenPolls {
     pub(crate) fn open(&self, sender: Option<NodeId>) -> OpenPoll<'_> {
-        lock(&self.0).push(sender);
+        self.0.lock().push(sender);
         OpenPoll {
             polls: self,
             sender,
@@ -28,20 +27,20 @@ impl OpenPolls {
     }
 
     pub(crate) fn members(&self) -> Vec<NodeId> {
-        let members: BTreeSet<_> = lock(&self.0).iter().flatten().copied().collect();
+        let members: BTreeSet<_> = self.0.lock().iter().flatten().copied().collect();
         members.into_iter().collect()
     }
 
     /// Returns whether anyone is waiting here who is not among the members `served`.
     pub(crate) fn has_others_than(&self, served: &BTreeSet<NodeId>) -> bool {
         let is_served = |sender: &Option<NodeId>| sender.is_some_and(|it| served.contains(&it));
-        !lock(&self.0).iter().all(is_served)
+        !self.0.lock().iter().all(is_served)
     }
 }
 
 impl Drop for OpenPoll<'_> {
     fn drop(&mut self) {
-        let mut senders = lock(&self.polls.0);
+        let mut senders = self.polls.0.lock();
         if let Some(index) = senders.iter().position(|it| *it == self.sender) {
             senders.swap_remove(index);
         }
@@ -61,17 +60,17 @@ pub(crate) struct Turn<'a>(&'a Arrivals, Digest);
 impl Arrivals {
     /// Waits while another thread is receiving the same statements. Different statements never wait for each other.
     pub(crate) fn take_turn(&self, tag: Digest) -> Turn<'_> {
-        let waited = self
-            .has_ended
-            .wait_while(lock(&self.tags), |tags| tags.contains(&tag));
-        waited.unwrap_or_else(PoisonError::into_inner).insert(tag);
+        let mut tags = self.tags.lock();
+        self.has_ended
+            .wait_while(&mut tags, |tags| tags.contains(&tag));
+        tags.insert(tag);
         Turn(self, tag)
     }
 }
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        lock(&self.0.tags).remove(&self.1);
+        self.0.tags.lock().remove(&self.1);
         self.0.has_ended.notify_all();
     }
 }

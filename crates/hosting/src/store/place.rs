@@ -6,12 +6,12 @@ use std::fs::{File, TryLockError};
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::{Duration, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::{lock, threads};
+use crate::threads;
 use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
 use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile};
@@ -208,19 +208,19 @@ impl Lock {
 
     fn acquire(dir: &Path, file: SideFile) -> io::Result<Self> {
         let path = file.path(dir);
-        let timeout = match lock(&STUCK_LOCKS).contains(&path) {
+        let timeout = match STUCK_LOCKS.lock().contains(&path) {
             true => STUCK_LOCK_TIMEOUT,
             false => LOCK_TIMEOUT,
         };
 
         let attempt = || Self::attempt(dir, file).transpose();
         if let Some(outcome) = threads::retry(timeout, Duration::from_millis(2), attempt) {
-            lock(&STUCK_LOCKS).remove(&path);
+            STUCK_LOCKS.lock().remove(&path);
             return outcome;
         }
 
         let message = format!("another process holds {}", path.display());
-        lock(&STUCK_LOCKS).insert(path);
+        STUCK_LOCKS.lock().insert(path);
         Err(io::Error::new(io::ErrorKind::WouldBlock, message))
     }
 }

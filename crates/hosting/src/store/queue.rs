@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
+use parking_lot::Mutex;
+
 use super::statements::{StatementFiles, dropped_statements, sent};
-use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::statements::open_stops;
@@ -212,7 +212,7 @@ pub(crate) fn has_stops(dir: &Path, state: &State) -> bool {
 
 /// Returns whether this process knows of stops that the directory's other processes can't see.
 pub(crate) fn has_unsaved(dir: &Path) -> bool {
-    lock(&UNSAVED).contains_key(dir)
+    UNSAVED.lock().contains_key(dir)
 }
 
 /// The statements of stops that would be lost if this process ended now.
@@ -236,14 +236,14 @@ pub(crate) fn unsaved_changes() -> u64 {
 }
 
 fn with_unsaved(mut stored: Pool, dir: &Path) -> Pool {
-    if let Some(unsaved) = lock(&UNSAVED).get(dir) {
+    if let Some(unsaved) = UNSAVED.lock().get(dir) {
         stored.merge(unsaved);
     }
     stored
 }
 
 fn set_unsaved(dir: &Path, pool: Option<&Pool>) {
-    let mut unsaved = lock(&UNSAVED);
+    let mut unsaved = UNSAVED.lock();
     if unsaved.get(dir) == pool {
         return;
     }

@@ -1,12 +1,13 @@
 //! A limit on the total time that a series of requests waits for one server. Timeouts don't give that, because a slow
 //! server meets each of them.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 use super::connection::HostError;
-use crate::lock;
 
 /// How long requests have waited, and how long they may. Time spent verifying and storing the replies does not count.
 #[derive(Debug)]
@@ -39,7 +40,7 @@ impl Allowance {
     }
 
     pub(super) fn spend(&self, waited: Duration) {
-        *lock(&self.spent) += waited;
+        *self.spent.lock() += waited;
     }
 
     /// Fails as a timeout does if no time is left for another request.
@@ -48,7 +49,7 @@ impl Allowance {
             return Ok(());
         }
         match self.limit.get() {
-            Some(limit) if *lock(&self.spent) >= *limit => Err(HostError::Unreachable {
+            Some(limit) if *self.spent.lock() >= *limit => Err(HostError::Unreachable {
                 url: self.url.clone(),
                 problem: "it is slow, and a stop does not wait for it".to_owned(),
                 cause: None,

@@ -2,11 +2,10 @@
 //! each.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
-use crate::lock;
+use parking_lot::Mutex;
 
 /// The timeout for a server that has not replied recently.
 pub(super) const FIRST_REPLY: Duration = Duration::from_secs(2);
@@ -32,12 +31,12 @@ impl LastContacts {
     /// shortened timeout proves nothing.
     fn note(&self, url: &str, contact: Contact) {
         if contact.has_replied || self.has_replied(url, contact.sent_at) != Some(false) {
-            lock(&self.0).insert(url.to_owned(), contact);
+            self.0.lock().insert(url.to_owned(), contact);
         }
     }
 
     fn has_replied(&self, url: &str, now: Instant) -> Option<bool> {
-        let last = *lock(&self.0).get(url)?;
+        let last = *self.0.lock().get(url)?;
         (now < last.ended_at + MEMORY).then_some(last.has_replied)
     }
 }
@@ -76,7 +75,10 @@ impl Breaker {
 
     /// Closes the breaker early. A reply stays remembered.
     pub(crate) fn forget_timeout(&self, url: &str) {
-        lock(&self.requests.0).retain(|known, last| known != url || last.has_replied);
+        self.requests
+            .0
+            .lock()
+            .retain(|known, last| known != url || last.has_replied);
     }
 
     /// Notes a reply or a timeout.

@@ -1,10 +1,11 @@
 //! The HTTPS connection to a host.
 
 use std::io::Read as _;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -12,6 +13,7 @@ use ureq::{Agent, RequestBuilder};
 use zeroize::Zeroizing;
 
 use crate::history::RestoredEntries;
+use crate::keyring;
 use crate::login::{self, HostLogin};
 use crate::peers::{self, PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::codes;
@@ -25,7 +27,6 @@ use crate::transport::cluster::ClusterStatus;
 use crate::transport::connection::{ClusterStart, HostConnection, HostError, SeenSigners};
 use crate::transport::liveness::{Hung, Liveness};
 use crate::transport::{self, CONNECT, REQUEST_TIMEOUT, connect};
-use crate::{keyring, lock};
 use althing::keys::{KeyStore, SigningKey};
 use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Confirmation;
@@ -171,11 +172,11 @@ impl HttpHost {
 
         let mut answer = self.send(path, body, wait)?;
         if matches!(answer.status, 401 | 403) {
-            *lock(&self.session) = None;
+            *self.session.lock() = None;
             match self.send_login("/v1/session")? {
                 Some(login) if login.status == 200 => {
                     let Session { token } = self.read(&Zeroizing::new(login.body))?;
-                    *lock(&self.session) = Some(Zeroizing::new(token));
+                    *self.session.lock() = Some(Zeroizing::new(token));
                     answer = self.send(path, body, wait)?;
                 }
                 Some(refused) if self.read_token.is_none() => answer = refused,
@@ -278,7 +279,7 @@ impl HttpHost {
             wait,
         };
 
-        let agent = lock(&self.agent).clone();
+        let agent = self.agent.lock().clone();
         let is_watched = match breaker {
             Some(breaker) => breaker.must_watch(silence) && wait.is_zero() && !self.is_peer,
             None => false,
@@ -295,7 +296,7 @@ impl HttpHost {
         let request = || self.transfer(&agent, path, body, timeouts, || liveness.note());
         liveness.watch(&agent, request).unwrap_or_else(|Hung| {
             self.note_outcome(path, false, now);
-            *lock(&self.agent) = connect(&self.url)?.0;
+            *self.agent.lock() = connect(&self.url)?.0;
             Err(HostError::Unreachable {
                 url: self.url.clone(),
                 problem: "it stopped responding in the middle of a request".to_owned(),
@@ -353,14 +354,14 @@ impl HttpHost {
         let mut response = sent.map_err(failed)?;
         let status = response.status().as_u16();
         let date = response.headers().get("date").filter(|_| status == 200);
-        *lock(&self.clock_offset) = date.and_then(|date| offset_of(date.to_str().ok()?));
+        *self.clock_offset.lock() = date.and_then(|date| offset_of(date.to_str().ok()?));
         if is_checkpoint(path) {
             let stated = |name| {
                 let millis = response.headers().get(name)?.to_str().ok()?;
                 Some(Duration::from_millis(millis.parse().ok()?))
             };
-            *lock(&self.isolation) = stated(ISOLATION_HEADER);
-            *lock(&self.time_out_of_touch) = stated(OUT_OF_TOUCH_HEADER);
+            *self.isolation.lock() = stated(ISOLATION_HEADER);
+            *self.time_out_of_touch.lock() = stated(OUT_OF_TOUCH_HEADER);
         }
 
         let limit = if self.is_peer {
@@ -381,7 +382,7 @@ impl HttpHost {
     }
 
     fn prepare<B>(&self, mut request: RequestBuilder<B>, timeouts: Timeouts) -> RequestBuilder<B> {
-        if let Some(token) = lock(&self.session).as_ref().or(self.read_token.as_ref()) {
+        if let Some(token) = self.session.lock().as_ref().or(self.read_token.as_ref()) {
             request = request.header("authorization", format!("Bearer {}", token.as_str()));
         }
         let reply = timeouts.wait.saturating_add(timeouts.silence);
@@ -569,16 +570,16 @@ impl HostConnection for HttpHost {
     }
 
     fn isolation(&self) -> Option<Duration> {
-        *lock(&self.isolation)
+        *self.isolation.lock()
     }
 
     fn time_out_of_touch(&self) -> Option<Duration> {
-        *lock(&self.time_out_of_touch)
+        *self.time_out_of_touch.lock()
     }
 
     fn shut_down(&self) {
         self.has_given_up.store(true, SeqCst);
-        lock(&self.agent).clone().shutdown();
+        self.agent.lock().clone().shutdown();
     }
 
     fn has_given_up(&self) -> bool {
@@ -586,7 +587,7 @@ impl HostConnection for HttpHost {
     }
 
     fn clock_offset(&self) -> Option<i64> {
-        *lock(&self.clock_offset)
+        *self.clock_offset.lock()
     }
 
     fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, HostError> {
@@ -605,7 +606,7 @@ impl HostConnection for HttpHost {
         seen: Digest,
     ) -> Result<PollReply, HostError> {
         if let Some(token) = token {
-            *lock(&self.session) = Some(Zeroizing::new(token.to_string()));
+            *self.session.lock() = Some(Zeroizing::new(token.to_string()));
         }
         let wait = peers::LONG_POLL;
         let path = format!(

@@ -4,13 +4,12 @@
 //! cluster needs another round, but a user should not wait that long for a host that hangs. So a silent request goes on
 //! only while the server answers `/readyz` on a second connection.
 
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use ureq::Agent;
 
 use super::breaker::FIRST_REPLY;
-use crate::lock;
 use crate::threads::{self, StopSignal};
 
 /// A header of the `/readyz` response: the server answers, but its writer does not. Its disk may be hanging.
@@ -41,7 +40,7 @@ impl<'a> Liveness<'a> {
 
     /// Notes a sign of life. A download that makes progress needs no probe, which it could starve on a slow link.
     pub(super) fn note(&self) {
-        *lock(&self.last_sign) = Instant::now();
+        *self.last_sign.lock() = Instant::now();
     }
 
     /// Runs `request`, and shuts its `agent` down if the server hangs.
@@ -49,15 +48,15 @@ impl<'a> Liveness<'a> {
         let hung = Mutex::new(None);
         let outcome = threads::watched(request, |signal| {
             if self.hangs_before(signal) {
-                *lock(&hung) = Some(Hung);
+                *hung.lock() = Some(Hung);
                 agent.clone().shutdown();
             }
         });
-        lock(&hung).take().map_or(Ok(outcome), Err)
+        hung.lock().take().map_or(Ok(outcome), Err)
     }
 
     fn hangs_before(&self, signal: &StopSignal) -> bool {
-        let silence = || lock(&self.last_sign).elapsed();
+        let silence = || self.last_sign.lock().elapsed();
         let limit = PAUSE + FIRST_REPLY;
         while signal.pause(PAUSE.min(limit.saturating_sub(silence()))) {
             let silence = silence();

@@ -7,15 +7,16 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Condvar, Mutex};
 use ureq::config::Config;
 use ureq::http::Uri;
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
 use ureq::unversioned::transport::{NextTimeout, time};
 
-use crate::{lock, threads};
+use crate::threads;
 
 /// The age at which a lookup is no longer waited for, if there are addresses from an earlier one.
 const SLOW: Duration = Duration::from_millis(150);
@@ -45,7 +46,7 @@ impl Name {
         limit: Duration,
         look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
     ) -> Result<Vec<SocketAddr>, ureq::Error> {
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         if known.running_since.is_none() {
             let name = Arc::clone(self);
             threads::detach("lookup", move || name.finish(look_up()))?;
@@ -57,10 +58,8 @@ impl Name {
         } else {
             limit.min(SLOW.saturating_sub(started.elapsed()))
         };
-        let waited = self
-            .finished
-            .wait_timeout_while(known, wait, |known| known.running_since == Some(started));
-        let (known, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let is_running = |known: &mut Lookups| known.running_since == Some(started);
+        self.finished.wait_while_for(&mut known, is_running, wait);
 
         match &known.last_error {
             _ if !known.last_good.is_empty() => Ok(known.last_good.clone()),
@@ -70,7 +69,7 @@ impl Name {
     }
 
     fn finish(&self, found: io::Result<Vec<SocketAddr>>) {
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         match found {
             Ok(addresses) => known.last_good = addresses,
             Err(error) => known.last_error = Some(error.to_string()),
@@ -113,7 +112,7 @@ pub(crate) fn prefetch(uri: &Uri, config: &Config) {
 }
 
 fn addresses_of(name: String, limit: Duration) -> Result<Vec<SocketAddr>, ureq::Error> {
-    let known = Arc::clone(lock(&NAMES).entry(name.clone()).or_default());
+    let known = Arc::clone(NAMES.lock().entry(name.clone()).or_default());
     known.addresses(limit, move || {
         Ok(name.to_socket_addrs()?.take(MAX_ADDRESSES).collect())
     })
@@ -156,10 +155,9 @@ mod tests {
             server
                 .send(reply.cloned().ok_or_else(|| io::Error::other("no reply")))
                 .unwrap();
-            drop(
-                name.finished
-                    .wait_while(lock(&name.known), |known| known.running_since.is_some()),
-            );
+            name.finished.wait_while(&mut name.known.lock(), |known| {
+                known.running_since.is_some()
+            });
         }
     }
 }

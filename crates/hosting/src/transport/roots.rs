@@ -4,10 +4,11 @@
 use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use ureq::config::Config;
@@ -59,7 +60,7 @@ impl<In: Transport> Connector<In> for CurrentRoots {
 
 fn trusted_roots() -> io::Result<RootCerts> {
     static LOADED: Mutex<Option<(Instant, RootCerts)>> = Mutex::new(None);
-    let mut loaded = crate::lock(&LOADED);
+    let mut loaded = LOADED.lock();
     if let Some((at, roots)) = &*loaded
         && at.elapsed() < KEPT_FOR
     {

@@ -1,9 +1,10 @@
 //! What the server keeps from one check of the present to the next, for the clients that record their calls.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::http::HeaderMap;
+use parking_lot::Mutex;
 
 use crate::blocking::blocking;
 use crate::service::Asker;
@@ -27,7 +28,7 @@ impl Checks {
     /// Dates an answer after the previous one. Clients date their records by it, and equal calls at one time would
     /// count as duplicates. Times repeat above all while the clock is behind the last entry.
     pub(crate) fn distinct_time(&self, at: Timestamp) -> Timestamp {
-        let mut last_at = self.last_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_at = self.last_at.lock();
         let distinct = after(*last_at, at);
         *last_at = Some(distinct);
         distinct
@@ -35,7 +36,7 @@ impl Checks {
 
     fn is_note_due(&self) -> bool {
         let noted_at = self.python_noted_at.lock();
-        let mut noted_at = noted_at.unwrap_or_else(PoisonError::into_inner);
+        let mut noted_at = noted_at;
         if noted_at.is_some_and(|at| at.elapsed() < NOTE_INTERVAL) {
             return false;
         }

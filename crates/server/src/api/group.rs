@@ -1,10 +1,11 @@
 //! Views of the group, now or at a point in its history.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Path;
 use axum::http::HeaderMap;
+use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -47,7 +48,7 @@ pub(crate) type Answer = Result<Json<Value>, HttpError>;
 fn state_hash(moment: &Moment) -> Digest {
     // A head determines its state, even among several ledgers in one process.
     static LAST: Mutex<Option<(Digest, Digest)>> = Mutex::new(None);
-    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut last = LAST.lock();
     last.take_if(|(head, _)| *head != moment.head.hash);
     last.get_or_insert_with(|| (moment.head.hash, moment.state.hash()))
         .1

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
@@ -50,11 +52,6 @@ pub(crate) struct Metrics {
     requests: Mutex<BTreeMap<RequestLabels, Durations>>,
     writes: Mutex<Durations>,
     connections: Arc<AtomicUsize>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Nothing that can panic happens under these locks.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Durations {
@@ -107,11 +104,11 @@ impl Display for RequestLabels {
 
 impl Metrics {
     pub(crate) fn answered(&self, request: RequestLabels, took: Duration) {
-        lock(&self.requests).entry(request).or_default().add(took);
+        self.requests.lock().entry(request).or_default().add(took);
     }
 
     pub(crate) fn wrote(&self, took: Duration) {
-        lock(&self.writes).add(took);
+        self.writes.lock().add(took);
     }
 
     /// Counts a connection until it is dropped.
@@ -129,9 +126,9 @@ impl Metrics {
         let mut out = gauge("entries", "Entries in the ledger.", entries);
         out += &gauge("connections", "Open client connections.", connections);
         out += &header(WRITE, "histogram", "Duration of writes to the ledger.");
-        lock(&self.writes).write(&mut out, WRITE, &"")?;
+        self.writes.lock().write(&mut out, WRITE, &"")?;
         out += &header(REQUEST, "histogram", "Duration of HTTP requests.");
-        for (labels, durations) in lock(&self.requests).iter() {
+        for (labels, durations) in self.requests.lock().iter() {
             durations.write(&mut out, REQUEST, labels)?;
         }
         Ok(out)

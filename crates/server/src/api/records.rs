@@ -4,12 +4,13 @@ mod otlp;
 pub(crate) mod traces;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use parking_lot::Mutex;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -76,7 +77,7 @@ impl RecordDesk {
 
     /// Logs a client at most once a second. A line for each record would flood the log.
     fn log(&self, client: &Arc<str>) {
-        let (since, clients) = &mut *self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let (since, clients) = &mut *self.logged.lock();
         if since.elapsed() >= Duration::from_secs(1) {
             (*since, *clients) = (Instant::now(), BTreeSet::new());
         }
@@ -87,7 +88,7 @@ impl RecordDesk {
 
     /// Logs each kind of warning once a minute at most. Most exporters don't show the warnings in a response.
     fn log_warning(&self, warning: &LogWarning) {
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned = self.warned.lock();
         let code = warning.code();
         if warned
             .get(code)

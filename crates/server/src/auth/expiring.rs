@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::tokens::{ApiToken, TokenError, TokenFile};
 use crate::http::tls::Validity;
@@ -128,14 +129,14 @@ impl TokenUses {
                 created_at: token.created_at,
                 expires_at,
             };
-            self.lock().insert(token.sha256, used);
+            self.0.lock().insert(token.sha256, used);
         }
     }
 
     /// Stores the uses with a precision of one hour, so that a busy token does not cause a write each time. The first
     /// use in the warning period and the first refusal are stored at once.
     pub(crate) fn store(&self, file: &TokenFile) -> Result<(), TokenError> {
-        let mut uses = std::mem::take(&mut *self.lock());
+        let mut uses = std::mem::take(&mut *self.0.lock());
         if uses.is_empty() {
             return Ok(());
         }
@@ -155,10 +156,6 @@ impl TokenUses {
                 .map(|(token, used)| (token, used.at))
                 .collect(),
         )
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Digest, TokenUse>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

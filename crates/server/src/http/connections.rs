@@ -2,9 +2,10 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The open connections. At the limit, a new connection evicts one from the client that has the most: the connection
@@ -27,7 +28,7 @@ impl Connections {
 
     /// Registers a new connection, and evicts another if the limit is reached.
     pub(crate) fn enter(self: &Arc<Self>, address: Arc<str>) -> ConnectionSeat {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         let count: usize = open.values().map(BTreeMap::len).sum();
         if count >= self.most
             && let Some(theirs) = open.values_mut().max_by_key(|theirs| {
@@ -48,11 +49,6 @@ impl Connections {
         };
         seat.asks();
         seat
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Open> {
-        // Nothing that can panic happens under this lock.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -75,7 +71,7 @@ impl ConnectionSeat {
     pub(crate) fn asks(&self) {
         static REQUESTS: AtomicU64 = AtomicU64::new(1);
         let number = REQUESTS.fetch_add(1, Ordering::Relaxed);
-        let mut open = self.connections.lock();
+        let mut open = self.connections.open.lock();
         let theirs = open.entry(Arc::clone(&self.address)).or_default();
         theirs.remove(&self.number.swap(number, Ordering::Relaxed));
         theirs.insert(number, Arc::clone(&self.gives_way));
@@ -84,7 +80,7 @@ impl ConnectionSeat {
 
 impl Drop for ConnectionSeat {
     fn drop(&mut self) {
-        let mut open = self.connections.lock();
+        let mut open = self.connections.open.lock();
         if let Some(theirs) = open.get_mut(&self.address) {
             theirs.remove(&self.number.load(Ordering::Relaxed));
             if theirs.is_empty() {
@@ -126,7 +122,7 @@ mod tests {
                 );
             }
             drop((seats, seat));
-            assert!(connections.lock().is_empty());
+            assert!(connections.open.lock().is_empty());
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use axum::extract::{MatchedPath, Request};
@@ -10,6 +10,7 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::Response;
 use axum::routing::Route;
 use futures_util::TryFutureExt as _;
+use parking_lot::Mutex;
 use tower::Service as _;
 use tracing::{Instrument as _, field};
 use uuid::Uuid;
@@ -122,7 +123,7 @@ fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
 /// Returns true at most once in [`FULL_DISK_INTERVAL`].
 fn claim_full_disk_line() -> bool {
     static LOGGED_AT: Mutex<Option<Instant>> = Mutex::new(None);
-    let mut logged_at = LOGGED_AT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut logged_at = LOGGED_AT.lock();
     let is_due = logged_at.is_none_or(|at| at.elapsed() >= FULL_DISK_INTERVAL);
     if is_due {
         *logged_at = Some(Instant::now());

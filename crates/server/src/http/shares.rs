@@ -1,9 +1,10 @@
 //! Per-client shares of the server's capacity, so that no client can starve the others.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -64,7 +65,7 @@ impl FairShares {
 
     /// Takes places at once, if the queue is empty and the client's share allows it.
     fn take_now(&self, client: &Arc<str>, count: usize) -> Option<ShareGuard> {
-        let mut places = self.lock();
+        let mut places = self.0.lock();
         let count = places.at_most(count);
         let is_next = places.waiting.is_empty();
         is_next.then(|| places.give(client, count))??;
@@ -78,7 +79,7 @@ impl FairShares {
 
     fn line_up(&self, client: &Arc<str>, count: usize) -> Option<oneshot::Receiver<ShareGuard>> {
         let (turn, called) = oneshot::channel();
-        let mut places = self.lock();
+        let mut places = self.0.lock();
         let count = places.at_most(count);
         places.arrivals += 1;
         let arrival = places.arrivals;
@@ -98,7 +99,7 @@ impl FairShares {
     /// Hands free places to the waiting requests that are next in line.
     fn call_next(&self) {
         loop {
-            let next = self.lock().next();
+            let next = self.0.lock().next();
             let Some((client, Waiting { count, turn, .. })) = next else {
                 return;
             };
@@ -109,11 +110,6 @@ impl FairShares {
                 count,
             });
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Places> {
-        // Nothing that can panic happens under this lock.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -176,7 +172,7 @@ pub(crate) struct ShareGuard {
 
 impl Drop for ShareGuard {
     fn drop(&mut self) {
-        self.shares.lock().give_back(&self.client, self.count);
+        self.shares.0.lock().give_back(&self.client, self.count);
         self.shares.call_next();
     }
 }
@@ -213,7 +209,7 @@ mod tests {
                 kept.push(taken);
             }
             drop(kept);
-            let places = shares.lock();
+            let places = shares.0.lock();
             assert_eq!(places.free, all);
             assert!(places.taken.is_empty());
         }

@@ -4,10 +4,11 @@
 //! the result waits here for the page that it goes to. The result can't travel in the URL, because it may be a secret link.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use axum::http::HeaderMap;
 use axum::response::Response;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{PageContent, PageSource, bare, login, render, wants_html, with_source};
 use crate::error::HttpError;
@@ -68,7 +69,7 @@ impl FormResults {
     }
 
     fn current(&self) -> MutexGuard<'_, VecDeque<KeptResult>> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         let now = system_time();
         kept.retain(|it| now < it.until);
         kept

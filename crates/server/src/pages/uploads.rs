@@ -3,11 +3,11 @@
 //! Browsers send them in pieces, because proxies commonly refuse bodies of more than 1 MiB.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
 use axum::Json;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -47,7 +47,7 @@ pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
         .decode(content)
         .map_err(|error| bad("content", error))?;
 
-    let mut uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut uploads = UPLOADS.lock();
     let own = uploads
         .iter()
         .position(|upload| upload.client == *asker.client.id);
@@ -82,9 +82,9 @@ pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
 /// Parses an upload. Uploads are parsed one at a time, so that the parser's memory limit holds for the whole server.
 pub(super) fn read(id: &str) -> Result<Workbook, HttpError> {
     static PARSING: Mutex<()> = Mutex::new(());
-    let _parsing = PARSING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _parsing = PARSING.lock();
     let bytes = {
-        let uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
+        let uploads = UPLOADS.lock();
         let upload = uploads.iter().find(|upload| upload.id == id);
         upload.ok_or_else(gone)?.bytes.clone()
     };

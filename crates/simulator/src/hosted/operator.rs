@@ -4,7 +4,7 @@ use althing::keys::seeded::nth_signing_key;
 use althing::ledger::signing::JournaledKey;
 use althing_hosting::{CopyError, Node, NodeError};
 
-use crate::machines::{Usage, lock};
+use crate::machines::Usage;
 use crate::promise::Promise;
 use crate::trace::Mark;
 use crate::world::{Happening, SECOND, World};
@@ -58,7 +58,7 @@ impl World<'_> {
         let Some(machines) = self.machines() else {
             return;
         };
-        lock(&machines.sides).clone_from(&self.links.sides);
+        machines.sides.lock().clone_from(&self.links.sides);
         for member in self.everyone().iter() {
             if self.links.is_down(member) {
                 machines.stop(member);

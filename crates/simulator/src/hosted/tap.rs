@@ -1,13 +1,13 @@
 //! Intercepts the requests of real nodes, to simulate partitions and a dishonest first host.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use althing::chain::line::Line;
 use althing::{Checkpoint, Command};
+use parking_lot::Mutex;
 
-use crate::machines::{Faults, Wire, lock};
+use crate::machines::{Faults, Wire};
 use crate::network::MemberSet;
 
 pub(crate) struct Tap {
@@ -27,14 +27,14 @@ impl Tap {
     }
 
     fn older_head(wire: &Wire<Self>) -> Option<Checkpoint> {
-        let hidden = lock(&wire.network.hidden);
+        let hidden = wire.network.hidden.lock();
         hidden.get(&wire.from).filter(|_| wire.to == 0).cloned()
     }
 }
 
 impl Faults for Tap {
     fn separates(&self, from: usize, to: usize) -> bool {
-        !lock(&self.sides)[from].contains(to)
+        !self.sides.lock()[from].contains(to)
     }
 
     fn delivers_reply(wire: &Wire<Self>) -> bool {
@@ -45,7 +45,10 @@ impl Faults for Tap {
     fn omits(wire: &Wire<Self>, command: &Command) -> bool {
         let omits = wire.network.attacks() && wire.to == 0;
         if omits {
-            lock(&wire.network.accepted).push((wire.from, command.clone()));
+            wire.network
+                .accepted
+                .lock()
+                .push((wire.from, command.clone()));
         }
         omits
     }

@@ -9,8 +9,9 @@ mod versions;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 
+use parking_lot::Mutex;
 use serde_json::{Map, Value};
 use unicode_normalization::UnicodeNormalization as _;
 

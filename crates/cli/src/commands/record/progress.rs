@@ -1,8 +1,10 @@
 //! Warnings and a progress line on standard error.
 
 use std::io::{IsTerminal as _, Write as _, stderr};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::output::warning;
 use althing_logs::Importer;
@@ -30,10 +32,8 @@ pub fn shown(importer: Importer) -> Importer {
     let importer = importer
         .on_warning(move |text| drop(write!(stderr(), "{}{}", eraser.0, warning(&escaped(text)))));
     importer.on_progress(move |text| {
-        if !erase.is_empty()
-            && let Ok(mut last) = last.lock()
-            && last.elapsed() > INTERVAL
-        {
+        let mut last = last.lock();
+        if !erase.is_empty() && last.elapsed() > INTERVAL {
             *last = Instant::now();
             let _ = write!(stderr(), "{erase}{}", escaped(text));
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use super::guard::{Guard, lock};
+use super::guard::Guard;
 use super::leases::Review;
 use crate::enforcement::authority::{Authority, Decision};
 use crate::enforcement::lease::{self, Holder, POLL};
@@ -104,7 +104,7 @@ fn watch(mut holder: Holder, guard: &Arc<Guard>) {
     loop {
         holder.wait(pause);
         let decision = holder.decide();
-        lock(&guard.contact).note(&decision);
+        guard.contact.lock().note(&decision);
         let Ok(decision) = decision else {
             if holder.is_past_freshness_limit() {
                 guard.cancel_undecided_calls();

@@ -4,13 +4,14 @@
 //! has been forwarded.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use super::arguments::{Advice, Input, Mappings, OMITTED, limited, without};
-use super::guard::{Checked, Guard, failed, lock, with_hint};
+use super::guard::{Checked, Guard, failed, with_hint};
 use super::message::Object;
 use super::questions::Answers;
 use super::widening::Values;
@@ -59,7 +60,7 @@ impl Call {
     }
 
     pub fn claim(&self) -> Claim {
-        lock(self.shared_claim()).clone()
+        self.shared_claim().lock().clone()
     }
 
     fn shared_claim(&self) -> &Mutex<Claim> {
@@ -74,7 +75,7 @@ impl Call {
     /// it did.
     pub fn absorb(self: &Arc<Self>, other: &Self, mappings: &Mappings) -> bool {
         let added = other.claim();
-        let mut claim = lock(&self.claim);
+        let mut claim = self.claim.lock();
         if claim.tool() != added.tool() {
             return false;
         }
@@ -216,7 +217,7 @@ impl Guard {
         }
         for (wider, group) in changes {
             for call in group {
-                lock(call.shared_claim()).clone_from(&wider.claim);
+                call.shared_claim().lock().clone_from(&wider.claim);
             }
         }
         Ok(())

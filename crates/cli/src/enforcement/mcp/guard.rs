@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
@@ -48,10 +49,6 @@ pub struct Checked {
     pub decision: Decision,
 }
 
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 pub fn failed(verb: &str, problem: &str) -> String {
     format!("Nothing was done, because Althing could not {verb} this call: {problem}")
 }
@@ -90,19 +87,19 @@ impl Guard {
 
     /// Writes a whole line to the client.
     pub fn deliver(&self, line: &[u8]) -> io::Result<()> {
-        lock(&self.client).write_all(line)
+        self.client.lock().write_all(line)
     }
 
     /// Writes whole lines to the server.
     pub fn send(&self, lines: &str) -> io::Result<()> {
-        let mut server = lock(&self.server);
+        let mut server = self.server.lock();
         let server = server.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
         server.write_all(lines.as_bytes())
     }
 
     pub fn decide(&self, context: &Context) -> Result<Decision, CliError> {
         let decision = self.authority.decide(context);
-        lock(&self.contact).note(&decision);
+        self.contact.lock().note(&decision);
         decision
     }
 
@@ -182,7 +179,7 @@ impl Guard {
     /// Records a call. This happens before forwarding, so that a crash can't leave an action without a record.
     pub fn record(&self, allowed: &Checked, input: Option<&RawValue>) -> Result<(), String> {
         let Checked { context, decision } = allowed;
-        let mut last_recorded = lock(&self.last_recorded);
+        let mut last_recorded = self.last_recorded.lock();
         // Decisions can share a time, and equal calls of one time would count as duplicates.
         let at = match *last_recorded {
             Some((decided_at, dated)) if decided_at == decision.at => dated.next(),
@@ -208,7 +205,7 @@ impl Guard {
     /// Warns about each `--map` path that no tool declares, and each unmapped argument that has the name of a restricted
     /// key.
     pub fn warn_of_unchecked_arguments(&self) {
-        let tools = lock(&self.tools).clone();
+        let tools = self.tools.lock().clone();
         let mut unmapped = BTreeSet::new();
         for (tool, declared) in &tools {
             let Ok(context) = self.context_for(tool) else {

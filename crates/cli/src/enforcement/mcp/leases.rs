@@ -10,7 +10,7 @@ use std::thread;
 
 use super::calls::CANCEL_TIMEOUT;
 use super::claims::{Call, Verdict, by_claim};
-use super::guard::{Checked, Guard, lock};
+use super::guard::{Checked, Guard};
 use crate::enforcement::authority::Decision;
 use crate::error::CliError;
 use althing::{Context, GrantId};
@@ -65,7 +65,7 @@ impl Guard {
         context: &Context,
         decision: &Decision,
     ) -> Result<bool, CliError> {
-        let (mut leases, grant) = (lock(&self.leases), decision.grant);
+        let (mut leases, grant) = (self.leases.lock(), decision.grant);
         if leases.is_closed || leases.open.contains_key(&grant) {
             return Ok(false);
         }
@@ -91,10 +91,10 @@ impl Guard {
 
     /// Cancels all live calls if no decision has been available for longer than the tolerance.
     pub fn cancel_calls_in_outage(self: &Arc<Self>) {
-        let Some(problem) = lock(&self.contact).outage() else {
+        let Some(problem) = self.contact.lock().outage() else {
             return;
         };
-        let live = lock(&self.calls).live();
+        let live = self.calls.lock().live();
         if !live.is_empty() {
             self.cancel_for_outage(&live, problem);
         }
@@ -103,7 +103,7 @@ impl Guard {
     /// Cancels the live calls whose check fails. A call under a grant with a longer freshness limit may still get a
     /// decision.
     pub fn cancel_undecided_calls(self: &Arc<Self>) {
-        let live = lock(&self.calls).live();
+        let live = self.calls.lock().live();
         for (claim, calls) in by_claim(&live) {
             if let Err(error) = self.verdict(&claim) {
                 self.cancel_for_outage(&calls, error.message.clone());
@@ -112,8 +112,8 @@ impl Guard {
     }
 
     fn cancel_for_outage(self: &Arc<Self>, calls: &[Arc<Call>], problem: String) {
-        lock(&self.leases).interruption = Some(Interruption::Unavailable(problem));
-        let lines = lock(&self.calls).cancel(calls, &self.own_id);
+        self.leases.lock().interruption = Some(Interruption::Unavailable(problem));
+        let lines = self.calls.lock().cancel(calls, &self.own_id);
         // Write on another thread: a server that has stopped reading would block the caller, which must stay free to
         // stop that server.
         let guard = Arc::clone(self);
@@ -123,7 +123,7 @@ impl Guard {
     /// Cancels the live calls that are denied. Returns true if any call is denied, or could not be checked or given a
     /// lease.
     fn cancel_denied_calls(self: &Arc<Self>) -> bool {
-        let live = lock(&self.calls).live();
+        let live = self.calls.lock().live();
         let mut has_any = false;
         for (claim, calls) in by_claim(&live) {
             match self.verdict(&claim) {
@@ -135,9 +135,9 @@ impl Guard {
                 }
                 Ok(Verdict::Denied(denied)) => {
                     has_any = true;
-                    lock(&self.leases).interruption =
+                    self.leases.lock().interruption =
                         Some(Interruption::Denied(Box::new(denied.decision)));
-                    let lines = lock(&self.calls).cancel(&calls, &self.own_id);
+                    let lines = self.calls.lock().cancel(&calls, &self.own_id);
                     // Ignore a failed write: the call then becomes overdue, and the wrapper stops the server.
                     let _ = self.send(&lines);
                 }
@@ -149,10 +149,10 @@ impl Guard {
 
     fn end_if_idle(&self, grant: Option<GrantId>, decision: &Decision) -> bool {
         // A call that was allowed a moment ago may not be among the live calls yet.
-        let Ok(_admitting) = self.admitting.try_lock() else {
+        let Some(_admitting) = self.admitting.try_lock() else {
             return false;
         };
-        let live = lock(&self.calls).live();
+        let live = self.calls.lock().live();
         for (claim, _) in by_claim(&live) {
             let Ok(Verdict::Allowed(allowed)) = self.verdict(&claim) else {
                 return false;
@@ -164,7 +164,7 @@ impl Guard {
                 return false;
             }
         }
-        let mut leases = lock(&self.leases);
+        let mut leases = self.leases.lock();
         if let Some(lease) = leases.open.remove(&grant) {
             let cause = if decision.allowed {
                 "finished"
@@ -178,12 +178,12 @@ impl Guard {
 
     /// Asks the server to exit, by closing its input, if a call has outlasted its cancellation. Returns the reason.
     pub fn dismiss_server(&self) -> Option<Interruption> {
-        if !lock(&self.calls).needs_exit() {
+        if !self.calls.lock().needs_exit() {
             return None;
         }
         // Don't wait for the lock: a write to a server that has stopped reading holds it forever.
-        let mut server = self.server.try_lock().ok()?;
-        lock(&self.leases).is_dismissed = true;
+        let mut server = self.server.try_lock()?;
+        self.leases.lock().is_dismissed = true;
         server.take();
         drop(server);
         self.dismissal()
@@ -191,17 +191,17 @@ impl Guard {
 
     /// Why the server has been asked to exit, if it has.
     pub fn dismissal(&self) -> Option<Interruption> {
-        let leases = lock(&self.leases);
+        let leases = self.leases.lock();
         leases.interruption.clone().filter(|_| leases.is_dismissed)
     }
 
     /// The reason to end the server, if it has not ended a cancelled call in time.
     pub fn overdue(&self) -> Option<Interruption> {
-        let since = lock(&self.calls).stopping_since()?;
+        let since = self.calls.lock().stopping_since()?;
         if since.elapsed() <= CANCEL_TIMEOUT {
             return None;
         }
-        lock(&self.leases).interruption.clone()
+        self.leases.lock().interruption.clone()
     }
 
     /// Keeps the leases from expiring. Call this if the server has survived SIGKILL.
@@ -219,7 +219,7 @@ impl Guard {
     }
 
     fn close_leases(&self) -> impl Iterator<Item = Lease> + use<> {
-        let mut leases = lock(&self.leases);
+        let mut leases = self.leases.lock();
         leases.is_closed = true;
         std::mem::take(&mut leases.open).into_values()
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::catalog::Declared;
-use super::guard::{Guard, lock};
+use super::guard::Guard;
 use super::message::{Object, single_line};
 use super::reply::Refusal;
 
@@ -42,7 +42,7 @@ impl Requests {
     /// Relays the client's messages, and closes the server's input when the client's input ends.
     pub fn relay(mut self) -> io::Result<()> {
         let outcome = self.relay_lines();
-        lock(&self.guard.server).take();
+        self.guard.server.lock().take();
         outcome
     }
 
@@ -78,10 +78,10 @@ impl Requests {
     /// Returns a tool's declared arguments. A client need not list the tools before it calls one, so the guard lists
     /// them if necessary.
     fn declared(&mut self, tool: &str, params: &Object<'_>) -> Option<Declared> {
-        if !lock(&self.guard.tools).contains_key(tool) {
+        if !self.guard.tools.lock().contains_key(tool) {
             self.list_tools(params);
         }
-        lock(&self.guard.tools).get(tool).cloned()
+        self.guard.tools.lock().get(tool).cloned()
     }
 
     fn list_tools(&mut self, params: &Object<'_>) -> Option<()> {

@@ -15,7 +15,7 @@ use super::arguments::Input;
 use super::calls::REQUEST_PREFIX;
 use super::catalog;
 use super::claims::{Call, Claim, Verdict, by_claim};
-use super::guard::{Guard, lock};
+use super::guard::Guard;
 use super::message::Object;
 use super::reply::Refusal;
 use crate::enforcement::lease::POLL;
@@ -70,7 +70,7 @@ impl Responses {
                 let _ = self.pages.send(cursor);
             } else if message.exact("method").is_none() {
                 let result = message.object("result").unwrap_or_default();
-                lock(&self.guard.calls).take_own_response(&id, &result);
+                self.guard.calls.lock().take_own_response(&id, &result);
             }
             return Ok(false);
         }
@@ -81,18 +81,18 @@ impl Responses {
                 self.task_status_passes(&message.object("params").unwrap_or_default())
             }
             (Some("elicitation/create"), Some(id)) => {
-                let calls = lock(&self.guard.calls);
-                lock(&self.guard.questions).ask(id, message, &calls);
+                let calls = self.guard.calls.lock();
+                self.guard.questions.lock().ask(id, message, &calls);
                 Ok(true)
             }
             (Some("tasks/result"), Some(id)) => {
                 if let Some(task) = message.object("params").unwrap_or_default().text("taskId") {
-                    lock(&self.guard.questions).ask_for_result(id, task);
+                    self.guard.questions.lock().ask_for_result(id, task);
                 }
                 Ok(true)
             }
             (Some("notifications/tools/list_changed"), _) => {
-                lock(&self.guard.tools).clear();
+                self.guard.tools.lock().clear();
                 Ok(true)
             }
             _ => Ok(true),
@@ -102,16 +102,16 @@ impl Responses {
     /// A line that we can't parse may still be any call's result (the Python client accepts `NaN`, for example), so it
     /// passes only if all of those calls are allowed.
     fn unreadable_line_passes(&mut self) -> bool {
-        let calls = lock(&self.guard.calls).awaited();
+        let calls = self.guard.calls.lock().awaited();
         self.objection_to_any(&calls).is_none()
     }
 
     fn response_passes(&mut self, id: &RawValue, message: &Object<'_>) -> io::Result<bool> {
         let result = message.exact("result");
         let result = result.and_then(|result| Object::parse(result.get()).ok());
-        let answered = lock(&self.guard.calls).answered(id, result.as_ref());
+        let answered = self.guard.calls.lock().answered(id, result.as_ref());
         // The result of a forgotten request can't be checked, and its client no longer waits for it.
-        if answered.is_none() && lock(&self.guard.calls).has_forgotten_request() {
+        if answered.is_none() && self.guard.calls.lock().has_forgotten_request() {
             return Ok(false);
         }
         let answered = answered.unwrap_or_default();
@@ -131,9 +131,9 @@ impl Responses {
     }
 
     fn task_status_passes(&mut self, params: &Object<'_>) -> io::Result<bool> {
-        lock(&self.guard.calls).take_status(params);
+        self.guard.calls.lock().take_status(params);
         let task = params.text("taskId").unwrap_or_default();
-        let calls = lock(&self.guard.calls).of_task(&task);
+        let calls = self.guard.calls.lock().of_task(&task);
 
         let mut objection = self.objection_to_any(&calls);
         // The state of a task from an earlier connection needs the grant that a poll would need.
@@ -152,7 +152,7 @@ impl Responses {
         // Ends the subscription, whose client would otherwise wait forever.
         let meta = params.object("_meta").unwrap_or_default();
         if let Some(id) = meta.exact("io.modelcontextprotocol/subscriptionId")
-            && lock(&self.guard.calls).answered(id, None).is_some()
+            && self.guard.calls.lock().answered(id, None).is_some()
         {
             Refusal::Denied(text).send(&self.guard, id)?;
         }
@@ -177,7 +177,7 @@ impl Responses {
                 }
                 Err(error)
                     // Waiting longer would hide the responses that show that cancelled calls have ended.
-                    if lock(&self.guard.contact).outage().is_some()
+                    if self.guard.contact.lock().outage().is_some()
                         || self.outage_since.get_or_insert_with(Instant::now).elapsed() > TOLERANCE =>
                 {
                     break format!("No decision is available: {}", error.message);
@@ -193,7 +193,7 @@ impl Responses {
     /// Stores the tools in one page of a listing, and returns the cursor of the next page.
     fn read_listing(&mut self, message: &Object<'_>) -> Option<Value> {
         let listing: Value = serde_json::from_str(message.exact("result")?.get()).ok()?;
-        lock(&self.guard.tools).extend(catalog::tools(&listing));
+        self.guard.tools.lock().extend(catalog::tools(&listing));
         let cursor = listing.get("nextCursor").filter(|cursor| !cursor.is_null());
         if cursor.is_none() && !std::mem::replace(&mut self.has_listed, true) {
             self.guard.warn_of_unchecked_arguments();

@@ -3,7 +3,7 @@
 use serde_json::value::RawValue;
 
 use super::arguments::{Input, is_for, limited, states};
-use super::guard::{Checked, Guard, lock};
+use super::guard::{Checked, Guard};
 use super::message::{Object, items, scalar};
 use super::reading::is_json;
 use crate::error::CliError;
@@ -36,7 +36,7 @@ impl Guard {
         }
 
         let mut mapped_tools = Vec::new();
-        for (tool, declared) in lock(&self.tools).iter() {
+        for (tool, declared) in self.tools.lock().iter() {
             if self.mappings.maps_into(declared, limit) {
                 mapped_tools.push(tool.clone());
             }
@@ -59,7 +59,7 @@ impl Guard {
         let name = limited(limit);
 
         let mut candidates = vec![format!("--map {name}={path} (this call)")];
-        for (tool, declared) in lock(&self.tools).iter() {
+        for (tool, declared) in self.tools.lock().iter() {
             if self.mappings.reaches(declared, limit) {
                 continue;
             }

@@ -1,6 +1,5 @@
 //! Decides whether the group may have lifted an earlier stop, or given a new grant, without this installation knowing.
 
-use crate::lock;
 use crate::node::Node;
 use crate::protocol::stops::{StopProgress, StopState};
 use althing::authorization::{Authorizer, Fault};
@@ -38,7 +37,7 @@ impl Node {
 
     /// Returns whether a server has answered that another member runs or has reached, even if it is the member's own.
     fn has_met_other_than(&self, own: Option<NodeId>) -> bool {
-        lock(&self.peers.answers).iter().any(|(peer, answer)| {
+        self.peers.answers.lock().iter().any(|(peer, answer)| {
             answer.as_ref().is_ok_and(|visitors| {
                 let mut members = visitors.iter().chain([&peer.member]);
                 members.any(|member| Some(*member) != own)

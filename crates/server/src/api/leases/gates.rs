@@ -4,9 +4,10 @@
 //! together, and a lease is checked again only when its answer may have changed.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::auth::access::Client;
@@ -89,10 +90,6 @@ impl Default for Gates {
 }
 
 impl Gates {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<GateKey, Gate>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Notes an allowed request, without waiting for the disk.
     pub(crate) fn passed(&self, client: &Client, question: Question<'_>, answer: &Answer) {
         let grant = answer.verdict().grant;
@@ -121,7 +118,7 @@ impl Gates {
         };
 
         let key = (grant, Arc::clone(&client.id));
-        self.lock().entry(key).or_insert_with(open).used = used;
+        self.open.lock().entry(key).or_insert_with(open).used = used;
     }
 
     /// Renews the leases, and stores those that are new, denied or idle. After a failure the next call tries again,
@@ -135,7 +132,7 @@ impl Gates {
     ) -> Result<(), NodeError> {
         let started = Instant::now();
         let mut due = Vec::new();
-        for (key, gate) in self.lock().iter_mut() {
+        for (key, gate) in self.open.lock().iter_mut() {
             let mut denial = None;
             if has_new_grounds || now.now() >= gate.judge_at {
                 denial = gate.judge(now);
@@ -168,20 +165,21 @@ impl Gates {
     ) -> Result<(), NodeError> {
         if lease.end.is_none() {
             points.hold(lease, None)?;
-            self.lock()
+            self.open
+                .lock()
                 .entry(key)
                 .and_modify(|gate| gate.is_stored = true);
             return Ok(());
         }
 
         // Remove the gate first, so that a later request opens a new lease.
-        let gate = self.lock().remove(&key);
+        let gate = self.open.lock().remove(&key);
         let stored = points.hold(lease, None);
         if let Some(gate) = gate
             && gate.is_stored
             && stored.is_err()
         {
-            self.lock().insert(key, gate);
+            self.open.lock().insert(key, gate);
         }
         stored
     }
@@ -203,7 +201,7 @@ pub(crate) async fn keep_gates(service: Arc<Service>) {
         last_round = now.now();
         let is_recovering = (resumed_at..resumed_at.saturating_add(RECOVERY)).contains(&now.now());
 
-        if service.gates.lock().is_empty() {
+        if service.gates.open.lock().is_empty() {
             continue;
         }
         let grounds = Some(Grounds::of(&now));

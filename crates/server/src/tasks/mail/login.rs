@@ -3,12 +3,13 @@
 //! A refused login is one failure of the relay, however many addresses are waiting. Repeating it for each of them gets
 //! the account locked, or the machine banned.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 use althing_views::text::shortened;
@@ -71,12 +72,12 @@ impl Login {
     }
 
     pub(super) fn set_source(&self, source: PasswordSource) {
-        self.lock().source = Some(source);
+        self.state.lock().source = Some(source);
     }
 
     /// Fails with the last refusal until its pause is over. A new password ends the pause.
     pub(super) fn ensure_due(&self, now: Instant) -> io::Result<()> {
-        self.lock().ensure_due(now)
+        self.state.lock().ensure_due(now)
     }
 
     /// Calls `log_in` with the password. Logins run one at a time, because a relay may take seconds to refuse one.
@@ -85,7 +86,7 @@ impl Login {
         now: Instant,
         log_in: impl FnOnce(&str) -> Result<(), LoginError>,
     ) -> io::Result<()> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.ensure_due(now)?;
         let outcome = log_in(&state.password);
         let safe = |text: &str| without_secrets(text, &self.user, &state.password);
@@ -111,10 +112,6 @@ impl Login {
                 Err(io::Error::other(message))
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

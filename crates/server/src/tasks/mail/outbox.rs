@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::message::Mail;
@@ -71,17 +72,17 @@ impl Outbox {
             state: Mutex::new(state),
             new_warning: Notify::new(),
         };
-        outbox.store_failures(&outbox.lock());
+        outbox.store_failures(&outbox.state.lock());
         outbox
     }
 
     pub(crate) fn failing_addresses(&self) -> usize {
-        self.lock().failing.len()
+        self.state.lock().failing.len()
     }
 
     pub(super) fn begin_round(&self) {
         let now = Instant::now();
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let paused = state
             .failing
             .iter()
@@ -98,21 +99,25 @@ impl Outbox {
         address: &str,
         send: impl FnOnce() -> io::Result<()>,
     ) -> Result<(), HttpError> {
-        if self.lock().round.paused.contains(address) {
-            self.lock().round.undelivered.insert(address.to_owned());
+        if self.state.lock().round.paused.contains(address) {
+            self.state
+                .lock()
+                .round
+                .undelivered
+                .insert(address.to_owned());
             let detail = format!("mail to {address} waits for its next attempt");
             return Err(HttpError::busy(NOT_SENT, detail));
         }
 
         let Err(error) = send() else {
-            self.lock().round.delivered.insert(address.to_owned());
+            self.state.lock().round.delivered.insert(address.to_owned());
             return Ok(());
         };
         let error = HttpError::busy(NOT_SENT, error);
         let HttpError { code, detail, .. } = &error;
         tracing::warn!(code, address, detail, "mail was not sent");
 
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.note_failure(address, detail);
         self.store_failures(&state);
         Err(error)
@@ -121,7 +126,7 @@ impl Outbox {
     /// Clears the resolved failures, and returns when the next retry is due. `is_complete` means that the round
     /// considered all mail, so an address that it did not try has no mail waiting.
     pub(super) fn end_round(&self, is_complete: bool) -> Option<Instant> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Round {
             delivered,
             undelivered,
@@ -140,7 +145,7 @@ impl Outbox {
 
     pub(super) fn queue_warning(&self, addresses: &[&str], warning: Mail) {
         let warning = Arc::new(warning);
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         for address in addresses {
             let waiting = state.warnings.entry((*address).to_owned()).or_default();
             if waiting.len() == MOST_WARNINGS {
@@ -152,11 +157,11 @@ impl Outbox {
     }
 
     pub(super) fn oldest_warning(&self, address: &str) -> Option<Arc<Mail>> {
-        self.lock().warnings.get(address)?.front().cloned()
+        self.state.lock().warnings.get(address)?.front().cloned()
     }
 
     pub(super) fn remove_warning(&self, address: &str, sent: &Arc<Mail>) {
-        if let Some(waiting) = self.lock().warnings.get_mut(address) {
+        if let Some(waiting) = self.state.lock().warnings.get_mut(address) {
             waiting.retain(|warning| !Arc::ptr_eq(warning, sent));
         }
     }
@@ -168,7 +173,9 @@ impl Outbox {
         keys: BTreeSet<String>,
         listed: &[&str],
     ) -> io::Result<()> {
-        self.change_log(&self.lock(), |log| log.note_sent(address, keys, listed))
+        self.change_log(&self.state.lock(), |log| {
+            log.note_sent(address, keys, listed)
+        })
     }
 
     /// `althing status` runs in another process, so it learns of failures from the file.
@@ -191,10 +198,6 @@ impl Outbox {
             return Ok(());
         }
         log.write(&self.dir)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -261,7 +264,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let outbox = Outbox::open(dir.path(), true);
         outbox.attempt("a@x", refuse).unwrap_err();
-        outbox.lock().failing.get_mut("a@x").unwrap().retry_at += LONGEST_PAUSE;
+        outbox.state.lock().failing.get_mut("a@x").unwrap().retry_at += LONGEST_PAUSE;
 
         outbox.begin_round();
         outbox.attempt("a@x", || panic!("too soon")).unwrap_err();

@@ -1,8 +1,9 @@
 //! Which use a grant or a proposal is about.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
 use super::history::Histories;
@@ -28,17 +29,14 @@ impl<'a> UseIndex<'a> {
     }
 
     pub fn uses(&self, kind: GrantKind, subject: &Subject) -> Arc<Uses> {
-        let mut known = self.uses.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.uses.lock();
         let entry = known.entry((system_kind(kind), subject.clone()));
         Arc::clone(entry.or_insert_with(|| Arc::new(Uses::of(self.state, kind, subject))))
     }
 
     pub(crate) fn histories(&self, kind: GrantKind, subject: &Subject) -> Arc<Histories> {
         let uses = self.uses(kind, subject);
-        let mut known = self
-            .histories
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.histories.lock();
         let entry = known.entry((system_kind(kind), subject.clone()));
         let derive = || Arc::new(Histories::of(self.state, kind, subject, &uses));
         Arc::clone(entry.or_insert_with(derive))

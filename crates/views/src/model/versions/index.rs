@@ -1,10 +1,11 @@
 //! Which proposal has introduced each version, and so gives it its name and its place in a list.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use althing::rules::state::ProposalState;
 use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject};
+use parking_lot::Mutex;
 
 /// How many of the latest grants count as recent, whether or not they have ended.
 const RECENT_GRANTS: usize = 10;
@@ -116,10 +117,7 @@ impl<'a> VersionIndex<'a> {
     }
 
     fn grouping(&self, subject: &Subject) -> Arc<Grouping> {
-        let mut known = self
-            .groupings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.groupings.lock();
         let entry = known.entry(subject.clone());
         Arc::clone(entry.or_insert_with(|| Arc::new(Grouping::of(self.state, subject))))
     }

@@ -1,7 +1,6 @@
 //! Finds the name for a version's label, and refers to grants by their labels.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 
 use super::{Names, appearance};
 use crate::model::standing::stood;
@@ -124,10 +123,7 @@ impl<'a> Names<'a> {
 
     /// When the other current versions with the same title were proposed.
     fn namesakes(&self, subject: &Subject, introduction: &ProposalState) -> Vec<Timestamp> {
-        let mut known = self
-            .version_titles
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.version_titles.lock();
         let titles = known.entry(subject.clone()).or_insert_with(|| {
             let mut titles = Titles::new();
             for other in self.versions.current_introductions(subject) {

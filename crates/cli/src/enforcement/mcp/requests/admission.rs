@@ -11,7 +11,7 @@ use crate::enforcement::mcp::arguments::Input;
 use crate::enforcement::mcp::calls::Purpose;
 use crate::enforcement::mcp::catalog::Declared;
 use crate::enforcement::mcp::claims::{Call, Claim};
-use crate::enforcement::mcp::guard::{Checked, lock};
+use crate::enforcement::mcp::guard::Checked;
 use crate::enforcement::mcp::message::{Object, check_keys, single_line, write_sorted};
 use crate::enforcement::mcp::questions::Answers;
 use crate::enforcement::mcp::reply::Refusal;
@@ -75,7 +75,7 @@ impl Requests {
     /// Checks and records one message from the client, and returns the line to send to the server.
     pub(super) fn admit(&mut self, line: &[u8]) -> Result<String, Refusal> {
         let guard = Arc::clone(&self.guard);
-        let _admitting = lock(&guard.admitting);
+        let _admitting = guard.admitting.lock();
 
         let text = str::from_utf8(line).map_err(|error| error.to_string())?;
         let message = Object::parse(text)?;
@@ -118,7 +118,7 @@ impl Requests {
         };
         let starts_call =
             !is_unchecked && !method.starts_with("tasks/") && method != "subscriptions/listen";
-        let room = lock(&guard.calls).ensure_room(starts_call);
+        let room = guard.calls.lock().ensure_room(starts_call);
         room.map_err(|text| request.deny(text))?;
 
         let purpose = match method.as_str() {
@@ -127,12 +127,15 @@ impl Requests {
             _ if starts_call => Purpose::Starts(self.judge_call(&request)?),
             _ => self.check_about_tasks(&request)?,
         };
-        lock(&guard.calls).sent(id, purpose, request.takes_tool_result());
+        guard
+            .calls
+            .lock()
+            .sent(id, purpose, request.takes_tool_result());
         Ok(single_line(text))
     }
 
     fn note_cancellation(&self, method: &str, message: &Object<'_>) -> Result<(), String> {
-        let mut calls = lock(&self.guard.calls);
+        let mut calls = self.guard.calls.lock();
         if method == "notifications/cancelled"
             && let Some(id) = message.object("params")?.get("requestId")?
         {
@@ -175,7 +178,7 @@ impl Requests {
         let state = state.as_deref();
         let whole = request.params.get("inputResponses")?;
 
-        let mut calls = lock(&self.guard.calls);
+        let mut calls = self.guard.calls.lock();
         let retried = calls.retried(identity, state);
         let is_expected = retried
             .as_ref()
@@ -196,7 +199,7 @@ impl Requests {
                 .widen_retry(&repeated, earlier.as_ref(), is_expected, &answers, input);
         let claim = claim.map_err(|text| request.deny(text))?;
         if let Some(retried) = retried {
-            lock(&self.guard.calls).use_retry(&retried, state);
+            self.guard.calls.lock().use_retry(&retried, state);
         }
         Ok(claim)
     }

@@ -8,7 +8,6 @@ use super::Requests;
 use super::admission::Request;
 use crate::enforcement::mcp::calls::{Purpose, created_task};
 use crate::enforcement::mcp::claims::Call;
-use crate::enforcement::mcp::guard::lock;
 use crate::enforcement::mcp::message::Object;
 use crate::enforcement::mcp::questions::{Answers, Question, is_declined};
 use crate::enforcement::mcp::reply::Refusal;
@@ -29,7 +28,7 @@ impl Requests {
         // A sampled message has `content` too, but that is no form.
         let is_form =
             result.scalar("action")?.is_some() || (result.has("content") && !result.has("role"));
-        let question = lock(&self.guard.questions).get(id);
+        let question = self.guard.questions.lock().get(id);
         if is_declined(&result) || (question.is_none() && !is_form) {
             return Ok(());
         }
@@ -37,13 +36,13 @@ impl Requests {
             && let Some(task) = created_task(&result)
             && !is_form
         {
-            lock(&self.guard.questions).defer(question.clone(), task);
+            self.guard.questions.lock().defer(question.clone(), task);
             return Ok(());
         }
 
         let askers = match &question {
             Some(question) => self.askers(id, question)?,
-            None => lock(&self.guard.calls).possible_askers(),
+            None => self.guard.calls.lock().possible_askers(),
         };
         let answers = Answers::in_response(text, question.as_ref().map(|it| &it.fields))?;
         self.guard.widen(&askers, &answers).map_err(Refusal::Denied)
@@ -53,7 +52,7 @@ impl Requests {
         let Some(task) = &question.task else {
             return Ok(question.askers.clone());
         };
-        let named = lock(&self.guard.calls).of_task(task);
+        let named = self.guard.calls.lock().of_task(task);
         if !named.is_empty() {
             return Ok(named);
         }
@@ -114,7 +113,7 @@ impl Requests {
     ) -> Result<Vec<Arc<Call>>, Refusal> {
         let calls = self.calls_of_task(task, request)?;
         let answers = {
-            let known = lock(&self.guard.calls);
+            let known = self.guard.calls.lock();
             let whole = request.params.get("inputResponses")?;
             Answers::in_request(whole, |key| known.task_form(task, key))?
         };
@@ -130,11 +129,14 @@ impl Requests {
         task: &str,
         request: &Request<'_>,
     ) -> Result<Vec<Arc<Call>>, Refusal> {
-        let mut calls = lock(&self.guard.calls).of_task(task);
+        let mut calls = self.guard.calls.lock().of_task(task);
         calls.retain(|call| !call.is_about_tasks() || call.method == request.method);
         if calls.is_empty() {
             let call = self.judge_call(request)?;
-            lock(&self.guard.calls).add_earlier_task(task, Arc::clone(&call));
+            self.guard
+                .calls
+                .lock()
+                .add_earlier_task(task, Arc::clone(&call));
             calls.push(call);
         }
         Ok(calls)

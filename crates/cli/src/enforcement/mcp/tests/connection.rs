@@ -1,10 +1,11 @@
 //! A guard between two buffers. Each message is relayed at once, on the test's thread.
 
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::sync::mpsc::channel;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::group::Group;
@@ -22,13 +23,13 @@ struct Pipe(Arc<Mutex<Vec<u8>>>);
 
 impl Pipe {
     fn take(&self) -> String {
-        String::from_utf8(std::mem::take(&mut self.0.lock().unwrap())).unwrap()
+        String::from_utf8(std::mem::take(&mut self.0.lock())).unwrap()
     }
 }
 
 impl Write for Pipe {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().write(bytes)
+        self.0.lock().write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -60,7 +61,7 @@ impl Connection {
             Duration::from_secs(30),
             to_client.clone(),
         ));
-        *guard.server.lock().unwrap() = Some(Box::new(to_server.clone()));
+        *guard.server.lock() = Some(Box::new(to_server.clone()));
 
         let (page_sender, pages) = channel();
         let mut connection = Self {
@@ -104,18 +105,18 @@ impl Connection {
 
     /// Whether the wrapper is going to end the server, unless the cancelled calls still complete.
     pub fn is_ending_server(&self) -> bool {
-        self.guard.calls.lock().unwrap().stopping_since().is_some()
+        self.guard.calls.lock().stopping_since().is_some()
     }
 
     pub fn live_calls(&self) -> usize {
-        self.guard.calls.lock().unwrap().live().len()
+        self.guard.calls.lock().live().len()
     }
 
     /// Does what the thread of each lease does after a change, and returns what the guard then tells the server.
     pub fn review_leases(&mut self) -> Vec<Value> {
-        let leases = self.group.lock().unwrap().leases.clone();
+        let leases = self.group.lock().leases.clone();
         for (grant, context) in leases {
-            let decision = self.group.lock().unwrap().decide(&context);
+            let decision = self.group.lock().decide(&context);
             self.guard.review(Some(grant), &decision);
         }
 

@@ -1,8 +1,9 @@
 //! The grants, records and leases of the model test.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use uuid::Uuid;
@@ -160,7 +161,7 @@ impl Group {
 
 impl CallAuthority for Arc<Mutex<Group>> {
     fn decide(&self, context: &Context) -> Result<Decision, CliError> {
-        Ok(self.lock().unwrap().decide(context))
+        Ok(self.lock().decide(context))
     }
 
     fn count_denial(&self, decision: &Decision, _: &Context) {
@@ -174,7 +175,7 @@ impl CallAuthority for Arc<Mutex<Group>> {
         context: &Context,
         _: Option<Digest>,
     ) -> Result<(), CliError> {
-        let mut group = self.lock().unwrap();
+        let mut group = self.lock();
         if group.is_disk_full {
             return Err(CliError::new(ExitReason::Failure, "io", "the disk is full"));
         }
@@ -194,7 +195,7 @@ impl CallAuthority for Arc<Mutex<Group>> {
         context: &Context,
         decision: &Decision,
     ) -> Result<Lease, CliError> {
-        let mut group = self.lock().unwrap();
+        let mut group = self.lock();
         let earlier = group
             .leases
             .insert(decision.grant.unwrap(), context.clone());
@@ -218,7 +219,7 @@ impl CallAuthority for Arc<Mutex<Group>> {
     }
 
     fn end_lease(&self, lease: Lease, _: &str, _: bool) {
-        self.lock().unwrap().leases.remove(&lease.grant.unwrap());
+        self.lock().leases.remove(&lease.grant.unwrap());
     }
 
     fn withdraw_term(&self, _: Lease) {

@@ -1,13 +1,15 @@
 //! The limits on what one connection keeps open.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::connection::Connection;
 use super::group::Group;
 
 fn connect() -> (Connection, Arc<Mutex<Group>>) {
     let group = Arc::<Mutex<Group>>::default();
-    group.lock().unwrap().add_limit(100_000);
+    group.lock().add_limit(100_000);
     (Connection::new(&group, &[]), group)
 }
 
@@ -81,8 +83,8 @@ fn a_call_that_was_cancelled_long_ago_ends_the_server_only_if_a_stop_denies_it()
                 pay_and_cancel(&mut connection, id, 5);
             }
 
-            group.lock().unwrap().add_limit(100);
-            group.lock().unwrap().grants[0].is_revoked = true;
+            group.lock().add_limit(100);
+            group.lock().grants[0].is_revoked = true;
             connection.review_leases();
             assert_eq!(connection.is_ending_server(), is_denied, "{first_id}");
         }
@@ -92,7 +94,7 @@ fn a_call_that_was_cancelled_long_ago_ends_the_server_only_if_a_stop_denies_it()
 #[test]
 fn an_answer_widens_a_call_that_was_merged_since_its_question() {
     let (mut connection, group) = connect();
-    let large = group.lock().unwrap().add_limit(1_000);
+    let large = group.lock().add_limit(1_000);
     assert!(pays(&mut connection, 0, 5));
     assert!(connection.server_says(r#"{"id":"q","method":"elicitation/create"}"#));
     pay_and_cancel(&mut connection, 1, 5);
@@ -103,9 +105,9 @@ fn an_answer_widens_a_call_that_was_merged_since_its_question() {
     let answer = r#"{"id":"q","result":{"action":"accept","content":{"amount":900}}}"#;
     assert!(connection.client_says(answer));
 
-    group.lock().unwrap().add_limit(100);
+    group.lock().add_limit(100);
     for index in [0, large] {
-        group.lock().unwrap().grants[index].is_revoked = true;
+        group.lock().grants[index].is_revoked = true;
     }
     connection.review_leases();
     assert!(connection.is_ending_server());

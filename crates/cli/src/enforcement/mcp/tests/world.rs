@@ -1,8 +1,9 @@
 //! A client, a server and a group that take random steps. The server works on after any cancellation.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
 use super::answers::Question;
@@ -56,7 +57,7 @@ impl World {
     }
 
     pub fn group(&self) -> MutexGuard<'_, Group> {
-        self.group.lock().unwrap()
+        self.group.lock()
     }
 
     pub fn step(&mut self) -> Outcome {
@@ -318,7 +319,7 @@ impl World {
     }
 
     fn add_grant(&mut self) {
-        let mut group = self.group.lock().unwrap();
+        let mut group = self.group.lock();
         let grant = group.add_grant(&mut self.dice, self.maps_env);
         self.connection.transcript.push(format!("group: {grant:?}"));
     }
