@@ -39,6 +39,7 @@ use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::rules::statements::RecordsAnchor;
 use althing::values::canonical::canonicalize;
+use althing::values::encoding;
 use althing::values::id::{GrantId, LedgerId};
 use althing::values::time::{Seconds, Timestamp};
 use althing_hosting::internal::{CompletedReceipt, CompletionError, Receipts};
@@ -568,20 +569,21 @@ pub fn for_grant<'a>(
 /// Reads a receipt and its record's key, if it has one. Nothing is verified yet.
 pub fn read(path: &Path) -> Result<(ReceiptFile, Option<RecordKey>), CliError> {
     let bytes = read_bytes(path)?;
-    disclosure::parse(&bytes).or_else(|error| match as_written(&bytes) {
-        Some(text) => disclosure::parse(text.as_bytes()),
-        None => Err(error),
-    })
+    let parsed = disclosure::parse(&bytes);
+    if parsed.is_ok() || bytes.len() > MAX_RECEIPT_BYTES {
+        return parsed;
+    }
+    let text = encoding::decode(&bytes).map_err(|error| {
+        let message = format!("no receipt: {error}");
+        CliError::new(ExitReason::Failure, "receipt.malformed", message)
+    })?;
+    as_written(&text).map_or(parsed, |text| disclosure::parse(text.as_bytes()))
 }
 
-/// Restores a receipt that an editor, shell or mail program has re-encoded or reformatted. Signatures are unaffected,
-/// because everything signed is canonical JSON.
-fn as_written(bytes: &[u8]) -> Option<String> {
-    if bytes.len() > MAX_RECEIPT_BYTES {
-        return None;
-    }
-    let value: Value =
-        serde_json::from_str(&althing::values::encoding::decode(bytes).ok()?).ok()?;
+/// Restores a receipt that an editor, shell or mail program has reformatted. Signatures are unaffected, because
+/// everything signed is canonical JSON.
+fn as_written(text: &str) -> Option<String> {
+    let value: Value = serde_json::from_str(text).ok()?;
     Some(format!("{}\n", canonicalize(&value).ok()?))
 }
 

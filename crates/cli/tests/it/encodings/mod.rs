@@ -1,0 +1,3 @@
+//! Files in every encoding, at every entrance.
+
+mod files;
