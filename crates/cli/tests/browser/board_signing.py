@@ -62,7 +62,8 @@ def the_rest_are_only_untouched_approvals(site):
     cards = page.locator("article:has([value=approve]:checked)").all()
     marked = [card.get_attribute("data-heading") for card in cards]
     check(marked == ["Plain"], f"these are marked: {marked}")
-    site.sign_with_file(page, "emil")
+    page.set_input_files("#signing-key", site.dir / "keys/emil.pem")
+    page.click("#signing button[type=submit]")
     says(page, "What you wrote under “Questioned” is sent only with a vote")
     page.click("[data-heading=Questioned] label:has-text('Later')")
     site.sign_with_file(page, "emil")
