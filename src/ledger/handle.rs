@@ -237,7 +237,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
             ledger.write_through(Arc::clone(database));
         }
         let sender = start_thread(writer, &ledger.0.live)?;
-        *ledger.queue() = Queue::Open(sender);
+        *ledger.0.queue.lock() = Queue::Open(sender);
 
         // If this fails, the ledger answers nothing until a later read succeeds.
         let _ = ledger.read_database();
@@ -371,7 +371,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
 
     /// Lets the writer thread exit once its queue is empty. The next submission restarts it.
     pub fn rest(&self) {
-        let mut queue = self.queue();
+        let mut queue = self.0.queue.lock();
         if matches!(*queue, Queue::Open(_)) {
             *queue = Queue::Unopened;
         }
@@ -390,7 +390,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// Refuses further submissions, and ends every subscription once it has delivered what is recorded. The writer
     /// thread exits once its queue is empty.
     pub fn close(&self) {
-        *self.queue() = Queue::Closed;
+        *self.0.queue.lock() = Queue::Closed;
         self.0.live.cache.stop_refreshing();
         self.0.live.close();
     }
@@ -431,15 +431,10 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         &self.0.live.options
     }
 
-    fn queue(&self) -> std::sync::MutexGuard<'_, Queue> {
-        // A panic under this lock leaves the queue as it was.
-        (self.0.queue.lock())
-    }
-
     /// Returns the channel to the writer thread, and starts that thread if it is not running.
     fn sender(&self) -> Result<Sender<Job>, LedgerError> {
         // One caller opens the writer, the others wait for it.
-        let mut queue = self.queue();
+        let mut queue = self.0.queue.lock();
         match &*queue {
             Queue::Open(sender) => return Ok(sender.clone()),
             Queue::Closed => return Err(LedgerError::Closed),

@@ -1,7 +1,7 @@
 //! From bytes to text: gzip, UTF-16 and Windows-1252.
 
 use std::borrow::Cow;
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::mem::take;
 
 use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};

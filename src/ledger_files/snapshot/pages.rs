@@ -40,7 +40,7 @@ pub(crate) struct PageFile {
     rebuild: AssertUnwindSafe<Rebuild>,
     rebuilt: OnceLock<RebuiltPages>,
     /// When to try again after a failed replay. The lock is held during a replay, so that only one runs at a time.
-    retry_at: Mutex<Option<Instant>>,
+    retry_at: AssertUnwindSafe<Mutex<Option<Instant>>>,
 }
 
 impl PageFile {
@@ -52,7 +52,7 @@ impl PageFile {
             file,
             rebuild: AssertUnwindSafe(rebuild),
             rebuilt: OnceLock::new(),
-            retry_at: Mutex::default(),
+            retry_at: AssertUnwindSafe::default(),
         })
     }
 
