@@ -150,7 +150,10 @@ def a_removal_ends_invitations_and_asks_about_secretaries(site):
         secretaries.append(secretary)
     nina, _ = join(site, invite(site, fay, "Nina"))
 
-    preview = log_in(site, "emil", "/propose?kind=remove-node&node=fay&title=Fay+has+left")
+    preview = log_in(site, "emil", "/propose?kind=remove-node")
+    preview.select_option("[name=node]", label="Fay")
+    preview.fill("[name=title]", "Fay has left")
+    preview.click("button:has-text('Preview')")
     says(preview, "Fay appointed Sam as secretary")
     removal = propose(site, "remove-node", "fay", "--title", "Fay has left")
     asa = log_in(site, "asa", f"/proposals/{removal}")
