@@ -23,10 +23,10 @@ use crate::ledger_files::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;
-use crate::rules::preview::duration;
 use crate::rules::revoked_agents::{RevokedAgents, lineage};
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
+use crate::values::time::format::duration;
 use crate::values::time::{self, Seconds, Timestamp};
 
 pub(super) const ISOLATION_HINT: &str = "check the connections between the host and the members' servers; a member \
@@ -603,7 +603,7 @@ impl Authorizer {
         let (found, hint) = if confirmed == Timestamp::EARLIEST {
             ("is dated in the future".to_owned(), Fault::ClockSkew.hint())
         } else {
-            let age = time::elapsed(elapsed(confirmed, at).get());
+            let age = time::format::elapsed(elapsed(confirmed, at).get());
             (
                 format!("was last confirmed {age} ago"),
                 self.staleness_hint(),
@@ -625,7 +625,7 @@ impl Authorizer {
     /// Describes which members' servers the host has not heard from. A replica knows only for how long, and neither
     /// the names nor which link is down.
     pub(super) fn isolation(&self, since: Timestamp, at: Timestamp) -> String {
-        let length = time::elapsed(elapsed(since, at).get());
+        let length = time::format::elapsed(elapsed(since, at).get());
         let servers = self.local.facts.contacts.servers.iter();
         let unheard = servers.filter(|(_, heard)| **heard <= since);
         let names: Vec<_> = unheard

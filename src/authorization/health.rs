@@ -267,7 +267,7 @@ impl Authorizer {
         if self.local.role == Role::ClusterNode && age > NO_QUORUM {
             let message = format!(
                 "this node has not heard from a quorum for {}",
-                time::elapsed(age.get())
+                time::format::elapsed(age.get())
             );
             let problem = Unavailable::new("cluster.no-quorum", message, self.staleness_hint());
             return Some(("no-quorum", problem));
@@ -277,7 +277,7 @@ impl Authorizer {
         }
         let message = format!(
             "this ledger was last confirmed {} ago",
-            time::elapsed(age.get())
+            time::format::elapsed(age.get())
         );
         Some((
             "silent",

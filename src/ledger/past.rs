@@ -8,6 +8,7 @@ use crate::replay::{Replay, ReplayError};
 use crate::rules::State;
 use crate::values::key::SignatureVerifier;
 use crate::values::time::Timestamp;
+use crate::values::time::typed::TypedTimeError;
 
 /// A point in a ledger's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,9 +26,14 @@ impl FromStr for HistoryPoint {
         if let Ok(seq) = text.parse() {
             return Ok(Self::Seq(seq));
         }
-        Timestamp::parse_typed(text).map(Self::Time).map_err(|_| {
-            "expected an entry number such as 12, or a time such as 2026-05-04T09:30:00Z".to_owned()
-        })
+        match Timestamp::parse_typed(text) {
+            Ok(time) => Ok(Self::Time(time)),
+            Err(TypedTimeError::Unreadable) => Err(
+                "expected an entry number such as 12, or a time such as 2026-05-04T09:30:00Z"
+                    .to_owned(),
+            ),
+            Err(error) => Err(error.to_string()),
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use crate::rules::statements::Ballot;
 use crate::values::id::{LedgerId, NodeId, ProposalId};
 use crate::values::key::{PublicKey, SignatureVerifier};
 use crate::values::text::named_enum;
+use crate::values::time::format::rounded_up;
 use crate::values::time::{Seconds, Timestamp};
 
 /// The maximum number of installations per member. A member at this limit may have more that are not listed, so it
@@ -458,7 +459,7 @@ impl GroupOutcome {
 
         let when = match self.within_ms() {
             Some(0) => " before the decision entered the ledger".to_owned(),
-            Some(millis) => format!(" within {}", duration(millis)),
+            Some(millis) => format!(" within {}", rounded_up(millis)),
             None => String::new(),
         };
         format!("stopped at {confirmed} of {all} {members}{when}")
@@ -479,7 +480,7 @@ impl GroupOutcome {
             if let Some(millis @ 1..) = self.after_ballot_ms() {
                 first = format!(
                     "{first}, about {} after the deciding vote",
-                    duration(millis)
+                    rounded_up(millis)
                 );
             }
             idle = self.clause("it ended no known process at", |it| {
@@ -538,18 +539,6 @@ impl GroupOutcome {
 impl fmt::Display for GroupOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.clauses().join("; "))
-    }
-}
-
-/// A length of time for people, rounded up.
-#[must_use]
-pub fn duration(millis: u64) -> String {
-    let (tenths, seconds) = (millis.div_ceil(100), millis.div_ceil(1_000));
-    let minutes = seconds.div_ceil(60);
-    match tenths {
-        ..600 => format!("{}.{} s", tenths / 10, tenths % 10),
-        600..36_000 => format!("{} min {} s", seconds / 60, seconds % 60),
-        _ => format!("{} h {} min", minutes / 60, minutes % 60),
     }
 }
 

@@ -19,7 +19,6 @@ pub mod share;
 pub mod slug;
 pub mod text;
 pub mod time;
-mod typed_time;
 pub mod weight;
 
 /// The largest integer anywhere in a ledger: 2^53 − 1, which JavaScript and `jq` read exactly (TEXT-1).

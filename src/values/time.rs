@@ -1,9 +1,17 @@
 //! Timestamps and durations. The core never reads a clock; the time is always an argument.
 
+#[doc(hidden)]
+pub mod format;
+#[doc(hidden)]
+pub mod length;
+pub(crate) mod scan;
+#[doc(hidden)]
+pub mod typed;
+
 use std::fmt;
 use std::str::FromStr;
 
-use chrono::{DateTime, Datelike as _, NaiveDate, Timelike as _, Utc};
+use chrono::{DateTime, Datelike as _, Months, NaiveDate, Timelike as _, Utc};
 use serde::{Deserialize, Serialize};
 
 /// A UTC instant with microseconds, written in exactly 27 bytes: `2026-05-04T09:30:00.000000Z` (TEXT-3).
@@ -60,6 +68,14 @@ impl Timestamp {
         }
     }
 
+    /// The same day and time `months` later, or the last day of a month that is too short; `None` past the year 9999.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn months_later(self, months: u32) -> Option<Self> {
+        let later = DateTime::<Utc>::from(self).checked_add_months(Months::new(months))?;
+        later.try_into().ok()
+    }
+
     /// Parses an RFC 3339 time with any offset and up to six fractional digits. A date alone means midnight UTC.
     ///
     /// # Errors
@@ -112,7 +128,7 @@ pub struct ParseTimestampError;
 /// The text is not a length of time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "expected a number and a unit, such as 90 days, 2 weeks, 3 months or 12 h, at most 36500 days"
+    "expected a whole number and a unit, such as 30s, 15 minutes, 12h, 90 days, 3 months or one year, at most 100 years"
 )]
 pub struct ParseSecondsError;
 
@@ -249,37 +265,6 @@ impl Seconds {
     }
 }
 
-/// The longest duration that a user can type: a hundred years, in seconds. Anything longer is probably a typo.
-const LONGEST: u64 = 36_500 * 86_400;
-
-/// Reads `90s`, `15m`, `12h` or `30d`, also in words: `30 days`.
-impl FromStr for Seconds {
-    type Err = ParseSecondsError;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let text = text.trim();
-        let end = text.find(|c: char| !c.is_ascii_digit());
-        let (count, unit) = text.split_at(end.ok_or(ParseSecondsError)?);
-
-        let unit = match unit.trim_start().to_ascii_lowercase().as_str() {
-            // A capital M means months in some tools and minutes in others.
-            "m" if unit.ends_with('M') => return Err(ParseSecondsError),
-            "s" | "second" | "seconds" => 1,
-            "m" | "min" | "minute" | "minutes" => 60,
-            "h" | "hour" | "hours" => 3_600,
-            "d" | "day" | "days" => 86_400,
-            "w" | "week" | "weeks" => 7 * 86_400,
-            "month" | "months" => 30 * 86_400,
-            "y" | "year" | "years" => 365 * 86_400,
-            _ => return Err(ParseSecondsError),
-        };
-
-        let count: u64 = count.parse().map_err(|_| ParseSecondsError)?;
-        let seconds = count.checked_mul(unit).filter(|it| *it <= LONGEST);
-        seconds.map(Self).ok_or(ParseSecondsError)
-    }
-}
-
 impl TryFrom<u64> for Seconds {
     type Error = super::IntegerTooLarge;
 
@@ -294,45 +279,9 @@ impl From<Seconds> for u64 {
     }
 }
 
-/// A measured length of time for people, rounded down to a unit that it holds at least twice: `45 seconds`, `9 days`.
-#[doc(hidden)]
-#[must_use]
-pub fn elapsed(seconds: u64) -> String {
-    let units = [(86_400, "days"), (3_600, "hours"), (60, "minutes")];
-    match units.into_iter().find(|(size, _)| seconds >= 2 * size) {
-        Some((size, unit)) => format!("{} {unit}", seconds / size),
-        None if seconds == 1 => "1 second".to_owned(),
-        None => format!("{seconds} seconds"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn lengths_of_time_have_a_unit() {
-        for (text, seconds) in [
-            ("90s", Some(90)),
-            ("15m", Some(900)),
-            ("12h", Some(43_200)),
-            ("30d", Some(2_592_000)),
-            ("1 day", Some(86_400)),
-            ("90 minutes", Some(5_400)),
-            ("0s", Some(0)),
-            ("", None),
-            ("d", None),
-            ("30", None),
-            ("36500d", Some(LONGEST)),
-            ("36501d", None),
-            ("-1d", None),
-            ("1é", None),
-            ("99999999999999999999d", None),
-        ] {
-            let found = text.parse::<Seconds>().ok().map(Seconds::get);
-            assert_eq!(found, seconds, "{text}");
-        }
-    }
 
     #[test]
     fn fixed_form_round_trips() {

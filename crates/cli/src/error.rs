@@ -239,7 +239,7 @@ impl From<&OpenError> for CliError {
             ),
             OpenError::InUse { .. } => (
                 ExitReason::Failure,
-                Some("one process writes at a time: try again, or wait longer with --wait SECONDS"),
+                Some("one process writes at a time: try again, or wait longer with --wait 30s"),
             ),
             OpenError::Refused { .. } => (
                 ExitReason::ChainBroken,
@@ -280,7 +280,7 @@ const fn upstream_exit(error: &UpstreamError) -> ExitReason {
 fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
     match error {
         UpstreamError::InUse { .. } => {
-            Some("one process writes at a time: try again, or wait longer with --wait SECONDS")
+            Some("one process writes at a time: try again, or wait longer with --wait 30s")
         }
         UpstreamError::Changed { .. } | UpstreamError::Gone { .. } => Some(
             "the database's history was rewritten or rolled back, and this machine's cache still has the earlier \

@@ -49,11 +49,11 @@ pub struct GlobalArgs {
     #[arg(long, global = true, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
     /// Use this time instead of the clock: for rehearsals, or to confirm the time without a prompt.
-    #[arg(long, global = true, value_name = "RFC3339", value_parser = Timestamp::parse_typed)]
+    #[arg(long, global = true, value_name = "TIME", value_parser = Timestamp::parse_typed)]
     pub now: Option<Timestamp>,
-    /// The timeout for the write lock, in seconds.
-    #[arg(long, global = true, value_name = "SECONDS")]
-    pub wait: Option<u64>,
+    /// The timeout for the write lock: 30s, 2m.
+    #[arg(long, global = true, value_name = "DURATION", value_parser = althing_views::input::timeout)]
+    pub wait: Option<std::time::Duration>,
     /// Allow nothing once the host's last signature is older than this: 10m, 4h. [default: 7 days out of touch with the group]
     #[arg(
         long,

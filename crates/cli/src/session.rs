@@ -463,8 +463,8 @@ fn ask(
 
 fn wait_of(global: &GlobalArgs) -> LockTimeout {
     match global.wait {
-        Some(0) => LockTimeout::No,
-        Some(seconds) => LockTimeout::For(Duration::from_secs(seconds)),
+        Some(Duration::ZERO) => LockTimeout::No,
+        Some(timeout) => LockTimeout::For(timeout),
         None => LockTimeout::default(),
     }
 }

@@ -10,7 +10,7 @@ from typing import Any
 from ._server import Rejected, address
 from ._spool import log
 
-# The units that the `althing` command takes.
+# The units of the `althing` command, which also takes numbers in words and several units at once.
 _UNITS = {"second": 1, "minute": 60, "hour": 3_600, "day": 86_400, "week": 604_800}
 _UNITS |= {"month": 30 * _UNITS["day"], "year": 365 * _UNITS["day"]}
 _ABBREVIATIONS = {"s": "second", "m": "minute", "min": "minute", "h": "hour", "d": "day", "w": "week", "y": "year"}

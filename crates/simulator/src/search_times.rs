@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::report::warnings::{self, Concern};
 use crate::report::{Report, votes};
-use crate::timing::in_words;
+use althing::values::time::format::abbreviated;
 
 /// Collects the times and the warnings of runs.
 #[derive(Debug, Default)]
@@ -168,7 +168,7 @@ impl VoteTimes {
             for (title, label, if_never, spread) in rows {
                 let Some(spread) = spread else { continue };
                 let words =
-                    |seconds: Option<u64>| seconds.map_or_else(|| if_never.to_owned(), in_words);
+                    |seconds: Option<u64>| seconds.map_or_else(|| if_never.to_owned(), abbreviated);
                 let never = match spread.never {
                     0 => String::new(),
                     never => format!("{never} of {}", spread.count),

@@ -1,7 +1,9 @@
 //! The part of a scenario file that selects the mode, and the settings and faults that depend on it.
 
 use althing::values::slug::Slug;
-use serde::{Deserialize, Serialize};
+use althing::values::time::Seconds;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::cluster::{RoundFault, RoundRule};
 use crate::host_rule::HostRule;
@@ -56,7 +58,11 @@ pub(crate) struct Setup {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) delays: Vec<MemberDelay>,
     /// The freshness limit of every grant, in seconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "seconds",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub(crate) fresh_within: Option<u32>,
     /// How often an honest member first votes against its opinion.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -81,6 +87,17 @@ pub(crate) struct Restore {
 }
 
 type Checked = Result<(), ScenarioError>;
+
+/// Reads a number of seconds, or a duration such as `"2m"`.
+fn seconds<'de, D: Deserializer<'de>>(input: D) -> Result<Option<u32>, D::Error> {
+    let seconds = match toml::Value::deserialize(input)? {
+        toml::Value::String(text) => text.parse::<Seconds>().map_err(D::Error::custom)?,
+        number => Seconds::deserialize(number).map_err(D::Error::custom)?,
+    };
+    u32::try_from(seconds.get())
+        .map(Some)
+        .map_err(D::Error::custom)
+}
 
 impl Setup {
     pub(crate) const FIELDS: [&str; 11] = [

@@ -6,6 +6,7 @@ use std::ops::Range;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
+use althing::values::time::format::abbreviated;
 use althing::{
     Action, Event, GrantId, GrantKind, ProposalStatus, Seconds, State, Subject, Timestamp,
 };
@@ -91,19 +92,10 @@ pub(crate) const fn seconds(period: &Range<Timestamp>) -> u64 {
         / 1_000_000
 }
 
-pub(crate) fn in_words(seconds: u64) -> String {
-    match (seconds / 86_400, seconds / 3_600 % 24, seconds / 60 % 60) {
-        (0, 0, 0) => format!("{seconds} s"),
-        (0, 0, minutes) => format!("{minutes} min"),
-        (0, hours, minutes) => format!("{hours} h {minutes} min"),
-        (days, hours, _) => format!("{days} d {hours} h"),
-    }
-}
-
 impl Exposure {
     pub(crate) fn length(&self) -> String {
         let ongoing = if self.ongoing { " (never stopped)" } else { "" };
-        format!("{}{ongoing}", in_words(self.seconds))
+        format!("{}{ongoing}", abbreviated(self.seconds))
     }
 
     pub(crate) fn has_same_revocation(&self, other: &Self) -> bool {

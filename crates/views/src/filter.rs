@@ -1,7 +1,7 @@
 //! Filters for ledger entries.
 
 use althing::rules::event::OPERATIONS;
-use althing::values::time::ParseTimestampError;
+use althing::values::time::typed::TypedTimeError;
 use althing::{Entry, Event, Founder, NodeId, State, Timestamp};
 
 /// Conditions on entries. The default matches every entry.
@@ -23,14 +23,14 @@ pub struct EntryFilter {
 const MAX_WANTED_BYTES: usize = 512;
 
 /// Why a filter parameter is invalid.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FilterError {
     /// There is no such operation.
     #[error("expected an operation, such as vote_cast")]
     Operation,
     /// The text is not a valid time.
     #[error(transparent)]
-    Time(#[from] ParseTimestampError),
+    Time(#[from] TypedTimeError),
     /// The text is too long for a name or id.
     #[error("expected at most {MAX_WANTED_BYTES} bytes")]
     TooLong,
@@ -146,8 +146,12 @@ mod tests {
         let long = "x".repeat(MAX_WANTED_BYTES + 1);
         for (name, value, error) in [
             ("operation", "vote_casted", FilterError::Operation),
-            ("since", "yesterday", FilterError::Time(ParseTimestampError)),
-            ("until", "", FilterError::Time(ParseTimestampError)),
+            (
+                "since",
+                "yesterday",
+                FilterError::Time(TypedTimeError::Unreadable),
+            ),
+            ("until", "", FilterError::Time(TypedTimeError::Unreadable)),
             ("actor", long.as_str(), FilterError::TooLong),
             ("proposal", long.as_str(), FilterError::TooLong),
         ] {

@@ -30,9 +30,9 @@ use crate::model::system_uses::UseIndex;
 use crate::text::date;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};
-use althing::rules::preview::duration;
 use althing::values::label::Prose;
 use althing::values::slug::Slug;
+use althing::values::time::format::duration;
 
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;

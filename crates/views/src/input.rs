@@ -4,101 +4,44 @@
 
 #[doc(hidden)]
 mod mailbox;
-mod spreadsheet_dates;
 #[doc(hidden)]
 mod term;
 
 #[doc(hidden)]
+pub use althing::values::time::{length::Length, typed::DateColumn};
+#[doc(hidden)]
 pub use mailbox::{Mailbox, mailbox};
 #[doc(hidden)]
-pub use spreadsheet_dates::DateColumn;
-#[doc(hidden)]
-pub use term::{Length, Term, duration, length, review_date, term};
+pub use term::{Term, duration, length, review_date, term};
+
+use std::time::Duration;
 
 use althing::Timestamp;
 use althing::values::slug::Slug;
+use althing::values::time::length::LONGEST;
 
 /// Reads a time as Althing prints it, or a date such as `2027-03-31` or `31.03.2027` (midnight UTC).
 ///
 /// # Errors
 /// A message for the user. `03/04/2027` is refused, because its day and month are ambiguous.
 pub fn time(text: &str) -> Result<Timestamp, String> {
-    time_in_order(text, None)
+    Timestamp::parse_typed(text).map_err(|error| error.to_string())
 }
 
-const MONTHS: &str =
-    "january february march april may june july august september october november december";
-const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
-
-/// The position, from 1, of a lower-case name or its abbreviation in a list.
-fn number_in(names: &str, word: &str) -> Option<u32> {
-    let mut numbered = names.split(' ').zip(1..);
-    let found = numbered.find(|(name, _)| word.len() >= 3 && name.starts_with(word));
-    found.map(|(_, number)| number)
-}
-
-/// Rewrites `31 March 2027`, `31-Mar-2027` or `Wednesday, March 31st, 2027` with numbers.
-fn without_month_name(date: &str) -> Option<String> {
-    let date = date.to_ascii_lowercase();
-    let is_filler =
-        |word: &str| ["", "the", "of"].contains(&word) || number_in(WEEKDAYS, word).is_some();
-    let words = date
-        .split(|letter: char| letter.is_whitespace() || ",.-/".contains(letter))
-        .filter(|word| !is_filler(word));
-    let (names, numbers): (Vec<_>, Vec<_>) =
-        words.partition(|word| word.starts_with(char::is_alphabetic));
-    let ([name], [first, second]) = (&names[..], &numbers[..]) else {
-        return None;
-    };
-
-    let is_year = |number: &str| number.len() == 4 && number.parse::<u16>().is_ok();
-    let (day, year) = if is_year(first) {
-        (second, first)
-    } else {
-        (first, second)
-    };
-    let mut endings = ["st", "nd", "rd", "th"].into_iter();
-    let day = endings
-        .find_map(|ending| day.strip_suffix(ending))
-        .unwrap_or(day);
-    Some(format!("{day}.{}.{year}", number_in(MONTHS, name)?))
-}
-
-fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
-    let text = text.trim();
-    if let Ok(time) = Timestamp::parse_typed(text) {
-        return Ok(time);
+/// Reads a [`duration`] that a program waits for. Here a number without a unit means seconds, and seconds may have a
+/// fraction: `30`, `0.5s`.
+///
+/// # Errors
+/// A message for the user.
+#[doc(hidden)]
+pub fn timeout(text: &str) -> Result<Duration, String> {
+    if let Ok(number) = text.strip_suffix('s').unwrap_or(text).parse()
+        && let Ok(timeout) = Duration::try_from_secs_f64(number)
+    {
+        // A huge number is meant as "forever", and must not overflow a deadline.
+        return Ok(timeout.min(Duration::from_secs(LONGEST.get())));
     }
-
-    let invalid = || {
-        "expected a date such as 31 March 2027 or 2027-03-31, or a time such as 2027-03-31 09:30 UTC"
-            .to_owned()
-    };
-    // Spreadsheets add midnight to dates.
-    let date = text
-        .trim_end_matches(" 00:00:00")
-        .trim_end_matches(" 00:00");
-    let date = without_month_name(date).unwrap_or_else(|| date.to_owned());
-    let parts = date.split(['.', '/', '-']).map(|part| part.trim().parse());
-    let parts: Vec<u32> = parts.collect::<Result<_, _>>().map_err(|_| invalid())?;
-
-    let (year, month, day) = match parts[..] {
-        [year @ 1000..=9999, month, day] => (year, month, day),
-        [day, month, year @ 1000..=9999] if date.contains('.') || day > 12 || day == month => {
-            (year, month, day)
-        }
-        [month, day @ 13..=31, year @ 1000..=9999] => (year, month, day),
-        [day, month, year @ 1000..=9999] if day_first == Some(true) => (year, month, day),
-        [month, day, year @ 1000..=9999] if day_first == Some(false) => (year, month, day),
-        [first, second, year @ 1000..=9999] => {
-            return Err(format!(
-                "{date} is ambiguous: write {year}-{second:02}-{first:02} or {year}-{first:02}-{second:02}"
-            ));
-        }
-        _ => return Err(invalid()),
-    };
-
-    Timestamp::parse_rfc3339(&format!("{year}-{month:02}-{day:02}")).map_err(|_| invalid())
+    Ok(Duration::from_secs(duration(text)?.get()))
 }
 
 /// Whether a line says that there are no limits or conditions.
@@ -154,42 +97,10 @@ pub fn pairs(line: &str) -> Result<Vec<(String, &str)>, String> {
 
 #[cfg(test)]
 mod tests {
-    use althing::values::time::Seconds;
-
     use super::*;
 
     #[test]
-    fn dates_are_read_unless_ambiguous() {
-        let spellings = "2027-03-31|31.03.2027| 31. 3. 2027 |31/03/2027|3/31/2027|2027/3/31|31-Mar-2027|March 31, 2027|2027-03-31 00:00:00";
-        let in_words = "31st March 2027|the 31st of March, 2027|Wed, 31 Mar 2027|2027-Mar-31|31/Mar/2027|31\u{a0}March\u{a0}2027";
-        for text in spellings.split('|').chain(in_words.split('|')) {
-            assert_eq!(
-                time(text).unwrap().to_string(),
-                "2027-03-31T00:00:00.000000Z"
-            );
-        }
-        assert_eq!(time("03.04.2027"), time("2027-04-03"));
-        assert!(
-            time("03/04/2027")
-                .unwrap_err()
-                .contains("2027-04-03 or 2027-03-04")
-        );
-        for text in ["31.02.2027", "31.03.27", "03.31.2027", "soon", ""] {
-            assert!(time(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn durations_and_names_ignore_case() {
-        for (text, days) in [
-            ("90 Days", 90),
-            ("2 weeks", 14),
-            ("3 months", 90),
-            (" 1 Year ", 365),
-        ] {
-            assert_eq!(text.parse(), Ok(Seconds::days(days)));
-        }
-        assert!("3M".parse::<Seconds>().is_err(), "minutes or months");
+    fn names_ignore_case() {
         assert_eq!(name(" Head Doctor").unwrap().as_str(), "head-doctor");
     }
 

@@ -41,7 +41,7 @@ mod wrap;
 use std::sync::OnceLock;
 
 pub use crate::text::{distance, escaped, plural};
-pub use althing::values::time::elapsed;
+pub use althing::values::time::format::{duration, elapsed};
 pub use colour::{bold, dim, green, red, yellow};
 pub(crate) use names::each_limit;
 pub use names::{
@@ -50,7 +50,7 @@ pub use names::{
 };
 pub use table::{Column, Table, fields};
 pub use text::Text;
-pub use times::{duration, log_time, time};
+pub use times::{log_time, time};
 pub(crate) use wrap::stays_whole;
 
 /// The line width when output goes to a pipe, and the maximum line width on a terminal.

@@ -4,13 +4,15 @@ pub(crate) mod joiners;
 
 use std::ops::Range;
 
+use chrono::{DateTime, Utc};
+
 use althing::codes;
 use althing::records::day_before;
 use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
-use althing::rules::preview::duration;
 use althing::values::display_text;
 use althing::values::time::Seconds;
+use althing::values::time::format::{duration, time_between};
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
 /// Escapes control and format characters, so that untrusted text can't move the cursor, end a line or change the
@@ -99,22 +101,23 @@ fn guard_formulas(cell: &str) -> String {
     guarded
 }
 
+/// An instant in UTC, laid out by a `strftime` pattern. The pattern is a literal, because a bad one would panic.
+pub(crate) fn formatted(at: Timestamp, pattern: &'static str) -> String {
+    DateTime::<Utc>::from(at).format(pattern).to_string()
+}
+
 /// An instant to the second, in UTC; the ledger keeps microseconds.
 #[must_use]
 pub fn time(at: Timestamp) -> String {
-    let whole = at.to_string();
-    whole.get(..19).unwrap_or(&whole).replace('T', " ")
+    formatted(at, "%Y-%m-%d %H:%M:%S")
 }
 
 /// The date of an instant, in UTC.
 pub(crate) fn date(at: Timestamp) -> String {
-    time(at).chars().take(10).collect()
+    formatted(at, "%Y-%m-%d")
 }
 
 /// The time from `now` to another instant in its largest unit: "in 4 days", "3 hours ago".
-///
-/// A time ahead is rounded up in the last quarter of a unit, so that a new freeze of three days ends "in 3 days".
-/// Otherwise it is rounded down, because a deadline should not seem much further away than it is.
 #[must_use]
 pub fn distance(now: Timestamp, then: Timestamp) -> String {
     if now.as_micros().abs_diff(then.as_micros()) < 60_000_000 {
@@ -134,23 +137,6 @@ pub(crate) fn calendar_distance(now: Timestamp, then: Timestamp) -> String {
         distance(day_before(now, 0), then)
     } else {
         distance(now, then)
-    }
-}
-
-/// The time between two instants, such as "4 days", rounded as in [`distance`].
-pub(crate) fn time_between(now: Timestamp, then: Timestamp) -> String {
-    let seconds = now.as_micros().abs_diff(then.as_micros()) / 1_000_000;
-    let is_ahead = then > now;
-    let count = |unit: u64| {
-        let slack = if is_ahead { unit / 4 } else { 0 };
-        usize::try_from((seconds + slack) / unit).unwrap_or(usize::MAX)
-    };
-    if count(60) < 60 {
-        plural(count(60), "minute")
-    } else if count(3_600) < 24 {
-        plural(count(3_600), "hour")
-    } else {
-        plural(count(86_400), "day")
     }
 }
 

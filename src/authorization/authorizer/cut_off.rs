@@ -9,7 +9,7 @@ use chrono::{DateTime, Utc};
 use super::{Authorizer, ISOLATION_HINT};
 use crate::authorization::{Role, Unavailable};
 use crate::codes;
-use crate::rules::preview::duration;
+use crate::values::time::format::duration;
 use crate::values::time::{Seconds, Timestamp};
 
 const LIMIT: Seconds = Seconds::days(7);

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use chrono::format::{Parsed, StrftimeItems};
-use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
+use chrono::{DateTime, NaiveDateTime};
 
 use super::log_line::{fields_of, unquoted};
 use super::paths::first;
+use crate::values::time::scan::{Parts, scaled};
 use crate::values::time::{Seconds, Timestamp};
 
 const MICROS: i64 = 1_000_000;
@@ -17,30 +18,6 @@ const DAY: u64 = 24 * HOUR;
 const YEAR_2000: u64 = 946_684_800_000_000;
 const MAX_AHEAD: Seconds = Seconds::days(3_653);
 const MAX_BYTES: usize = 128;
-
-const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-];
-const WEEKDAYS: [&str; 7] = [
-    "monday",
-    "tuesday",
-    "wednesday",
-    "thursday",
-    "friday",
-    "saturday",
-    "sunday",
-];
 
 /// Why a time cannot be relied on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -241,16 +218,37 @@ impl TimeReader {
 
         let parts = Parts::scan(text).ok_or(TimeDoubt::Unreadable)?;
         let offset = parts.offset.or(parts.named_offset);
-        if parts.has_unknown_zone && offset.is_none() && self.zone.is_none() {
+        if !parts.unknown_zones.is_empty() && offset.is_none() && self.zone.is_none() {
             return Err(TimeDoubt::Zone);
         }
         let clock = parts.time_of_day().ok_or(TimeDoubt::Unreadable)?;
-        Ok(Written::new(
-            parts.date(is_day_first)?.and_time(clock),
-            offset,
-            parts.width(),
-        ))
+        let is_day_first = match is_day_first {
+            Some(is_day_first) => is_day_first,
+            None => starts_with_day(&parts)?,
+        };
+        let date = parts.date(is_day_first).ok_or(TimeDoubt::Unreadable)?;
+        let width = match parts.clock {
+            None => DAY,
+            Some([_, _, "", _]) => MINUTE,
+            Some([.., fraction]) => last_place(SECOND, fraction),
+        };
+        Ok(Written::new(date.and_time(clock), offset, width))
     }
+}
+
+/// Returns the order of day and month, if the date itself shows it or needs none.
+fn starts_with_day(parts: &Parts<'_>) -> Result<bool, TimeDoubt> {
+    let Some(date) = parts.unordered() else {
+        return Ok(true);
+    };
+    if date.second > 12 {
+        return Ok(false);
+    }
+    // With a two-digit year, 26/03/04 could also start with the year.
+    if parts.has_dots || date.has_full_year && (date.first > 12 || date.first == date.second) {
+        return Ok(true);
+    }
+    Err(TimeDoubt::Order)
 }
 
 fn by_pattern(text: &str, pattern: &str) -> Option<Written> {
@@ -354,212 +352,4 @@ fn by_number(text: &str, allows_serial: bool, now: Timestamp) -> Option<Written>
         _ => return None,
     };
     Some(Written::instant(micros, last_place(unit, fraction)))
-}
-
-/// Returns the first `places` digits of a fraction as an integer.
-fn scaled(fraction: &str, places: usize) -> i64 {
-    let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(places);
-    digits.fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'))
-}
-
-/// The pieces of a written date and time, in whatever order they came.
-#[derive(Default)]
-struct Parts<'a> {
-    rest: &'a str,
-    numbers: Vec<&'a str>,
-    has_dots: bool,
-    month: Option<u32>,
-    /// Hour, minute, second and fraction.
-    clock: Option<[&'a str; 4]>,
-    is_afternoon: Option<bool>,
-    offset: Option<i32>,
-    named_offset: Option<i32>,
-    has_unknown_zone: bool,
-}
-
-impl<'a> Parts<'a> {
-    fn scan(text: &'a str) -> Option<Self> {
-        let mut parts = Self {
-            rest: text,
-            ..Self::default()
-        };
-
-        while let Some(next) = parts.rest.chars().next() {
-            match next {
-                // After the offset, Go adds its monotonic clock, and Java and JavaScript a zone name.
-                'm' | '[' | '(' if parts.offset.or(parts.named_offset).is_some() => break,
-                '0'..='9' => parts.number()?,
-                'a'..='z' | 'A'..='Z' => parts.word()?,
-                '+' | '-' if parts.clock.is_some() => parts.offset()?,
-                _ if "-/.,:_[]".contains(next) || next.is_whitespace() => {
-                    parts.rest = &parts.rest[next.len_utf8()..]
-                }
-                _ => return None,
-            }
-        }
-        Some(parts)
-    }
-
-    fn take(&mut self, test: impl Fn(&u8) -> bool) -> &'a str {
-        let (taken, rest) = self
-            .rest
-            .split_at(self.rest.bytes().take_while(test).count());
-        self.rest = rest;
-        taken
-    }
-
-    /// Takes a separator and the digits after it, or nothing.
-    fn digits_after(&mut self, separators: &[char]) -> &'a str {
-        self.rest = self.rest.strip_prefix(separators).unwrap_or(self.rest);
-        self.take(u8::is_ascii_digit)
-    }
-
-    fn number(&mut self) -> Option<()> {
-        let mut digits = self.take(u8::is_ascii_digit);
-        if self.numbers.is_empty() && matches!(digits.len(), 8 | 12 | 14 | 17) {
-            self.numbers = vec![&digits[..4], &digits[4..6], &digits[6..8]];
-            digits = &digits[8..];
-        }
-
-        let has_date = self.numbers.len() + usize::from(self.month.is_some()) == 3;
-        let clock = match digits.len() {
-            0 => return Some(()),
-            1 | 2 if has_date || self.rest.starts_with(':') => {
-                let [minute, second] = [(); 2].map(|()| self.digits_after(&[':', '.']));
-                (minute.len() == 2).then_some([
-                    digits,
-                    minute,
-                    second,
-                    self.digits_after(&['.', ',', ':']),
-                ])?
-            }
-            4 | 6 if has_date => [
-                &digits[..2],
-                &digits[2..4],
-                &digits[4..],
-                self.digits_after(&['.', ',']),
-            ],
-            9 if has_date => [&digits[..2], &digits[2..4], &digits[4..6], &digits[6..]],
-            _ => {
-                self.has_dots |= self.rest.starts_with('.');
-                self.numbers.push(digits);
-                return Some(());
-            }
-        };
-        self.clock.replace(clock).is_none().then_some(())
-    }
-
-    fn word(&mut self) -> Option<()> {
-        let word = self.take(u8::is_ascii_alphabetic).to_ascii_lowercase();
-        let abbreviates = |name: &str| word.len() >= 3 && name.starts_with(&word);
-        if let Some((month, _)) = (1..).zip(MONTHS).find(|(_, name)| abbreviates(name)) {
-            return self.month.replace(month).is_none().then_some(());
-        }
-        match (word.as_str(), zone_hours(&word)) {
-            (_, Some(hours)) => self.named_offset = Some(hours * 3_600),
-            ("am" | "pm", _) => self.is_afternoon = Some(word == "pm"),
-            ("t" | "at" | "st" | "nd" | "rd" | "th", _) => {}
-            _ if WEEKDAYS.into_iter().any(abbreviates) => {}
-            _ if self.clock.is_some() && word.len() >= 3 => self.has_unknown_zone = true,
-            _ => return None,
-        }
-        Some(())
-    }
-
-    fn offset(&mut self) -> Option<()> {
-        let sign = if self.rest.starts_with('-') { -1 } else { 1 };
-        let digits = self.digits_after(&['+', '-']);
-        let (hours, minutes) = match digits.len() {
-            1 | 2 => (digits, self.digits_after(&[':'])),
-            4 => digits.split_at(2),
-            _ => return None,
-        };
-        let hours = or_zero(hours).filter(|hours| *hours <= 14)?;
-        let minutes = or_zero(minutes).filter(|minutes| *minutes < 60)?;
-        let offset = sign * i32::try_from(hours * 3_600 + minutes * 60).ok()?;
-        // Go repeats the offset in place of a missing zone name.
-        (*self.offset.get_or_insert(offset) == offset).then_some(())
-    }
-
-    fn width(&self) -> u64 {
-        match self.clock {
-            None => DAY,
-            Some([_, _, "", _]) => MINUTE,
-            Some([.., fraction]) => last_place(SECOND, fraction),
-        }
-    }
-
-    fn time_of_day(&self) -> Option<NaiveTime> {
-        let [hour, minute, second, fraction] = self.clock.unwrap_or_default();
-        let hour = match (or_zero(hour)?, self.is_afternoon) {
-            (hour, None) => hour,
-            (hour @ 1..=12, Some(is_afternoon)) => hour % 12 + 12 * u32::from(is_afternoon),
-            _ => return None,
-        };
-        NaiveTime::from_hms_micro_opt(
-            hour,
-            or_zero(minute)?,
-            or_zero(second)?,
-            scaled(fraction, 6).try_into().ok()?,
-        )
-    }
-
-    fn date(&self, is_day_first: Option<bool>) -> Result<NaiveDate, TimeDoubt> {
-        let number = |digits| or_zero(digits).ok_or(TimeDoubt::Unreadable);
-        let (year, month, day) = match (self.numbers.as_slice(), self.month) {
-            (&[year, day], Some(month)) if year.len() == 4 => (year, month, number(day)?),
-            (&[day, year], Some(month)) => (year, month, number(day)?),
-            (&[year, month, day], None) if year.len() == 4 => (year, number(month)?, number(day)?),
-            (&[one, other, year], None) => {
-                let (one, other) = (number(one)?, number(other)?);
-                // With a two-digit year, 26/03/04 could also start with the year.
-                let starts_with_day =
-                    self.has_dots || year.len() == 4 && (one > 12 || one == other);
-                let evident = if other > 12 {
-                    Some(false)
-                } else {
-                    starts_with_day.then_some(true)
-                };
-                if is_day_first.or(evident).ok_or(TimeDoubt::Order)? {
-                    (year, other, one)
-                } else {
-                    (year, one, other)
-                }
-            }
-            _ => return Err(TimeDoubt::Unreadable),
-        };
-
-        let century = if year.len() == 2 { 2000 } else { 0 };
-        let date = year
-            .parse::<i32>()
-            .ok()
-            .and_then(|year| NaiveDate::from_ymd_opt(century + year, month, day));
-        date.ok_or(TimeDoubt::Unreadable)
-    }
-}
-
-fn or_zero(digits: &str) -> Option<u32> {
-    if digits.is_empty() {
-        Some(0)
-    } else {
-        digits.parse().ok()
-    }
-}
-
-/// Returns the UTC offset of an abbreviation, in hours. CST, IST and BST are left out, because each names several
-/// zones.
-fn zone_hours(name: &str) -> Option<i32> {
-    Some(match name {
-        "z" | "ut" | "utc" | "gmt" => 0,
-        "cet" => 1,
-        "cest" | "eet" => 2,
-        "eest" => 3,
-        "jst" => 9,
-        "edt" => -4,
-        "est" => -5,
-        "mdt" => -6,
-        "mst" | "pdt" => -7,
-        "pst" => -8,
-        _ => return None,
-    })
 }

@@ -16,6 +16,7 @@ use crate::values::key::PublicKey;
 use crate::values::scope::{Scope, ScopeDimension};
 use crate::values::slug::Slug;
 use crate::values::time::Seconds;
+use crate::values::time::format::duration;
 
 /// What a member sees before signing (CON-25).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -397,22 +398,6 @@ impl fmt::Display for Rule {
         }
         f.write_str(&needs.join(", "))
     }
-}
-
-/// Formats a duration in the largest unit that divides it.
-#[must_use]
-pub fn duration(time: Seconds) -> String {
-    let units = [
-        (86_400, "day"),
-        (3_600, "hour"),
-        (60, "minute"),
-        (1, "second"),
-    ];
-    let fits = |(unit, _): &&(u64, &str)| time.get() > 0 && time.get().is_multiple_of(*unit);
-    let (unit, name) = units.iter().find(fits).unwrap_or(&(1, "second"));
-    let count = time.get() / unit;
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{count} {name}{plural}")
 }
 
 /// Formats a share as a percentage with one decimal, rounded down so that it never overstates.

@@ -9,10 +9,10 @@ use super::script::{
     Changes, End, Motion, ProposalLabel, Script, ScriptMoment, ScriptName, Step, Terms, subject,
 };
 use crate::rules::action::{FreezeTarget, MemberChange, RevocationTerms};
-use crate::rules::preview::duration;
 use crate::rules::statements::RecordsAnchor;
 use crate::testing::TestGroup;
 use crate::values::time::Seconds;
+use crate::values::time::format::duration;
 use crate::{
     Action, Command, Decision, Digest, Event, GrantKind, GrantTerms, ProposalId, Timestamp, Weight,
 };

@@ -245,6 +245,7 @@ pub fn run(
                 Citation::add_to_parameters(&cited, &mut draft.parameters);
                 let mut intent = intent(draft, args.approve);
                 intent.is_untitled_change = args.is_untitled_change();
+                intent.same_durations = args.same_durations();
                 Ok(intent)
             })
         }

@@ -25,6 +25,7 @@ use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
     ServerConfig, SmtpRelay, TlsFiles, serve_node,
 };
+use althing_views::input;
 use althing_views::layout::{Text, bold, escaped};
 
 /// Arguments of `serve`.
@@ -106,12 +107,12 @@ pub struct ServeArgs {
     /// The maximum number of concurrent connections.
     #[arg(long, value_name = "N", default_value_t = 2_048)]
     max_connections: usize,
-    /// The timeout for reading a request or writing a response, in seconds.
-    #[arg(long, value_name = "SECONDS", default_value_t = 15)]
-    patience: u64,
-    /// The time that open requests get to finish at shutdown, in seconds.
-    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
-    grace: u64,
+    /// The timeout for reading a request or writing a response.
+    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = input::timeout)]
+    patience: Duration,
+    /// The time that open requests get to finish at shutdown.
+    #[arg(long, value_name = "DURATION", default_value = "20s", value_parser = input::timeout)]
+    grace: Duration,
     /// The log level: off, error, warn, info, debug or trace.
     #[arg(
         long,
@@ -343,8 +344,8 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
         machine: session.machine_key()?,
         signer,
         connections: serve.max_connections.max(1),
-        patience: Duration::from_secs(serve.patience.max(1)),
-        grace: Duration::from_secs(serve.grace),
+        patience: serve.patience.max(Duration::from_secs(1)),
+        grace: serve.grace,
         url: serve.url.clone().unwrap_or_default(),
         webhook: serve
             .webhook

@@ -64,7 +64,7 @@ pub struct CreateTokenArgs {
     #[arg(long, value_name = "SUBJECT")]
     propose: Vec<SubjectName>,
     /// When the token expires. [default: never]
-    #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
+    #[arg(long, value_name = "TIME", value_parser = althing_views::input::time)]
     expires: Option<Timestamp>,
 }
 

@@ -34,7 +34,6 @@ use clap::Args;
 use super::authority::{Authority, TokenArgs};
 use super::lease::TICK;
 use super::process::{Launch, Supervised, not_started};
-use super::run::seconds;
 use super::signals::{Interrupts, Signals};
 use super::watchdog::Limits;
 use crate::commands::check::context_of;
@@ -42,6 +41,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
 use althing::{GrantKind, SubjectName};
+use althing_views::input;
 use arguments::Mappings;
 use authority::AgentAuthority;
 use calls::CANCEL_TIMEOUT;
@@ -76,7 +76,7 @@ pub struct McpArgs {
     #[arg(long, value_name = "KEY[=ARGUMENT]")]
     map: Vec<String>,
     /// How long open calls may go on while no decision is available, or this wrapper is paused.
-    #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = input::timeout)]
     tolerance: Duration,
     #[command(flatten)]
     token: TokenArgs,

@@ -33,6 +33,7 @@ use althing::{Context, GrantKind, SubjectName};
 use althing_hosting::internal::codes;
 use althing_hosting::internal::{Point, RENEWAL};
 use althing_views::SettledState;
+use althing_views::input;
 use althing_views::layout::shell_word;
 use expiry::await_expiry;
 use log::ResumeLog;
@@ -66,10 +67,10 @@ pub struct RunArgs {
     #[arg(long)]
     resume: bool,
     /// The time between SIGTERM and SIGKILL.
-    #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = input::timeout)]
     grace: Duration,
     /// How long it may keep running while no decision is available, or this wrapper is paused.
-    #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = input::timeout)]
     tolerance: Duration,
     /// model or agent. [default: the kind of the subject's grants]
     #[arg(long)]
@@ -86,12 +87,6 @@ impl RunArgs {
     fn beat(&self) -> Duration {
         (self.tolerance / 6).clamp(lease::TICK, RENEWAL)
     }
-}
-
-pub(super) fn seconds(text: &str) -> Result<Duration, &'static str> {
-    let number = text.strip_suffix('s').unwrap_or(text).parse().ok();
-    let duration = number.and_then(|number| Duration::try_from_secs_f64(number).ok());
-    duration.ok_or("expected a number of seconds, such as 5 or 0.5")
 }
 
 #[allow(clippy::large_enum_variant, reason = "nearly all news is a decision")]

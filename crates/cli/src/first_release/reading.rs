@@ -97,9 +97,9 @@ struct LogArgs {
     proposal: Option<String>,
     #[arg(long)]
     actor: Option<String>,
-    #[arg(long, value_parser = Timestamp::parse_typed)]
+    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_typed)]
     since: Option<Timestamp>,
-    #[arg(long, value_parser = Timestamp::parse_typed)]
+    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_typed)]
     until: Option<Timestamp>,
     #[arg(long)]
     limit: Option<usize>,

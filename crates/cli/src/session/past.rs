@@ -39,10 +39,16 @@ fn parse_point(text: &str) -> Result<HistoryPoint, String> {
 /// Printed times are cut to the minute or the second, so an entry that is shown at 11:00:02 was made a little later.
 /// Such a time therefore stands for its last microsecond. RFC 3339 times, which programs write, are exact.
 fn last_instant(text: &str, start: Timestamp, now: Timestamp) -> Timestamp {
-    let clock = text.split_whitespace().nth(1).unwrap_or_default();
-    let micros = match clock.as_bytes() {
-        [_, _, b':', _, _] => 60_000_000,
-        [_, _, b':', _, _, b':', _, _] => 1_000_000,
+    let is_clock = |word: &&str| {
+        word.contains(':')
+            && word
+                .bytes()
+                .all(|byte| byte == b':' || byte.is_ascii_digit())
+    };
+    let clock = text.split_whitespace().find(is_clock).unwrap_or_default();
+    let micros = match clock.matches(':').count() {
+        1 => 60_000_000,
+        2 => 1_000_000,
         _ => return start,
     };
     let end = Timestamp::from_micros(start.as_micros() + micros - 1).unwrap_or(start);
@@ -94,6 +100,7 @@ mod tests {
         let now = Timestamp::parse_typed("2027-03-10T12:00:20Z").unwrap();
         for (text, expected) in [
             ("2027-03-10 11:00 UTC", "2027-03-10T11:00:59.999999Z"),
+            ("10 Mar 2027, 9:00 UTC", "2027-03-10T09:00:59.999999Z"),
             ("2027-03-10 11:00:02", "2027-03-10T11:00:02.999999Z"),
             ("2027-03-10 12:00 UTC", "2027-03-10T12:00:20.000000Z"),
             ("2027-03-10 11:00:02.5", "2027-03-10T11:00:02.500000Z"),

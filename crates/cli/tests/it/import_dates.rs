@@ -55,8 +55,8 @@ fn a_column_that_could_be_in_either_order_is_refused() {
     assert_eq!(
         report["invalid"],
         json!([
-            "row 2: review date: 2/3/2027 is ambiguous: write 2027-03-02 or 2027-02-03",
-            "row 3: review date: 4/5/2027 is ambiguous: write 2027-05-04 or 2027-04-05",
+            "row 2: review date: 2/3/27 is ambiguous: write 2027-03-02 or 2027-02-03",
+            "row 3: review date: 4/5/2027 0:00 is ambiguous: write 2027-05-04 or 2027-04-05",
         ])
     );
 }

@@ -61,7 +61,7 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
     (
         "at",
         "2026-05-04T09:30:00Z",
-        "As of an entry's number, or of a time (RFC 3339); now by default",
+        "As of an entry's number, or of a date or time; now by default",
     ),
     (
         "before",

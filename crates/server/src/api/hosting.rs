@@ -1,7 +1,6 @@
 //! Requests from replicas of this ledger.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
@@ -28,16 +27,13 @@ use althing_hosting::internal::{
 use althing_hosting::{HostLogin, RestoredEntries};
 use althing_views::View;
 
-/// The longest wait of a long poll, in seconds.
-pub(crate) const MAX_WAIT: u64 = 30;
-
 /// Returns the lines after an entry, in whole batches. If there are none yet, it waits up to `wait` seconds for some.
 pub(crate) async fn entries(
     asker: Asker,
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
     let after = parameters.number("after")?.unwrap_or(0);
-    let wait = parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT);
+    let wait = parameters.wait()?;
     parameters.end()?;
 
     let head = asker.service.view().await?.head.seq;
@@ -52,7 +48,7 @@ pub(crate) async fn entries(
             .await?;
     }
 
-    if after == head && wait > 0 {
+    if after == head && !wait.is_zero() {
         let _place = asker.stream().await?;
         let mut news = asker.service.news.head.subscribe();
         let mut ending = asker.service.ending.subscribe();
@@ -63,7 +59,7 @@ pub(crate) async fn entries(
                 _ = ending.wait_for(|is_ending| *is_ending) => {}
             }
         };
-        let _ = timeout(Duration::from_secs(wait), more).await;
+        let _ = timeout(wait, more).await;
         asker.client.check_again(&asker.service)?;
     }
 

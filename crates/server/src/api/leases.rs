@@ -15,7 +15,6 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use crate::api::description::{Endpoint, post};
-use crate::api::hosting::MAX_WAIT;
 use crate::api::schemas;
 use crate::api::shown::Shown;
 use crate::auth::access::{self, TokenScope};
@@ -100,7 +99,7 @@ async fn hold(
 ) -> Result<Shown<HeldLeases>, HttpError> {
     let arrived_at = system_time();
     let clocks = parameters.take::<Timestamp>("clock")?;
-    let wait = Duration::from_secs(parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT));
+    let wait = parameters.wait()?;
     parameters.end()?;
 
     // The member signs confirmations based on its leases, so anonymous clients and other members must not add any.

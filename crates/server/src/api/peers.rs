@@ -11,7 +11,6 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::api::description::{Endpoint, get, post};
-use crate::api::hosting::MAX_WAIT;
 use crate::api::schemas;
 use crate::api::shown::Serialized;
 use crate::auth::access::TokenScope::Read;
@@ -125,7 +124,7 @@ impl Poll {
     fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
         Ok(Self {
             seen: parameters.take("seen")?,
-            wait: Duration::from_secs(parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT)),
+            wait: parameters.wait()?,
         })
     }
 

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
@@ -16,6 +17,10 @@ use crate::error::HttpError;
 use crate::http::shares::ShareGuard;
 use crate::http::slow_bodies::BodyTimeout;
 use crate::service::{Asker, Service};
+use althing_views::input;
+
+/// The longest wait of a long poll.
+const MAX_WAIT: Duration = Duration::from_secs(30);
 
 /// A request's query parameters. The handler takes those that it knows, and any that remain are an error. A parameter
 /// with an empty value counts as absent, like a form field that was left blank.
@@ -89,6 +94,15 @@ impl Parameters {
         let text = self.take::<String>(name)?;
         let number = text.map(|text| text.parse().map_err(|_| bad(name, "expected a number")));
         number.transpose()
+    }
+
+    /// How long a long poll may wait for something new.
+    pub(crate) fn wait(&mut self) -> Result<Duration, HttpError> {
+        let Some(text) = self.take::<String>("wait")? else {
+            return Ok(Duration::ZERO);
+        };
+        let wait = input::timeout(&text).map_err(|problem| bad("wait", problem))?;
+        Ok(wait.min(MAX_WAIT))
     }
 
     /// As [`take`](Self::take), for a required parameter.

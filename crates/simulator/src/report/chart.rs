@@ -3,13 +3,14 @@
 
 use std::ops::Range;
 
+use althing::values::time::format::abbreviated;
 use althing::{ProposalStatus, Timestamp};
 use maud::{Markup, html};
 
 use crate::founding::START;
 use crate::report::Report;
 use crate::setup::Mode;
-use crate::timing::{Exposure, in_words, seconds};
+use crate::timing::{Exposure, seconds};
 
 const DAY: u64 = 86_400;
 const VOTING: &str = "#4a86b8";
@@ -81,7 +82,7 @@ pub(super) fn timeline(report: &Report) -> Option<Markup> {
                     @if let Some(vote) = report.votes.get(time.vote) {
                         @let label = format!("{} ({})", vote.title, vote.status.map_or("", ProposalStatus::name));
                         @let period = time.proposed_at..time.decided_at;
-                        (axis.row(&label, &in_words(time.seconds), &[period], VOTING))
+                        (axis.row(&label, &abbreviated(time.seconds), &[period], VOTING))
                     }
                 }
             }
@@ -89,7 +90,7 @@ pub(super) fn timeline(report: &Report) -> Option<Markup> {
                 tbody {
                     tr { th colspan="3" scope="rowgroup" { "Still allowed after the proposal: " (report.votes[stop.vote].title) } }
                     @for reach in &stop.members {
-                        @let length = reach.seconds.map_or("never stopped".to_owned(), in_words);
+                        @let length = reach.seconds.map_or("never stopped".to_owned(), abbreviated);
                         (axis.row(reach.member.as_str(), &length, &reach.periods, ALLOWING))
                     }
                 }

@@ -5,17 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use althing::rules::consensus::ConsensusStep;
 use althing::values::slug::Slug;
+use althing::values::time::format::abbreviated_micros;
 use althing::{Digest, Timestamp};
 use althing_views::text::plural;
 
 use super::quorum::QuorumLoss;
 use super::{Report, clause, listed};
 use crate::scenario::Behaviour;
-use crate::timing::in_words;
 use crate::trace::{
     ByzantineMessage, DecisionSource, HeightTrace, NodeDecision, RoundReport, RoundVote,
 };
-use crate::world::SECOND;
 
 /// The most rounds to show of one height.
 const ROUNDS_SHOWN: usize = 3;
@@ -128,7 +127,7 @@ pub(super) fn summary(heights: &[Height<'_>]) -> Option<String> {
         };
         summary += &format!(
             " {unusual} unusual; an ordinary one took {}.",
-            short_time(*median)
+            abbreviated_micros(*median)
         );
     }
     Some(summary)
@@ -147,14 +146,6 @@ pub(super) fn double_voters(round: &RoundReport) -> BTreeSet<&Slug> {
     let votes = round.prevotes.iter().chain(&round.precommits);
     let conflicting = votes.filter(|(_, vote)| **vote == RoundVote::Conflicting);
     conflicting.map(|(name, _)| name).collect()
-}
-
-pub(super) fn short_time(micros: u64) -> String {
-    match micros / SECOND {
-        0 => format!("{} ms", micros / 1_000),
-        seconds @ 1..120 => format!("{seconds}.{} s", micros % SECOND / 100_000),
-        seconds => in_words(seconds),
-    }
 }
 
 impl<'r> Height<'r> {
@@ -318,7 +309,7 @@ impl<'r> Height<'r> {
                 format!(
                     "Decided {letter} in round {}, after {}.",
                     decision.round,
-                    short_time(length)
+                    abbreviated_micros(length)
                 )
             }
         };
@@ -327,7 +318,7 @@ impl<'r> Height<'r> {
         if let Some(loss) = self.quorum_loss() {
             sentences.push(format!(
                 "For {}, the connected validators weighed only {} of {}, and a quorum is {}.",
-                short_time(loss.micros),
+                abbreviated_micros(loss.micros),
                 loss.weight,
                 self.trace.total_weight(),
                 self.trace.quorum()
@@ -353,7 +344,7 @@ impl<'r> Height<'r> {
         );
         Some(format!(
             "{names} fell behind, and caught up within {}.",
-            short_time(after)
+            abbreviated_micros(after)
         ))
     }
 

@@ -9,11 +9,12 @@ use std::ops::Range;
 
 use althing::Timestamp;
 use althing::rules::consensus::ConsensusStep;
+use althing::values::time::format::abbreviated_micros;
 use althing_views::text::shortened;
 use maud::{Markup, html};
 
 use super::Report;
-use super::heights::{Height, short_time};
+use super::heights::Height;
 use crate::founding::START;
 use crate::trace::{Arrow, ArrowKind, Fault, Mark};
 use crate::world::{DAY, SECOND, day_of};
@@ -379,7 +380,7 @@ pub(super) fn height(report: &Report, height: &Height<'_>) -> Markup {
         let short_label = format!("round {}", round.round);
         let label = match start.saturating_sub(height.started_at().as_micros()) {
             0 => short_label.clone(),
-            after => format!("{short_label}, after {}", short_time(after)),
+            after => format!("{short_label}, after {}", abbreviated_micros(after)),
         };
         Tick {
             x: scale.x(start),

@@ -3,12 +3,13 @@
 use althing::keys::seeded::SeededKey;
 use althing::rules::action::Matter;
 use althing::rules::members::Member;
+use althing::values::time::format::abbreviated;
 use althing::{NodeId, Seconds, State, Timestamp};
 
 use super::{Report, clause, listed, quorum};
 use crate::pace::Downtime;
 use crate::setup::Mode;
-use crate::timing::{in_words, seconds};
+use crate::timing::seconds;
 use crate::trial::{Stance, Trial, actions};
 use crate::world::day_of;
 
@@ -69,7 +70,7 @@ fn effect(report: &Report, outage: &Downtime<'_>) -> OutageEffect {
             day_of(at),
             clause(outage.members, "is", "are"),
             if outage.crash { "down" } else { "cut off" },
-            in_words(seconds(&outage.period))
+            abbreviated(seconds(&outage.period))
         ),
         sides: sides.filter_map(|side| side.effect()).collect(),
         notes,
@@ -85,7 +86,7 @@ fn votes_during(report: &Report, outage: &Downtime<'_>) -> Vec<String> {
         if period.contains(&time.decided_at) {
             sentences.push(format!("\"{title}\" was decided during the outage."));
         } else if time.proposed_at < period.end && period.end <= time.decided_at {
-            let later = in_words(seconds(&(period.end..time.decided_at)));
+            let later = abbreviated(seconds(&(period.end..time.decided_at)));
             sentences.push(format!(
                 "\"{title}\" was not decided until {later} after the outage had ended."
             ));
@@ -123,7 +124,10 @@ impl Side<'_> {
         let has_ledger = halt.is_none();
         let models = match self.report.played.setup.fresh_within {
             Some(limit) if !has_ledger => {
-                format!("stop at the freshness limit of {}", in_words(limit.into()))
+                format!(
+                    "stop at the freshness limit of {}",
+                    abbreviated(limit.into())
+                )
             }
             _ => "keep running".to_owned(),
         };

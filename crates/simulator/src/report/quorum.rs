@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use althing::Timestamp;
 use althing::authorization::quorum::is_quorum;
+use althing::values::time::format::abbreviated_micros;
 
 use super::Report;
-use super::heights::short_time;
 use crate::founding::START;
 use crate::scenario::Behaviour;
 use crate::setup::Mode;
@@ -80,7 +80,7 @@ pub(super) fn warning(report: &Report) -> Option<String> {
     }
     let loss = QuorumLoss::during(report, START..report.played.ended_at)?;
     let day = day_of(loss.began_at);
-    let length = short_time(loss.micros);
+    let length = abbreviated_micros(loss.micros);
     Some(match loss.times {
         1 => format!(
             "The cluster lost its quorum on day {day}, and could decide nothing for {length}."

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use althing::rules::evidence::Evidence;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
+use althing::values::time::format::abbreviated;
 use althing::{Action, Decision, Event, NodeId, ProposalId, ProposalStatus, State, Timestamp};
 use althing_views::layout::bare_name;
 use althing_views::model::outcome::Outcome;
@@ -17,7 +18,7 @@ use super::{Report, clause, faults, listed, outages, verdict};
 use crate::founding::START;
 use crate::setup::Mode;
 use crate::stops::allows;
-use crate::timing::{StopReport, in_words, seconds};
+use crate::timing::{StopReport, seconds};
 use crate::trace::{ClusterFailure, Mark};
 use crate::world::day_of;
 
@@ -131,7 +132,7 @@ impl<'r> Story<'r> {
                 false => ("cut off from the others", "connected again"),
             };
             if day_of(period.start) == day_of(period.end) {
-                let length = in_words(seconds(period));
+                let length = abbreviated(seconds(period));
                 self.add(
                     period.start,
                     Topic::Fault,

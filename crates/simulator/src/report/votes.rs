@@ -14,11 +14,12 @@ use crate::founding::START;
 use crate::plan::{Planned, PlannedAction};
 use crate::scenario::VotePlan;
 use crate::setup::Mode;
-use crate::timing::{StopReach, StopReport, in_words, seconds};
+use crate::timing::{StopReach, StopReport, seconds};
 use crate::trace::Fault;
 use crate::world::{DAY, day_of};
 use althing::rules::state::ProposalState;
 use althing::rules::tally::OtherVotes;
+use althing::values::time::format::abbreviated;
 
 /// A row of the table. A cell that does not apply is empty.
 #[derive(Default)]
@@ -124,7 +125,8 @@ pub(super) fn rows(report: &Report) -> Vec<VoteRow> {
 
         let decision = report.decision_times.iter().find(|time| time.vote == index);
         if planned.proposed_at().is_some() {
-            row.decided_after = decision.map_or("never".to_owned(), |time| in_words(time.seconds));
+            row.decided_after =
+                decision.map_or("never".to_owned(), |time| abbreviated(time.seconds));
         }
         if let Some(stop) = report.stops.iter().find(|stop| stop.vote == index) {
             row.add_stop(stop);
@@ -174,7 +176,7 @@ fn wait_for_proposer(report: &Report, planned: &Planned) -> Option<String> {
     let crash = crashes.find(|it| it.end <= at && it.end.as_micros() > midnight)?;
     Some(format!(
         "was proposed only after {name} had been down for {}, which its times leave out. `by` names another proposer.",
-        in_words(seconds(crash))
+        abbreviated(seconds(crash))
     ))
 }
 
@@ -223,7 +225,7 @@ fn relapse(reached: &[&StopReach], stopped_at: Timestamp) -> Option<String> {
     Some(format!(
         "{} still allowed the model for {up_to}{} {when}",
         listed(members),
-        in_words(longest)
+        abbreviated(longest)
     ))
 }
 
@@ -304,7 +306,7 @@ impl VoteRow {
                 &format!("never reached {names}."),
             );
         };
-        self.allowed_for = in_words(longest);
+        self.allowed_for = abbreviated(longest);
         let slowest = reached
             .iter()
             .filter(|reach| reach.seconds == Some(longest));

@@ -30,6 +30,16 @@ fn a_cut_off_member_stops_when_it_is_stale() {
     check_times_to_stop("fresh_within = 120", [40, 40, 120]);
 }
 
+#[test]
+fn a_freshness_limit_is_a_number_of_seconds_or_a_duration() {
+    let read = |limit: &str| {
+        let file = format!("{STOP}\nfresh_within = {limit}").parse::<ScenarioFile>();
+        file.ok().map(|file| file.to_string())
+    };
+    assert_eq!(read("'2m'").unwrap(), read("120").unwrap());
+    assert_eq!(read("'2M'"), None);
+}
+
 fn check_times_to_stop(limit: &str, expected: [u64; 3]) {
     let outage = "delays = [{ seconds = 40 }]
         timed_outages = [{ members = ['clinic-3'], day = 1, from_second = 0, until_second = 900 }]";

@@ -6,8 +6,8 @@ use crate::model::facts::{Citation, FACTS, SystemFacts};
 use crate::model::renewal;
 use crate::model::system_uses::{Use, UseIndex};
 use althing::guards::{Hazard, gives_way};
-use althing::rules::preview::duration;
 use althing::rules::state::ProposalState;
+use althing::values::time::format::duration;
 use althing::{Action, Grant, GrantId, ProposalStatus, State, Timestamp};
 
 impl ProposalForm {

@@ -8,10 +8,10 @@ use super::{FormProblem, ProposalForm, lines, read_scope};
 use crate::input;
 use crate::model::facts::Citation;
 use crate::wording::policy::RULE_KINDS;
-use althing::rules::preview::duration;
 use althing::values::share::Share;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
+use althing::values::time::format::duration;
 use althing::{Policy, ProposalKind, Requirement};
 
 pub(crate) const FILE: &str = "file";

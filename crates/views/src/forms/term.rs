@@ -6,8 +6,8 @@ use crate::model::early_end::EarlyEnd;
 use crate::text::date;
 use crate::wording::early_end;
 use althing::ledger::signing::ProposalDraft;
-use althing::rules::preview::duration;
 use althing::values::time::Seconds;
+use althing::values::time::format::duration;
 use althing::{State, Timestamp};
 
 impl ProposalForm {

@@ -1,17 +1,10 @@
-//! Parses durations and end dates that are written in everyday words.
+//! Reads how long an approval lasts, and when it is reviewed: as a duration, a date, a month or a quarter.
 
-use std::collections::BTreeSet;
-
-use chrono::{DateTime, Months, Utc};
-
-use super::spreadsheet_dates::{DateColumn, in_full};
-use super::{MONTHS, number_in, time, time_in_order};
+use super::time;
 use althing::Timestamp;
 use althing::values::time::Seconds;
-
-/// The longest duration that [`Seconds`] parses.
-const LONGEST: Seconds = Seconds::days(36_500);
-const MOST_MONTHS: u32 = 1_200;
+use althing::values::time::length::{Length, after};
+use althing::values::time::typed::{DateColumn, month_number};
 
 const NO_END: &str = "indefinitely|indefinite|forever|for ever|permanently|permanent|unlimited|ongoing|open-ended|\
     open ended|never|none|no end|no end date|no expiry|no limit|until further notice|until revoked";
@@ -24,161 +17,12 @@ pub enum Term {
     Until(Timestamp),
 }
 
-/// A length of time whose months have as many days as the calendar gives them.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Length {
-    months: u32,
-    seconds: u64,
-}
-
-impl Length {
-    /// The length if it starts at `start`: twelve months end on the same date a year later.
-    pub fn counted_from(self, start: Timestamp) -> Seconds {
-        let end = months_after(start, self.months).unwrap_or(Timestamp::MAX);
-        self.with_months_as((end.as_micros() - start.as_micros()) / 1_000_000)
-    }
-
-    /// The length if the start is unknown. A year counts as 365 days, and each remaining month as 30.
-    pub fn nominal(self) -> Seconds {
-        let days = self.months / 12 * 365 + self.months % 12 * 30;
-        self.with_months_as(Seconds::days(days).get())
-    }
-
-    /// Every length that this one has from some start, including the [`nominal`](Self::nominal) one.
-    pub fn all_lengths(self) -> BTreeSet<Seconds> {
-        let mut lengths = BTreeSet::from([self.nominal()]);
-        // Months and leap years repeat after four years.
-        for day in 0..4 * 366 {
-            let start = Timestamp::EARLIEST.saturating_add(Seconds::days(day));
-            lengths.insert(self.counted_from(start));
-        }
-        lengths
-    }
-
-    fn with_months_as(self, seconds: u64) -> Seconds {
-        let total = Seconds::new(seconds.saturating_add(self.seconds));
-        total.map_or(LONGEST, |total| total.min(LONGEST))
-    }
-
-    fn add(&mut self, count: u32, unit: &str) -> Option<()> {
-        let lower = unit.to_ascii_lowercase();
-        let months = match lower.trim_end_matches('s') {
-            "y" | "yr" | "year" => 12,
-            "quarter" => 3,
-            "mo" | "mth" | "month" => 1,
-            _ => 0,
-        };
-        if months > 0 {
-            self.months = self.months.checked_add(count.checked_mul(months)?)?;
-        } else {
-            let seconds: Seconds = format!("{count} {unit}").parse().ok()?;
-            self.seconds = self.seconds.checked_add(seconds.get())?;
-        }
-        Some(())
-    }
-}
-
-fn months_after(start: Timestamp, months: u32) -> Option<Timestamp> {
-    let end = DateTime::<Utc>::from(start).checked_add_months(Months::new(months))?;
-    end.try_into().ok()
-}
-
-/// The text after the first of these phrases that it starts with, in any letter case.
-fn after<'a>(text: &'a str, phrases: &[&str]) -> Option<&'a str> {
-    phrases.iter().find_map(|phrase| {
-        let (start, rest) = text.split_at_checked(phrase.len())?;
-        let is_phrase = start.eq_ignore_ascii_case(phrase) && rest.starts_with(char::is_whitespace);
-        is_phrase.then(|| rest.trim_start())
-    })
-}
-
-fn number(word: &str) -> Option<u32> {
-    const SMALL: &str = "one two three four five six seven eight nine ten eleven twelve thirteen fourteen fifteen \
-        sixteen seventeen eighteen nineteen";
-    const TENS: &str = "ten twenty thirty forty fifty sixty seventy eighty ninety";
-
-    let word = word.to_ascii_lowercase();
-    let position = |words: &str| {
-        words
-            .split(' ')
-            .zip(1..)
-            .find(|(it, _)| *it == word)
-            .map(|(_, number)| number)
-    };
-    match word.as_str() {
-        "a" | "an" => Some(1),
-        _ => position(SMALL).or(position(TENS).map(|tens: u32| tens * 10)),
-    }
-}
-
-/// "3-month" for `a 3-month pilot`, and "3 months" for `a pilot of 3 months`.
-fn without_occasion(text: &str) -> &str {
-    const OCCASIONS: [&str; 4] = ["pilot", "trial", "period", "term"];
-
-    let rest = after(text, &["a", "an"]).unwrap_or(text);
-    if let Some(length) = after(rest, &OCCASIONS) {
-        return after(length, &["of", "for"]).unwrap_or(length);
-    }
-    match rest.rsplit_once(' ') {
-        Some((length, last)) if OCCASIONS.iter().any(|it| it.eq_ignore_ascii_case(last)) => length,
-        _ => text,
-    }
-}
-
-fn read_length(text: &str) -> Option<Length> {
-    let text = text.trim().trim_end_matches('.');
-    let text = without_occasion(after(text, &["for", "in", "up to"]).unwrap_or(text));
-    if text.eq_ignore_ascii_case("half a year") {
-        return read_length("6 months");
-    }
-    if text.starts_with('-') {
-        return None;
-    }
-
-    let words = text.split(|letter: char| letter.is_whitespace() || letter == '-');
-    let words = words.map(|word| word.trim_end_matches(','));
-    let mut length = Length::default();
-    let mut count: Option<u32> = None;
-    let mut is_complete = false;
-    for word in words.filter(|word| !word.is_empty() && !word.eq_ignore_ascii_case("and")) {
-        let unit = word.trim_start_matches(|letter: char| letter.is_ascii_digit());
-        let digits = &word[..word.len() - unit.len()];
-        is_complete = false;
-
-        if let Some(spelled) = number(word) {
-            count = match count {
-                None => Some(spelled),
-                Some(tens @ (20 | 30 | 40 | 50 | 60 | 70 | 80 | 90)) if spelled < 10 => {
-                    Some(tens + spelled)
-                }
-                Some(_) => return None,
-            };
-            continue;
-        }
-        if !digits.is_empty() {
-            // "3-6 months" is not a length.
-            if count.is_some() {
-                return None;
-            }
-            count = Some(digits.parse().ok()?);
-        }
-        if !unit.is_empty() {
-            length.add(count.take()?, unit)?;
-            is_complete = true;
-        }
-    }
-    let is_in_range = length.months <= MOST_MONTHS && length.seconds <= LONGEST.get();
-    (is_complete && is_in_range).then_some(length)
-}
-
 /// Reads `90 days`, `12h`, `one year` or `1 year and 6 months`.
 ///
 /// # Errors
 /// A message for the user.
 pub fn length(text: &str) -> Result<Length, String> {
-    read_length(text).ok_or_else(|| {
-        "expected a whole number and a unit, such as 12 hours, 90 days or one year, at most 100 years".to_owned()
-    })
+    text.parse::<Length>().map_err(|error| error.to_string())
 }
 
 /// Reads a [`length`] that has no start, such as the time for voting.
@@ -200,7 +44,7 @@ fn period(text: &str) -> Option<(Timestamp, u32)> {
             "q2" => (4, 3, year),
             "q3" => (7, 3, year),
             "q4" => (10, 3, year),
-            _ => (number_in(MONTHS, name)?, 1, year),
+            _ => (month_number(name)?, 1, year),
         },
         _ => return None,
     };
@@ -210,7 +54,7 @@ fn period(text: &str) -> Option<(Timestamp, u32)> {
 
 /// The instant at which a day, a month, a quarter or a year is over.
 fn end_of(text: &str) -> Result<Timestamp, String> {
-    match period(text).and_then(|(start, months)| months_after(start, months)) {
+    match period(text).and_then(|(start, months)| start.months_later(months)) {
         Some(end) => Ok(end),
         None => Ok(time(text)?.saturating_add(Seconds::DAY)),
     }
@@ -230,7 +74,7 @@ pub fn term(text: &str) -> Result<Term, String> {
     {
         return Ok(Term::NoEnd);
     }
-    if let Some(length) = read_length(text) {
+    if let Ok(length) = text.parse() {
         return Ok(Term::For(length));
     }
 
@@ -265,16 +109,23 @@ pub fn term(text: &str) -> Result<Term, String> {
 /// A message for the user.
 pub fn review_date(text: &str, column: Option<&DateColumn>) -> Result<Timestamp, String> {
     let text = text.trim();
-    let date = in_full(after(text, &["by", "on", "in"]).unwrap_or(text));
-    match period(&date) {
-        Some((start, months)) if months < 12 => Ok(start),
-        _ => time_in_order(&date, column.and_then(|it| it.is_day_first(&date))),
+    let date = after(text, &["by", "on", "in"]).unwrap_or(text);
+    let month = match date.split_once('-') {
+        // Spreadsheets show a month as `Feb-27`.
+        Some((name, year)) if year.len() == 2 => period(&format!("{name} 20{year}")),
+        _ => period(date),
+    };
+    if let Some((start, ..12)) = month {
+        return Ok(start);
     }
+    let day = column.unwrap_or(&DateColumn::default()).read(date);
+    day.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::date;
 
     fn at(date: &str) -> Timestamp {
         time(date).unwrap()
@@ -323,19 +174,6 @@ mod tests {
     }
 
     #[test]
-    fn only_months_and_years_have_several_lengths() {
-        for (text, days) in [
-            ("180d", 180..=180),
-            ("1 month", 28..=31),
-            ("6 months", 180..=184),
-            ("1 year and 2 weeks", 379..=380),
-        ] {
-            let expected = BTreeSet::from_iter(days.map(Seconds::days));
-            assert_eq!(length(text).unwrap().all_lengths(), expected, "{text}");
-        }
-    }
-
-    #[test]
     fn a_doubtful_term_is_refused_with_a_way_out() {
         for (texts, expected) in [
             (
@@ -363,5 +201,52 @@ mod tests {
             assert_eq!(review_date(text, None), Ok(at("2027-04-01")), "{text}");
         }
         assert!(review_date("2027", None).is_err());
+    }
+
+    /// Reads the first of a column's cells.
+    fn read(column: &str) -> Result<String, String> {
+        let cells = column.split('|');
+        let first = cells.clone().next().unwrap();
+        review_date(first, Some(&DateColumn::of(cells))).map(date)
+    }
+
+    #[test]
+    fn a_date_is_read_if_it_or_its_column_shows_the_order() {
+        for (column, expected) in [
+            ("03-Feb-27", "2027-02-03"),
+            ("3-FEB-31", "2031-02-03"),
+            ("Feb-27", "2027-02-01"),
+            ("February-27", "2027-02-01"),
+            ("03.02.27", "2027-02-03"),
+            ("2/2/27", "2027-02-02"),
+            ("2/13/27 1:30\u{202f}PM", "2027-02-13"),
+            ("2027/2/3 0:00", "2027-02-03"),
+            ("2027/02/03", "2027-02-03"),
+            ("2/3/27|3/31/27", "2027-02-03"),
+            ("2/3/27|31/3/27", "2027-03-02"),
+            ("2/3/2027 0:00|3/31/2027 0:00|2027/1/20", "2027-02-03"),
+            ("2/3/2027 12:00:00 AM|TBD|3/31/27", "2027-02-03"),
+            ("3-2-2027|31-3-2027", "2027-02-03"),
+        ] {
+            assert_eq!(read(column).as_deref(), Ok(expected), "{column}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_order_is_never_guessed() {
+        for column in [
+            "2/3/27",
+            "2/3/2027 0:00|4/5/2027 0:00",
+            "2/3/27|3/31/27|31/3/27",
+            "2/3/27|31.3.2027|31-3-2027|31-Mar-27",
+            "2/3/27|45/3/27",
+        ] {
+            let problem = read(column).expect_err(column);
+            assert!(problem.ends_with("2027-03-02 or 2027-02-03"), "{problem}");
+        }
+        // None of these has a year that can be told from its day.
+        for column in ["27-02-03", "27-Feb", "Feb 27", "Feb. 27", "2/27"] {
+            assert!(read(column).is_err(), "{column}");
+        }
     }
 }

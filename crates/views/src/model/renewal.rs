@@ -1,6 +1,5 @@
 //! A renewal adds a term to the end of an approval, so that renewing early loses no time.
 
-use chrono::{DateTime, Months};
 use serde_json::json;
 
 use super::early_end::vote_deadline;
@@ -47,11 +46,7 @@ fn live_until(grant: &Grant, now: Timestamp) -> Option<Timestamp> {
 
 /// Adds `term` to `end`. Whole years are added as calendar years, whether or not the renewed term included a leap day.
 fn after(end: Timestamp, term: Seconds) -> Timestamp {
-    let by_calendar = whole_years(term).and_then(|years| {
-        let end = DateTime::from_timestamp_micros(i64::try_from(end.as_micros()).ok()?)?;
-        let later = end.checked_add_months(Months::new(years.checked_mul(12)?))?;
-        Timestamp::from_micros(u64::try_from(later.timestamp_micros()).ok()?)
-    });
+    let by_calendar = whole_years(term).and_then(|years| end.months_later(years.checked_mul(12)?));
     by_calendar.unwrap_or_else(|| end.saturating_add(term))
 }
 

@@ -18,7 +18,7 @@ use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
 use crate::pages::{LinkStyle, effect, links, parts, uses};
 use crate::status::{NOTHING_WAITS, StatusItem};
-use crate::text::{calendar_distance, distance, escaped, time_between};
+use crate::text::{calendar_distance, distance, escaped};
 use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
 use crate::wording::effect::Label;
 use crate::wording::endings;
@@ -27,6 +27,7 @@ use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::words::{capitalized, shortened};
 use althing::records::Finding;
+use althing::values::time::format::time_between;
 use althing::{Grant, NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;

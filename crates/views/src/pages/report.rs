@@ -28,11 +28,12 @@ use crate::wording::names::Names;
 use crate::wording::versions::{revoked_grant, revoked_version};
 use crate::wording::{endings, owners, words};
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
+use althing::receipts::confirmation::{COVERAGE, GroupOutcome};
 use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
+use althing::values::time::format::rounded_up;
 use althing::{Action, GrantId, ProposalId, ProposalStatus, Timestamp};
 
 pub use unenforced::UnenforcedUses;
@@ -511,7 +512,7 @@ fn listed(label: &str, headings: &[&str], rows: &Markup) -> Markup {
 }
 
 fn elapsed(from: Timestamp, to: Timestamp) -> String {
-    duration(
+    rounded_up(
         to.as_micros()
             .saturating_sub(from.as_micros())
             .div_ceil(1_000),

@@ -11,7 +11,8 @@ use crate::model::renewal_step::{RenewalStep, replacement};
 use althing::plan::renewal::{delegations, ends_at, longest_parent, term};
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
-use althing::{Digest, GrantId, GrantKind, Scope, Seconds, State, Timestamp};
+use althing::values::time::format::as_argument;
+use althing::{Digest, GrantId, GrantKind, Scope, State, Timestamp};
 
 /// A command, with the words that lead to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -143,10 +144,10 @@ fn second_grant(state: &State, id: GrantId, now: Timestamp) -> Option<String> {
 
     command += &scope_options(&terms.scope)?;
     if let Some(length) = term(state, id) {
-        command += &format!(" --duration {}", typed(length));
+        command += &format!(" --duration {}", as_argument(length));
     }
     if let Some(age) = terms.fresh_within {
-        command += &format!(" --fresh-within {}", typed(age));
+        command += &format!(" --fresh-within {}", as_argument(age));
     }
     // With the title of the last term, this would count as a repeat, and open no vote.
     let title = format!("Continue grant {}", id.short());
@@ -176,17 +177,4 @@ fn scope_options(scope: &Scope) -> Option<String> {
         }
     }
     Some(options)
-}
-
-fn typed(length: Seconds) -> String {
-    let seconds = length.get();
-    let units = [
-        (Seconds::DAY.get(), 'd'),
-        (Seconds::HOUR.get(), 'h'),
-        (60, 'm'),
-    ];
-    match units.iter().find(|(size, _)| seconds.is_multiple_of(*size)) {
-        Some((size, unit)) => format!("{}{unit}", seconds / size),
-        None => format!("{seconds}s"),
-    }
 }

@@ -1,8 +1,8 @@
 //! The findings about a record log, in words. `records verify`, the exports, the status and the report share them.
 
-use althing::receipts::confirmation::duration;
 use althing::records::{Finding, FoundCalls, VerifyLogError};
 use althing::side_files::CONFIRMATIONS;
+use althing::values::time::format::rounded_up;
 use althing::{GrantKind, Timestamp};
 
 use super::completeness::AFTER_DAMAGE;
@@ -111,7 +111,7 @@ fn statement(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
                 "{} of {} {verb} seen running {limit}{} after the stop of {}.",
                 processes(found.count),
                 name_of(&found.name),
-                duration(*delay_ms),
+                rounded_up(*delay_ms),
                 log_time(found.first_at)
             )
         }

@@ -16,46 +16,21 @@ pub(crate) use crate::model::standing::ARTIFACT;
 use crate::model::standing::{end_of, end_through_parent};
 use crate::model::versions::Version;
 pub use crate::text::shortened;
-use crate::text::{act, time};
+use crate::text::{act, formatted};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::Preview;
 use althing::rules::state::ProposalState;
 use althing::values::scope::Scope;
 use althing::{Action, GrantKind, GrantTerms, Proposal, State, Timestamp};
 
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
-
-/// The year, the month's name and the day of the month, in UTC.
-fn calendar_date(at: Timestamp) -> (usize, &'static str, usize) {
-    let text = time(at);
-    let mut parts = text.split(['-', ' ']).map(|part| part.parse().unwrap_or(1));
-    let [year, month, day] = [(); 3].map(|()| parts.next().unwrap_or(1_usize));
-    (year, MONTHS[(month + 11) % 12], day)
-}
-
 /// "31 Mar 2027", in UTC.
 pub fn day(at: Timestamp) -> String {
-    let (year, month, day) = calendar_date(at);
-    format!("{day} {month:.3} {year}")
+    formatted(at, "%-d %b %Y")
 }
 
 /// "March 2027".
 pub fn month(at: Timestamp) -> String {
-    let (year, month, _) = calendar_date(at);
-    format!("{month} {year}")
+    formatted(at, "%B %Y")
 }
 
 /// A signed date such as `2027-03-31` as a [`day`]. Any other text stays as it is.
@@ -66,9 +41,9 @@ pub fn stated_day(text: &str) -> String {
 
 /// The day, and the time unless it is midnight.
 pub fn moment(at: Timestamp) -> String {
-    match time(at).get(11..16) {
-        Some("00:00") | None => day(at),
-        Some(clock) => format!("{}, {clock} UTC", day(at)),
+    match formatted(at, "%H:%M").as_str() {
+        "00:00" => day(at),
+        clock => format!("{}, {clock} UTC", day(at)),
     }
 }
 

@@ -7,7 +7,7 @@ use clap::Args;
 use super::citations::CitationArgs;
 use super::files::NamedFiles;
 use super::remote::whole_id;
-use super::terms::{name_error, scope_of, typed_scope};
+use super::terms::{name_error, scope_of, term_of, typed_scope};
 use crate::commands::planning::PlanArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -22,7 +22,7 @@ use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantId, State, Subject, SubjectName};
 use althing_app::Access;
 use althing_app::situation::Situation;
-use althing_views::input;
+use althing_views::input::{self, Length};
 use althing_views::layout;
 use althing_views::wording::names::Names;
 use althing_views::wording::renewals::default_title;
@@ -51,9 +51,9 @@ pub struct RenewalArgs {
     /// Repeatable.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Vec<String>,
-    /// How long the new grant lasts after the decision: 12h, 30d. [default: as long as the old one]
+    /// How long the new grant lasts after the decision: 12h, 30d, '6 months'. [default: as long as the old one]
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
-    duration: Option<Seconds>,
+    duration: Option<Length>,
     /// When the new grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
@@ -81,6 +81,10 @@ impl RenewalArgs {
     pub fn is_untitled_change(&self) -> bool {
         let changes = [&self.scope, &self.version, &self.artifact];
         self.title.is_none() && changes.iter().any(|values| !values.is_empty())
+    }
+
+    pub fn same_durations(&self) -> BTreeSet<Seconds> {
+        self.duration.map(Length::all_lengths).unwrap_or_default()
     }
 
     pub fn draft(
@@ -120,7 +124,15 @@ impl RenewalArgs {
 
     /// The draft by which an earlier run has renewed a grant that is named by its id. That id is no longer renewable.
     fn earlier_draft(&self, renewal: &Renewal, state: &State) -> Option<ProposalDraft> {
-        let earlier = ProposalDraft::of(&renewal.passed_vote(state)?.content);
+        let in_another_month = |duration| {
+            let mut renewal = renewal.clone();
+            renewal.duration = Some(duration);
+            renewal.passed_vote(state)
+        };
+        let vote = renewal
+            .passed_vote(state)
+            .or_else(|| self.same_durations().into_iter().find_map(in_another_month))?;
+        let earlier = ProposalDraft::of(&vote.content);
         let has_same_title = match &self.title {
             Some(title) => *title == earlier.title,
             None => default_title(state, renewal, renewal.grant?) == earlier.title.as_str(),
@@ -155,7 +167,7 @@ impl RenewalArgs {
             grant,
             selector: typed_scope("--where", &self.selector)?,
             changes: scope_of(state, &self.scope, &self.version, files)?,
-            duration: self.duration,
+            duration: self.duration.map(|length| term_of(length, state)),
             expires: self.expires,
         })
     }

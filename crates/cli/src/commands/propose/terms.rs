@@ -15,7 +15,7 @@ use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantKind, SubjectName};
-use althing_views::input;
+use althing_views::input::{self, Length};
 
 /// The terms of a grant.
 #[derive(Debug, Args)]
@@ -34,9 +34,9 @@ pub struct GrantArgs {
     /// Keep the names of the folder's files out of the proposal, and so out of the ledger.
     #[arg(long, requires = "artifact")]
     no_file_list: bool,
-    /// How long the grant lasts after the decision: 12h, 30d.
-    #[arg(long, value_name = "DURATION", conflicts_with = "expires", value_parser = input::length)]
-    duration: Option<input::Length>,
+    /// How long the grant lasts after the decision: 12h, 30d, '6 months'.
+    #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
+    duration: Option<Length>,
     /// When the grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
@@ -62,9 +62,7 @@ impl GrantArgs {
     }
 
     pub fn same_durations(&self) -> BTreeSet<Seconds> {
-        self.duration
-            .map(input::Length::all_lengths)
-            .unwrap_or_default()
+        self.duration.map(Length::all_lengths).unwrap_or_default()
     }
 
     /// There is no `state` with `--remote`.
@@ -79,11 +77,7 @@ impl GrantArgs {
             None => whole_id(text),
         });
         Ok(GrantTerms {
-            duration_seconds: self.duration.map(|length| match state {
-                Some(state) => length.counted_from(state.now),
-                // A rerun in another month has to ask for the same term.
-                None => length.nominal(),
-            }),
+            duration_seconds: self.duration.map(|length| term_of(length, state)),
             expires_at: self.expires,
             fresh_within: self.fresh_within,
             not_before: self.not_before,
@@ -91,6 +85,15 @@ impl GrantArgs {
             scope: scope_of(state, &self.scope, &self.version, files)?,
             subject: self.subject.subject(kind),
         })
+    }
+}
+
+/// The term that `--duration` asks for. There is no `state` with `--remote`.
+pub(super) fn term_of(length: Length, state: Option<&State>) -> Seconds {
+    match state {
+        Some(state) => length.counted_from(state.now),
+        // A rerun in another month has to ask for the same term.
+        None => length.nominal(),
     }
 }
 

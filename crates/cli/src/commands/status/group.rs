@@ -12,7 +12,7 @@ use crate::commands::leases::running_here;
 use crate::output::CommandReport;
 use althing::authorization::{Fault, Role};
 use althing::rules::grants::CheckReason;
-use althing::values::time::elapsed;
+use althing::values::time::format::elapsed;
 use althing::{ProposalId, ProposalKind};
 use althing_app::situation::Situation;
 use althing_app::status::{AgendaItem, Alert, Status, StatusDocument, advice_on};

@@ -10,7 +10,8 @@ use crate::text::{escaped, plural};
 use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::words::{capitalized, listed, processes};
-use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome, duration};
+use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome};
+use althing::values::time::format::rounded_up;
 use althing::{LedgerId, ProposalId};
 
 /// The maximum number of processes that are listed.
@@ -207,7 +208,7 @@ impl Stop<'_> {
                 @if self.has_stopped() {
                     li.good {
                         "Stopped"
-                        @if let Some(millis @ 1..) = self.members.within_ms() { small { "within " (duration(millis)) } }
+                        @if let Some(millis @ 1..) = self.members.within_ms() { small { "within " (rounded_up(millis)) } }
                     }
                 } @else {
                     li.to-come { "Stopped" small { @if self.is_stopping { "not yet" } @else { "not confirmed" } } }

@@ -12,7 +12,7 @@ use crate::model::versions::{Activity, Row, Version, Versions};
 use crate::pages::icons::Icon;
 use crate::pages::parts::{self, said};
 use crate::pages::{LinkStyle, table};
-use crate::text::{distance, escaped, shortened, time_between};
+use crate::text::{distance, escaped, shortened};
 use crate::wording::consequences::prevailing_reason;
 use crate::wording::names::Names;
 use crate::wording::suggested_titles::REVOKE_ONE_VERSION;
@@ -21,6 +21,7 @@ use crate::wording::words::processes;
 use crate::wording::{progress, shared_use, words};
 use althing::authorization::VoteBrief;
 use althing::rules::state::ProposalState;
+use althing::values::time::format::time_between;
 use althing::{GrantId, GrantTerms};
 
 const LINKS: LinkStyle = LinkStyle::Paths;

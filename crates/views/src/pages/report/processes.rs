@@ -9,8 +9,8 @@ use crate::model::group_records::ReadLog;
 use crate::pages::parts::{self, said};
 use crate::wording::words::processes;
 use althing::GrantId;
-use althing::receipts::confirmation::duration;
 use althing::records::{Overrun, VersionProcesses};
+use althing::values::time::format::rounded_up;
 
 const HEADINGS: [&str; 7] = [
     "System",
@@ -80,7 +80,7 @@ impl Report<'_> {
                 td {
                     (counted(std::iter::once(version)))
                     @if let Some(delay_ms) = delay_ms {
-                        small { strong { "Seen running " (duration(delay_ms)) " after a stop." } }
+                        small { strong { "Seen running " (rounded_up(delay_ms)) " after a stop." } }
                     }
                 }
                 td { (parts::time(version.first_start)) }
