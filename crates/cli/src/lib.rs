@@ -29,6 +29,8 @@ mod overview;
 mod problem;
 mod resolve;
 mod session;
+#[cfg(test)]
+mod spellings;
 mod state_directory;
 mod statement_file;
 mod upstream;

@@ -43,6 +43,7 @@ mod start_up;
 mod story;
 #[path = "../../../../tests/support/mod.rs"]
 mod support;
+mod times;
 mod typed;
 
 /// Other tests fail without these programs too, but don't say why.
