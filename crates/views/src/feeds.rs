@@ -3,40 +3,34 @@
 use maud::{PreEscaped, html};
 
 use crate::SettledState;
-use crate::model::notices::Notice;
 use crate::model::timeline::{EventKind, Timeline};
 use crate::pages::LinkStyle;
 use crate::pages::story::caption;
-use crate::status::{StatusItem, StatusSection, StatusView};
+use crate::status::{SharedAgenda, StatusItem};
 use crate::text::{escaped, time};
 use crate::wording::names::Names;
-use althing::{LedgerId, Timestamp};
+use althing::Timestamp;
 
-/// As [`atom`], with the names and the notices of an installation.
-#[doc(hidden)]
+/// The agenda as an Atom feed.
 #[must_use]
-pub fn atom_of(
-    status: &StatusView,
-    state: &SettledState<'_>,
-    names: &Names<'_>,
-    notices: &[Notice],
-) -> String {
-    let sections = status.sections_with(state, names, notices);
+pub fn atom_of(agenda: &SharedAgenda, state: &SettledState<'_>, names: &Names<'_>) -> String {
     let feed = html! {
         (PreEscaped("<?xml version=\"1.0\" encoding=\"utf-8\"?>"))
         feed xmlns="http://www.w3.org/2005/Atom" {
             id { "urn:x-althing:" (state.ledger) }
             title { (escaped(state.name.as_str())) }
-            updated { (status.at) }
+            updated { (state.at) }
             author { name { (escaped(state.name.as_str())) } }
             link href="/" {}
-            @for (section, item) in items(&sections) {
-                entry {
-                    id { (id(state.ledger, item)) }
-                    title { (section.title) ": " (escaped(&item.sentence)) }
-                    updated { (item.since) }
-                    link href=(item.subject.link(LinkStyle::Paths)) {}
-                    summary { (escaped(&item.lasting_note())) }
+            @for list in agenda.lists(state) {
+                @for item in list.items.iter().map(|item| item.worded(state, names)) {
+                    entry {
+                        id { "urn:x-althing:" (state.ledger) ":" (id_of(&item)) }
+                        title { (list.heading) ": " (escaped(&item.sentence)) }
+                        updated { (item.since) }
+                        link href=(item.subject.link(LinkStyle::Paths)) {}
+                        summary { (escaped(&item.lasting_note())) }
+                    }
                 }
             }
         }
@@ -44,8 +38,7 @@ pub fn atom_of(
     feed.into_string()
 }
 
-/// As [`calendar`], with the names that an installation knows.
-#[doc(hidden)]
+/// The coming deadlines, starts, ends and reviews as a calendar.
 #[must_use]
 pub fn calendar_of(state: &SettledState<'_>, names: &Names<'_>) -> String {
     let timeline = Timeline::for_notices(state);
@@ -90,21 +83,10 @@ pub fn calendar_of(state: &SettledState<'_>, names: &Names<'_>) -> String {
     lines.iter().map(|line| folded(line)).collect()
 }
 
-fn items(sections: &[StatusSection]) -> impl Iterator<Item = (&StatusSection, &StatusItem)> {
-    sections
-        .iter()
-        .flat_map(|it| it.items.iter().map(move |item| (it, item)))
-}
-
 /// An id that stays the same for the life of the item, even as the members that it waits for change.
 #[must_use]
 pub fn id_of(item: &StatusItem) -> String {
-    let sort = item.time.map_or("", |(what, _)| what);
-    format!("{sort}:{}", item.subject)
-}
-
-fn id(ledger: LedgerId, item: &StatusItem) -> String {
-    format!("urn:x-althing:{ledger}:{}", id_of(item))
+    format!("{}:{}", item.label, item.subject)
 }
 
 /// An instant such as `20260504T093000Z`.

@@ -44,9 +44,6 @@ pub struct UnauthorizedUse {
     pub last: Timestamp,
     /// The days with such uses.
     pub days: Vec<DeniedDay>,
-    /// Whether a grant would help, as opposed to the subject only being frozen.
-    #[serde(skip)]
-    pub needs_grant: bool,
 }
 
 /// The uses of one day that the group had not allowed.
@@ -101,7 +98,6 @@ impl UnauthorizedUse {
             ),
             uses: reasons.values().sum(),
             last: open.last_at,
-            needs_grant: reasons.keys().any(|it| *it != CheckReason::Frozen),
             days: (open.days.iter())
                 .map(|(day, uses)| DeniedDay {
                     day: *day,
@@ -123,14 +119,7 @@ impl UnauthorizedUse {
             uses: 0,
             last: at,
             days: Vec::new(),
-            needs_grant: false,
         }
-    }
-
-    /// The subject, if the group knows it.
-    #[must_use]
-    pub fn subject(&self) -> Option<Subject> {
-        self.name.parse().ok()
     }
 }
 
@@ -174,9 +163,9 @@ impl UnjudgedCalls {
             sentence: unjudged_sentence(&self.name, self.kind, self.calls),
             subject: StatusSubject::Uses(self.kind, self.name.clone()),
             since: self.last_recorded,
-            time: Some(("last recorded", self.last_recorded)),
+            label: "last recorded",
+            at: self.last_recorded,
             remark: "A preview of the log, with `--dry-run`, says why. For spans sent to the server, see its log.".to_owned(),
-            remedy: None,
         }
     }
 }

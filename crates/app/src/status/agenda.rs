@@ -14,6 +14,7 @@ use althing::records::Finding;
 use althing::{GrantId, Timestamp};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::sections::{List, Section, Urgency, lists};
+use althing_views::status::SharedAgenda;
 
 #[derive(Clone, Copy)]
 pub struct AgendaItem<'a> {
@@ -127,10 +128,15 @@ impl<'a> Agenda<'a> {
         self.for_programs().cloned().chain(self.outages()).collect()
     }
 
-    pub fn for_feed(&self) -> Vec<Notice> {
+    pub fn for_feed(&self) -> SharedAgenda {
         let notices = self.notices().map(|(notice, _)| notice);
         let listed = notices.filter(|notice| notice.is_listed());
-        self.outages().chain(listed.cloned()).collect()
+        SharedAgenda {
+            reader: self.status.member,
+            notices: self.outages().chain(listed.cloned()).collect(),
+            conflicts: self.status.conflicts.clone(),
+            unauthorized: self.status.own.unauthorized.clone(),
+        }
     }
 
     fn notices(&self) -> impl Iterator<Item = (&'a Notice, bool)> {

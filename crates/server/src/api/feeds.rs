@@ -40,8 +40,7 @@ pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
             Vocabulary::Ledger,
         );
         let status = Status::of(&situation, inquiry)?;
-        let notices = status.agenda().for_feed();
-        Ok(feeds::atom_of(&status.view(None), state, names, &notices))
+        Ok(feeds::atom_of(&status.agenda().for_feed(), state, names))
     });
     Ok(([(header::CONTENT_TYPE, ATOM)], text.await?).into_response())
 }

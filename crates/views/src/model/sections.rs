@@ -67,7 +67,7 @@ impl Section {
 }
 
 /// The heading of the open votes below the reader's own.
-pub(crate) const OTHER_VOTES: &str = "Other open votes";
+const OTHER_VOTES: &str = "Other open votes";
 
 /// The items of one section.
 pub struct List<T> {

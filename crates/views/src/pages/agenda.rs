@@ -1,5 +1,8 @@
 //! *Today* on a server: what waits for the reader, and for everyone.
 
+pub(crate) mod exported;
+mod refusals;
+
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
@@ -114,7 +117,7 @@ impl Today<'_> {
                     (self.unauthorized())
                     (self.around_stops())
                     (self.unjudged())
-                    (super::today::refused(self.names, self.refused))
+                    (refusals::list(self.names, self.refused))
                     (self.decided())
                     p.foot {
                         a.link href="/calendar.ics" { "Calendar" }

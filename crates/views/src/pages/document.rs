@@ -8,7 +8,6 @@ use crate::checkpoint::CheckpointView;
 use crate::evidence::EvidenceView;
 use crate::filter::EntryFilter;
 use crate::overview::StateView;
-use crate::status::StatusView;
 use crate::timeline::{TimelineReader, TimelineRow};
 use althing::chain::line::Line;
 use althing::storage::LedgerFiles;
@@ -21,8 +20,6 @@ pub struct LedgerDocument<'a> {
     pub(super) source: &'a SettledState<'a>,
     /// The state.
     pub state: StateView,
-    /// Everything that needs someone's attention.
-    pub status: StatusView,
     /// The Merkle root of all entries.
     pub root: Digest,
     /// For every subject and kind that ever had a grant, whether it may act.
@@ -82,7 +79,6 @@ impl<'a> LedgerDocument<'a> {
         Ok(Self {
             source: state,
             state: StateView::of(state, head, true),
-            status: StatusView::of(state, None, None),
             root,
             answers: answers(state),
             evidence,

@@ -10,8 +10,8 @@ use sha2::{Digest as _, Sha256};
 use super::links::{self, LinkStyle, NavItem};
 use super::verify::{LineSource, VerifyPage};
 use super::{
-    LedgerDocument, authorizations, evidence, icons, long_lists, nodes, parts, proposals, timeline,
-    today, verify,
+    LedgerDocument, agenda, authorizations, evidence, icons, long_lists, nodes, parts, proposals,
+    timeline, verify,
 };
 
 /// The style of all pages.
@@ -132,7 +132,7 @@ fn ledger(document: &LedgerDocument<'_>) -> Markup {
 fn page(place: NavItem, document: &LedgerDocument<'_>, links: LinkStyle) -> Markup {
     let state = &document.state;
     match place {
-        NavItem::Today => today::page(&document.status, links),
+        NavItem::Today => agenda::exported::page(document.source),
         NavItem::Timeline => timeline::page(),
         NavItem::Proposals => proposals::page(document.source),
         NavItem::Nodes => nodes::page(&state.members, links),

@@ -56,7 +56,6 @@ pub mod story;
 pub mod table;
 mod tally;
 pub mod timeline;
-pub mod today;
 pub mod uses;
 pub mod verify;
 mod votes;

@@ -12,7 +12,7 @@ use crate::wording::words;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::Preview;
 use althing::values::display_text;
-use althing::{Digest, ProposalStatus, Timestamp};
+use althing::{Digest, Timestamp};
 
 /// A line of text from the ledger, escaped and isolated so that no character is invisible or reorders other text.
 pub fn said(text: &str) -> Markup {
@@ -95,17 +95,6 @@ pub(super) fn entry(seq: u64, links: LinkStyle) -> Markup {
 /// A status badge. Its colour only repeats what the word says.
 pub fn badge(class: &str, word: &str) -> Markup {
     html! { span class={ "badge " (class) } { (word) } }
-}
-
-/// The badge for a proposal's status.
-pub fn status(status: ProposalStatus) -> Markup {
-    let class = match status {
-        ProposalStatus::Passed => "good",
-        ProposalStatus::Open => "open",
-        ProposalStatus::Failed | ProposalStatus::Rejected => "bad",
-        ProposalStatus::Withdrawn | ProposalStatus::Superseded => "over",
-    };
-    badge(class, status.name())
 }
 
 /// The badge for the result of checking a grant.

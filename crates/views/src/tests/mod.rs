@@ -29,15 +29,16 @@ mod versions;
 
 use althing::rules::statements::Proposal;
 use althing::testing::TestGroup;
-use althing::{Action, Command, Decision, ProposalId};
+use althing::{Action, Command, Decision, NodeId, ProposalId};
 
 use crate::SettledState;
+use crate::model::sections::List;
 use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
 use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
 use crate::search::{FoundItem, Matches};
-use crate::status::{StatusSection, StatusView};
+use crate::status::{SharedAgenda, StatusItem, StatusView};
 use crate::wording::names::Names;
 use crate::wording::warnings::Warnings;
 
@@ -97,11 +98,24 @@ fn warnings_in_list(group: &TestGroup, id: ProposalId) -> Vec<String> {
     warnings.important().map(|it| it.text.clone()).collect()
 }
 
-/// The sections of the feed.
-fn sections(group: &TestGroup, status: &StatusView) -> Vec<StatusSection> {
+/// The status for a member or the whole group, with the decisions after an entry.
+fn status_view(state: &SettledState<'_>, node: Option<NodeId>, since: Option<u64>) -> StatusView {
+    let notices = Timeline::for_notices(state).notices(&Names::of(state));
+    StatusView::with_notices(state, node, since, &notices)
+}
+
+fn agenda(group: &TestGroup) -> SharedAgenda {
+    SharedAgenda::of_ledger(&settled(group), &Names::of(&group.state))
+}
+
+/// The lists of the feed.
+fn worded_lists(group: &TestGroup, agenda: &SharedAgenda) -> Vec<List<StatusItem>> {
     let state = settled(group);
     let names = Names::of(&group.state);
-    let mut notices = Timeline::for_notices(&state).notices(&names);
-    notices.retain(|notice| notice.is_listed());
-    status.sections_with(&state, &names, &notices)
+    let lists = agenda.lists(&state).into_iter().map(|list| List {
+        section: list.section,
+        heading: list.heading,
+        items: Vec::from_iter(list.items.iter().map(|item| item.worded(&state, &names))),
+    });
+    lists.collect()
 }

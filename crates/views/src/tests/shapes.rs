@@ -15,7 +15,6 @@ use crate::evidence::{EvidenceList, EvidenceView};
 use crate::nodes::{NodeList, NodeView};
 use crate::overview::StateView;
 use crate::proposals::{ProposalList, ProposalView};
-use crate::status::StatusView;
 use crate::why::WhyView;
 
 const FORMS: [(&str, &str); 12] = [
@@ -92,7 +91,7 @@ fn every_view_has_its_members() {
         WhyView::of(&state, kind, &model, &anywhere).to_json(),
         EvidenceList::of(&state).to_json(),
         EvidenceView::of(&state, found.unwrap()).unwrap().to_json(),
-        StatusView::of(&state, None, None).to_json(),
+        super::status_view(&state, None, None).to_json(),
     ];
     for (view, (schema, members)) in views.iter().zip(FORMS) {
         assert_eq!(view["schema"], format!("althing.{schema}"));

@@ -9,23 +9,18 @@ use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
 use althing::{Action, GrantKind, GrantTerms};
 
-use super::{approve, contradict, propose_as, settled};
+use super::{approve, contradict, propose_as, settled, status_view};
 use crate::feeds::atom_of;
-use crate::model::timeline::Timeline;
 use crate::nodes::NodeList;
-use crate::pages::{LinkStyle, today};
-use crate::status::StatusView;
+use crate::pages;
+use crate::status::SharedAgenda;
 use crate::uses::UnauthorizedUse;
 use crate::wording::names::Names;
 use crate::wording::vocabulary::Vocabulary;
 
-fn atom(status: &StatusView, group: &TestGroup) -> String {
+fn atom(agenda: &SharedAgenda, group: &TestGroup) -> String {
     let state = settled(group);
-    let names = Names::of(&state);
-    let reader = status.node.as_ref().map(|node| node.id);
-    let mut notices = Timeline::for_notices(&state).notices(&names);
-    notices.retain(|notice| notice.is_listed() && notice.is_shown_to(reader));
-    atom_of(status, &state, &names, &notices)
+    atom_of(agenda, &state, &Names::of(&state))
 }
 
 #[test]
@@ -34,7 +29,7 @@ fn a_member_sees_what_waits_for_its_vote() {
     let slow = group.propose(0, actions::authorize("slow"));
     let recall = group.propose(1, actions::freeze("fast", 1));
     approve(&mut group, &[0], slow);
-    let status = |member: usize| StatusView::of(&settled(&group), Some(group.id(member)), None);
+    let status = |member: usize| status_view(&settled(&group), Some(group.id(member)), None);
     let votes = status(0).votes;
     // The next deadline first.
     let order: Vec<_> = votes.iter().map(|it| it.proposal.proposal_id).collect();
@@ -49,20 +44,12 @@ fn a_member_sees_what_waits_for_its_vote() {
         (is_awaited(0), is_awaited(1)),
         (vec![true, false], vec![true, true])
     );
-    assert_eq!(
-        votes[0].waiting(),
-        "Waiting for member-0, member-1, member-2, member-3, member-4 and member-5."
-    );
-    assert_eq!(
-        votes[1].waiting(),
-        "Waiting for member-1, member-2, member-3, member-4 and member-5."
-    );
+    assert_eq!(votes[0].waits_for.len(), 6);
+    assert_eq!(votes[1].waits_for.len(), 5);
     approve(&mut group, &[1], slow);
-    let votes = StatusView::of(&settled(&group), None, None).votes;
-    assert_eq!(
-        votes[1].waiting(),
-        "Waiting for member-2, member-3, member-4 and member-5."
-    );
+    let votes = status_view(&settled(&group), None, None).votes;
+    let awaited = Vec::from_iter(votes[1].waits_for.iter().map(|it| it.name.as_str()));
+    assert_eq!(awaited, ["member-2", "member-3", "member-4", "member-5"]);
     assert!(votes[0].own.is_none());
 }
 
@@ -75,7 +62,7 @@ fn what_ended_since_an_entry_comes_in_the_order_of_its_end() {
     let later = group.pass(&[0, 1], actions::revoke("fast"));
     group.wait_days(8);
     let ended = |since| {
-        let ended = StatusView::of(&settled(&group), None, Some(since)).ended;
+        let ended = status_view(&settled(&group), None, Some(since)).ended;
         ended
             .iter()
             .map(|it| it.proposal.proposal_id)
@@ -101,7 +88,7 @@ fn a_grant_is_named_five_weeks_and_a_vote_before_it_ends() {
         group.pass(&[0, 1], Action::AuthorizeModel(terms));
         group.pass(&[0, 1], actions::authorize("endless"));
         group.wait_days(waited);
-        let ending = StatusView::of(&settled(&group), None, None).ending;
+        let ending = status_view(&settled(&group), None, None).ending;
         assert_eq!(ending.len(), usize::from(is_named), "after {waited} days");
     }
 }
@@ -129,7 +116,7 @@ fn evidence_waits_until_people_have_judged_it() {
                 approve(&mut group, &[0, 2, 3], removal);
             }
         }
-        let evidence = StatusView::of(&settled(&group), None, None).evidence;
+        let evidence = status_view(&settled(&group), None, None).evidence;
         assert_eq!(!evidence.is_empty(), waits, "{what}");
         let members = NodeList::of(&settled(&group));
         let mut ever = members.nodes.iter().chain(&members.former);
@@ -284,13 +271,12 @@ fn an_open_freeze_says_that_it_is_not_in_force() {
     group.pass(&[0, 1], actions::authorize("fast"));
     let freeze = propose_as(&mut group, actions::freeze("fast", 1), "Wrong doses", "");
     approve(&mut group, &[0], freeze);
-    let state = settled(&group);
-    let status = StatusView::of(&state, None, None);
-    let sections = super::sections(&group, &status);
+    let agenda = super::agenda(&group);
+    let sections = super::worded_lists(&group, &agenda);
     let line = "Not frozen yet. Needs one more approval, from member-1 or member-2. \
         Proposed by member-0: “Wrong doses”";
     assert_eq!(sections[0].items[0].remark, line);
-    let feed = atom(&status, &group);
+    let feed = atom(&agenda, &group);
     assert!(feed.contains(line), "{feed}");
 }
 
@@ -301,7 +287,7 @@ fn every_front_says_the_same_of_the_same_things() {
         duration_seconds: Some(Seconds::days(3)),
         ..GrantTerms::unlimited(actions::model("ends,soon;"))
     };
-    group.pass(&[0, 1, 2], Action::AuthorizeModel(terms));
+    let grant = group.pass(&[0, 1, 2], Action::AuthorizeModel(terms));
     group.pass(&[0, 1, 2], actions::freeze("fast", 1));
     let lie = "Nothing changes</title>";
     let open = propose_as(&mut group, actions::authorize("open"), lie, "");
@@ -323,11 +309,12 @@ fn every_front_says_the_same_of_the_same_things() {
             last_denied,
         },
     );
-    let mut status = StatusView::of(&state, Some(group.id(0)), None);
-    status.unauthorized =
+    let mut agenda = super::agenda(&group);
+    agenda.reader = Some(group.id(0));
+    agenda.unauthorized =
         UnauthorizedUse::worded(&state, &Names::of(&state), Vocabulary::Ledger, &uses);
-    let sections = super::sections(&group, &status);
-    let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
+    let sections = super::worded_lists(&group, &agenda);
+    let titles: Vec<_> = sections.iter().map(|it| it.heading).collect();
     let expected = [
         "Frozen",
         "Double signing",
@@ -337,8 +324,8 @@ fn every_front_says_the_same_of_the_same_things() {
         "Recently decided",
     ];
     assert_eq!(titles, expected);
-    let page = today::page(&status, LinkStyle::Paths).into_string();
-    let feed = atom(&status, &group);
+    let page = pages::agenda::exported::page(&state).into_string();
+    let feed = atom(&agenda, &group);
     let calendar = super::calendar(&group);
     let lines = calendar.split_terminator("\r\n");
     assert!(
@@ -353,8 +340,12 @@ fn every_front_says_the_same_of_the_same_things() {
         assert!(feed.contains(sentence), "{sentence}");
         assert!(feed.contains(&item.lasting_note()), "{sentence}");
     }
-    for title in expected {
-        assert!(page.contains(title), "{title}");
+    for list in super::worded_lists(&group, &super::agenda(&group)) {
+        assert!(page.contains(list.heading), "{}", list.heading);
+        for item in list.items {
+            assert!(page.contains(&item.sentence), "{}", item.sentence);
+            assert!(feed.contains(&item.sentence), "{}", item.sentence);
+        }
     }
     let summaries = unfolded
         .lines()
@@ -373,6 +364,18 @@ fn every_front_says_the_same_of_the_same_things() {
         ids.skip(1).collect::<BTreeSet<_>>(),
     );
     assert_eq!(distinct.len(), count);
+    // A feed reader shows an entry again if its id changes.
+    let ledger = state.ledger;
+    for id in [
+        format!("until:{open}"),
+        format!("ends:{grant}"),
+        format!("passed:{grant}"),
+    ] {
+        assert!(
+            distinct.contains(format!("urn:x-althing:{ledger}:{id}").as_str()),
+            "{id}"
+        );
+    }
     for front in [page, feed, calendar] {
         assert!(!front.contains("Nothing changes"), "{front}");
     }

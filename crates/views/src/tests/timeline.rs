@@ -24,7 +24,6 @@ use crate::model::register::same_again;
 use crate::model::review::Conclusion;
 use crate::model::timeline::Timeline;
 use crate::pages::story::Story;
-use crate::status::StatusView;
 use crate::uses::date;
 use crate::wording::names::Names;
 
@@ -201,7 +200,7 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
             .map(|notice| notice.with_warnings(&state, &names)),
     );
     assert_eq!(worded[0].topic, Topic::Reminder);
-    let status = super::sections(&group, &StatusView::of(&state, None, None));
+    let status = super::worded_lists(&group, &super::agenda(&group));
     let item = &status[0].items[0];
     for text in [
         format!("{} {}", worded[0].headline, worded[0].detail),

@@ -45,14 +45,14 @@ pub(super) fn id_label(state: &State, id: ProposalId) -> String {
 pub(super) fn plain(state: &SettledState<'_>, item: &StatusItem, more: Text) -> Text {
     let now = state.at;
     let mut text = Text::of(escaped(item.sentence.trim_end_matches('.')) + ".");
-    let when = item.time.map(|(what, at)| {
-        let distance = layout::distance(now, at);
-        format!("{} {}, {distance}. ", capitalized(what), layout::time(at))
-    });
-    let note = when.unwrap_or_default() + &item.remark;
-    if !note.is_empty() {
-        text.line(escaped(note.trim_end()));
-    }
+    let note = format!(
+        "{} {}, {}. {}",
+        capitalized(item.label),
+        layout::time(item.at),
+        layout::distance(now, item.at),
+        item.remark
+    );
+    text.line(escaped(note.trim_end()));
     text.append(more);
 
     let label = match &item.subject {
