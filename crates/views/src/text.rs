@@ -1,8 +1,11 @@
 //! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
 pub(crate) mod joiners;
+mod spreadsheet;
 
 use std::ops::Range;
+
+pub use spreadsheet::csv_line;
 
 use althing::codes;
 use althing::records::day_before;
@@ -57,46 +60,6 @@ pub fn plural(count: usize, noun: &str) -> String {
     } else {
         format!("{count} {noun}s")
     }
-}
-
-/// Cells as a line of comma-separated values (RFC 4180).
-#[must_use]
-pub fn csv_line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
-    let cells = cells.into_iter().map(|cell| {
-        let cell = guard_formulas(cell);
-        match cell.contains(['"', ',', '\n', '\r']) {
-            true => format!("\"{}\"", cell.replace('"', "\"\"")),
-            false => cell,
-        }
-    });
-    cells.collect::<Vec<_>>().join(",") + "\n"
-}
-
-/// Puts an apostrophe before anything that a spreadsheet could evaluate. Spreadsheets trim cells
-/// and, depending on their locale, split them at semicolons, tabs, spaces or line breaks.
-fn guard_formulas(cell: &str) -> String {
-    let is_break = |letter: char| letter == ';' || letter.is_whitespace();
-    let (mut guarded, mut starts_cell) = (String::with_capacity(cell.len()), true);
-    for piece in cell.split_inclusive(is_break) {
-        let word = piece.trim_end_matches(is_break).trim_start_matches('"');
-        // Within a sentence or a list, a dash or a negative number is only text.
-        let is_harmless = match starts_cell {
-            true => cell.trim().parse::<f64>().is_ok(),
-            false => {
-                word.len() == 1
-                    || word
-                        .trim_end_matches([',', ']', '}'])
-                        .parse::<f64>()
-                        .is_ok()
-            }
-        };
-        if word.starts_with(['=', '+', '-', '@']) && !is_harmless {
-            guarded.push('\'');
-        }
-        guarded.push_str(piece);
-        starts_cell = !piece.ends_with(' ') || starts_cell && word.is_empty();
-    }
-    guarded
 }
 
 /// An instant to the second, in UTC; the ledger keeps microseconds.

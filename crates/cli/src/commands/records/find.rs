@@ -311,6 +311,10 @@ impl<'a> Selection<'a> {
                 columns.insert(name.to_owned());
             }
         }
+        // A header without columns would be written as one empty, quoted name.
+        if columns.is_empty() {
+            return output.text("\n");
+        }
         output.text(&csv_line(columns.iter().map(String::as_str)))?;
         self.print(output, |json, record| {
             let cells: BTreeMap<String, String> = cells(&json, record).collect();
