@@ -343,7 +343,7 @@ impl ProposalForm {
         Ok(GrantTerms {
             duration_seconds,
             expires_at,
-            fresh_within: self.typed("fresh_within", input::duration)?,
+            fresh_within: self.maximum_age()?,
             not_before: self.typed("not_before", input::time)?,
             replaces: self.list("replaces")?.unwrap_or_default(),
             scope,

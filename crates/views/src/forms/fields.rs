@@ -97,7 +97,7 @@ const NOT_BEFORE: FormField = FormField::rare("not_before", "Not before", "A dat
 const FRESH: FormField = FormField::rare(
     "fresh_within",
     "Maximum age of a check",
-    "Such as 5 minutes: programs must check again after that",
+    "Such as 5 minutes, after which programs must check again, or none",
 );
 const REPLACES: FormField = FormField::rare(
     "replaces",

@@ -43,7 +43,7 @@ impl ProposalForm {
     }
 
     /// The form that proposes a grant again after its vote has failed, as it is or with changes.
-    pub(crate) fn again(vote: &ProposalState) -> Option<Self> {
+    pub(crate) fn again(state: &State, vote: &ProposalState) -> Option<Self> {
         let proposal = &vote.content;
         let mut form = Self::of_grant(&proposal.action, &SystemFacts::of(&proposal.parameters))?
             .and("title", &proposal.title);
@@ -52,12 +52,17 @@ impl ProposalForm {
         }
         // Empty fields would keep the limits and the end that this proposal meant to drop.
         let (_, terms) = proposal.action.grants()?;
-        if !terms.replaces.is_empty() {
+        if let Some(replaced) = terms.replaces.first() {
             if terms.scope.is_unrestricted() {
                 form = form.and("scope", "everywhere");
             }
             if terms.duration_seconds.is_none() && terms.expires_at.is_none() {
                 form = form.and("duration", "indefinitely");
+            }
+            let old = state.grants.get(*replaced);
+            let had_maximum_age = old.is_some_and(|old| old.terms.fresh_within.is_some());
+            if had_maximum_age && terms.fresh_within.is_none() {
+                form = form.and("fresh_within", "none");
             }
         }
         for (number, file) in (1..).zip(Citation::all(&proposal.parameters)) {
@@ -80,7 +85,7 @@ impl ProposalForm {
             return None;
         }
 
-        let form = Self::again(vote)?.and(REPEATS, "on");
+        let form = Self::again(state, vote)?.and(REPEATS, "on");
         let draft = form.draft_at(state, state.at).ok()?;
         Hazard::check_draft(state, &draft.action, &draft.parameters).ok()?;
 
@@ -172,11 +177,17 @@ impl ProposalForm {
 
     /// Adds a grant's limits, unless the form states its own. A condition in words does not take their place.
     fn with_limits_of(&self, grant: &Grant) -> Self {
-        if self.states_limits() || grant.terms.scope.is_unrestricted() {
-            return self.clone();
+        let mut form = self.clone();
+        if !self.states_limits() && !grant.terms.scope.is_unrestricted() {
+            let both = format!("{}\n{}", lines(&grant.terms.scope), self.value("scope"));
+            form = form.and("scope", both.trim_end());
         }
-        let both = format!("{}\n{}", lines(&grant.terms.scope), self.value("scope"));
-        self.clone().and("scope", both.trim_end())
+        if let Some(fresh_within) = grant.terms.fresh_within
+            && self.value("fresh_within").is_empty()
+        {
+            form = form.and("fresh_within", duration(fresh_within));
+        }
+        form
     }
 
     /// Unless the form states an end, gives a renewal the term of the grant that it replaces, and any other change that
@@ -206,11 +217,6 @@ impl ProposalForm {
     /// Fills the terms that the form leaves empty from a grant, as for its renewal.
     fn with_terms_of(&self, state: &State, id: GrantId, grant: &Grant) -> Self {
         let mut form = self.with_limits_of(grant).with_term_of(state, id);
-        if let Some(fresh_within) = grant.terms.fresh_within
-            && self.value("fresh_within").is_empty()
-        {
-            form = form.and("fresh_within", duration(fresh_within));
-        }
 
         if form.scope().is_ok_and(|scope| scope == grant.terms.scope) {
             form = form.and(EXTENDS, "on");

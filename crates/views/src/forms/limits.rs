@@ -5,7 +5,7 @@ use crate::input;
 use crate::model::conditions::adds_condition;
 use crate::model::register::approved_facts;
 use althing::values::scope::ScopeDimension;
-use althing::{GrantTerms, Scope, State, Timestamp};
+use althing::{GrantTerms, Scope, Seconds, State, Timestamp};
 
 impl ProposalForm {
     pub(super) fn scope(&self) -> Result<Scope, FormProblem> {
@@ -15,6 +15,14 @@ impl ProposalForm {
             .filter(|line| !is_sentence(line) && !input::means_none(line));
         read_scope(&Vec::from_iter(pairs).join("\n"))
             .map_err(|problem| self.problem("scope", problem))
+    }
+
+    /// The maximum age of a check, which is a limit with a field of its own.
+    pub(super) fn maximum_age(&self) -> Result<Option<Seconds>, FormProblem> {
+        if input::means_none(self.value("fresh_within")) {
+            return Ok(None);
+        }
+        self.typed("fresh_within", input::duration)
     }
 
     /// Whether "Limits" has a pair, or says that there are no limits.
@@ -67,7 +75,12 @@ impl ProposalForm {
                 return false;
             };
             let old_end = old.expires_at.unwrap_or(Timestamp::MAX);
-            let is_within = terms.scope.is_within(&old.terms.scope) && end <= old_end;
+            let is_as_fresh = old
+                .terms
+                .fresh_within
+                .is_none_or(|old_age| terms.fresh_within.is_some_and(|age| age <= old_age));
+            let is_within =
+                terms.scope.is_within(&old.terms.scope) && end <= old_end && is_as_fresh;
             let is_less = terms.scope != old.terms.scope
                 || end < old_end
                 || adds_condition(&approved_facts(state, *id).conditions, &self.conditions());

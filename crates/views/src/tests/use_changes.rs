@@ -90,6 +90,51 @@ fn limits_and_an_end_are_dropped_on_request_and_stay_dropped_in_a_retry() {
 }
 
 #[test]
+fn the_maximum_age_of_a_check_is_kept_and_dropped_like_the_other_limits() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let first = scribe(&[("fresh_within", "1 hour"), ("duration", "60 days")]);
+    let id = pass(&mut group, &first);
+    for form in [
+        renewal(&group, id),
+        review(&group, Conclusion::Continue, id),
+        scribe(&[]),
+    ] {
+        for (typed, expected) in [
+            ("", Some(Seconds::HOUR)),
+            ("1 day", Some(Seconds::DAY)),
+            ("none", None),
+        ] {
+            let form = edited(&form, &[("fresh_within", typed)]);
+            assert_eq!(terms(&group, &form).fresh_within, expected, "{typed}");
+        }
+    }
+
+    let limit = review(&group, Conclusion::Limit, id);
+    for (typed, is_a_limit) in [
+        ("", true),
+        ("5 minutes", true),
+        ("1 day", false),
+        ("none", false),
+    ] {
+        let form = edited(&limit, &[("scope", "ward=icu"), ("fresh_within", typed)]);
+        assert_eq!(
+            form.draft_at(&group.state, group.now).is_ok(),
+            is_a_limit,
+            "{typed}"
+        );
+    }
+
+    let without = draft(
+        &group,
+        &edited(&renewal(&group, id), &[("fresh_within", "none")]),
+    );
+    let lapsed = open(&mut group, without);
+    group.wait_days(8);
+    let again = ProposalForm::after_failure(&settled(&group), group.proposal(lapsed));
+    assert_eq!(terms(&group, &again.unwrap()).fresh_within, None);
+}
+
+#[test]
 fn a_fact_with_two_lines_is_never_put_into_a_one_line_input() {
     let mut group = TestGroup::of(&[1; 2]);
     let facts = [

@@ -297,7 +297,10 @@ fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<
         Some(form) => html! { a.link href=(form.link()) { "Propose to approve it again" } },
         None => {
             let votes = state.proposals.about(page.subject.as_str());
-            let form = votes.filter(is_own).filter_map(ProposalForm::again).last();
+            let form = votes
+                .filter(is_own)
+                .filter_map(|vote| ProposalForm::again(state, vote))
+                .last();
             let form = form.unwrap_or_else(|| ProposalForm::allow(page.kind, page.subject));
             html! { a.link href=(form.link()) { "Propose to allow it" } }
         }
