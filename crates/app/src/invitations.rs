@@ -467,20 +467,17 @@ impl<'a> Invitations<'a> {
 
     /// The proposal to admit the invitee, if `typed` is their fingerprint.
     pub fn admission(&self, name: &Slug, typed: &str) -> Result<ProposalForm, InvitationError> {
-        let form = ProposalForm::admit(self.state, &self.confirm(name, typed)?);
+        let claim = self.confirm(name, typed)?;
         let invitation = self.pending(name)?;
         if invitation.secretary.is_some() {
             return Err(InvitationError::Secretary);
         }
-        Ok(match (invitation.replaces, invitation.display_name) {
-            (Some(member), _) => form.and(
-                "title",
-                format!("Replace the key of {}", self.names().person(member)),
-            ),
-            (None, Some(shown)) => form
-                .and("title", format!("Admit {shown}"))
-                .and("display_name", shown),
-            (None, None) => form,
+        Ok(match invitation.replaces {
+            Some(member) => {
+                let title = format!("Replace the key of {}", self.names().person(member));
+                ProposalForm::admit(self.state, &claim, None).with_title(title)
+            }
+            None => ProposalForm::admit(self.state, &claim, invitation.display_name.as_ref()),
         })
     }
 

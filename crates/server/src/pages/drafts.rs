@@ -167,7 +167,7 @@ pub(super) async fn add(
     let authorizer = asker.service.authorizer().await?;
     let drafts = form.drafts_at(authorizer.state(), authorizer.now());
     let drafts = drafts.map_err(|problem| HttpError::bad_request(codes::REQUEST_QUERY, problem))?;
-    hand_over(&asker, form.value("title").to_owned(), drafts).await
+    hand_over(&asker, form.title().to_owned(), drafts).await
 }
 
 pub(super) async fn discard(asker: Asker, Path(id): Path<String>) -> Result<Response, HttpError> {

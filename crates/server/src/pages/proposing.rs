@@ -41,12 +41,9 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 
 /// Replaces a system's identifier in the title with its display name. Links that prefill a form use the identifier.
 fn with_plain_title(source: &PageSource<'_>, form: ProposalForm) -> ProposalForm {
-    let title = form.value("title");
-    let subject = [form.value("subject"), form.value("target")]
-        .into_iter()
-        .find(|value| !value.is_empty());
-    match words::title(&source.names, subject, title).parse::<Title>() {
-        Ok(plain) if plain.as_str() != title => form.and("title", plain),
+    let title = form.title();
+    match words::title(&source.names, form.subject(), title).parse::<Title>() {
+        Ok(plain) if plain.as_str() != title => form.with_title(plain),
         _ => form,
     }
 }
@@ -64,7 +61,7 @@ fn change_facts(source: &PageSource<'_>, grant: GrantId) -> Content {
     let name = shortened(&source.names.grant(grant), 50);
     Ok(desk(
         source,
-        &form.and("title", format!("Change the facts of {name}")),
+        &form.with_title(format!("Change the facts of {name}")),
     ))
 }
 
@@ -76,7 +73,7 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
             .form(state, &source.names, id, state.at)
             .ok_or_else(grant_has_ended)?;
         return Ok(PageContent {
-            title: form.value("title").to_owned(),
+            title: form.title().to_owned(),
             ..desk(source, &form)
         });
     }

@@ -1,5 +1,6 @@
 //! A group with its keys, a service on its ledger, and a small client.
 
+use std::collections::BTreeMap;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
@@ -21,6 +22,7 @@ use althing::{
 use althing_hosting::{HostLogin, MachineKey};
 use althing_server::tokens::TokenFile;
 use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScope, serve_node};
+use althing_views::forms::ProposalForm;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -367,4 +369,15 @@ impl Drop for Server {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// A proposal form as a browser posts it after these fields were typed over.
+pub fn edited(form: &ProposalForm, typed: &[(&str, &str)]) -> ProposalForm {
+    let link = form.link();
+    let (_, query) = link.split_once('?').unwrap();
+    let mut pairs = BTreeMap::from_iter(form_urlencoded::parse(query.as_bytes()).into_owned());
+    for (name, text) in typed {
+        pairs.insert((*name).to_owned(), (*text).to_owned());
+    }
+    ProposalForm::from_pairs(pairs["kind"].parse().unwrap(), pairs)
 }

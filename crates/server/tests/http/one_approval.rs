@@ -19,6 +19,8 @@ use althing_views::model::review::Conclusion;
 use althing_views::pages::propose;
 use althing_views::wording::names::Names;
 
+use crate::harness::edited;
+
 const SEEDS: u32 = 60;
 const STEPS: usize = 60;
 const MEMBERS: usize = 5;
@@ -157,7 +159,7 @@ impl Board {
             .form(state, &Names::of(state), grant, now)
             .unwrap();
         let form = match conclusion {
-            Conclusion::Limit => form.and("duration", "20 days"),
+            Conclusion::Limit => edited(&form, &[("duration", "20 days")]),
             _ => form,
         };
         for draft in form.drafts_at(state, now).unwrap_or_default() {

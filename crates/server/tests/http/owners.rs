@@ -23,7 +23,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
-use super::harness::{Group, Server};
+use super::harness::{Group, Server, edited};
 use super::outside::wait_for;
 use super::requests::{invite, sign_first_draft, submit};
 use super::secretary::{Person, member};
@@ -257,7 +257,7 @@ fn an_address_follows_its_proposal_to_the_use_and_goes_with_its_owner() {
     pass(
         &mut group,
         &server,
-        &change.and("owner", "Labs").and("title", "Hand over"),
+        &edited(&change, &[("owner", "Labs"), ("title", "Hand over")]),
     );
     let page = page_of(&chair, scribe);
     assert!(!page.contains("wards@") && page.contains("was not told"));
@@ -289,8 +289,12 @@ fn a_team_s_link_and_address_follow_its_request_into_the_board_s_own_proposal() 
     let request = sign_first_draft(&group, &server, &chair);
     decide(&mut group, request, Decision::Reject);
 
-    let again = use_form("Scribe", "Scribe team").and("scope", "ward=icu");
-    let grant = pass(&mut group, &server, &again.and("duration", "90 days"));
+    let again = edited(&use_form("Scribe", "Scribe team"), &[("scope", "ward=icu")]);
+    let grant = pass(
+        &mut group,
+        &server,
+        &edited(&again, &[("duration", "90 days")]),
+    );
     let approval = "Scribe is approved with ward=icu, until";
     assert!(server.ask("GET", &link, &[], "").text().contains(approval));
     await_mail(&sent, "team@clinic.example", approval);
@@ -315,14 +319,14 @@ fn a_use_that_was_once_rejected_is_listed_once_after_a_change_of_owner() {
     submit(&server, &invite(&chair), "Scribe", "").is(303);
     let request = sign_first_draft(&group, &server, &chair);
     decide(&mut group, request, Decision::Reject);
-    let again = use_form("Scribe", "Scribe team").and("scope", "ward=icu");
+    let again = edited(&use_form("Scribe", "Scribe team"), &[("scope", "ward=icu")]);
     let grant = pass(&mut group, &server, &again);
 
     let change = ProposalForm::change_facts(&group.ledger.view().unwrap().state, grant).unwrap();
     pass(
         &mut group,
         &server,
-        &change.and("owner", "Labs").and("title", "Hand over"),
+        &edited(&change, &[("owner", "Labs"), ("title", "Hand over")]),
     );
     let table = chair.get("/inventory.csv?by=use").text();
     assert_eq!(table.lines().count(), 2, "{table}");
@@ -365,7 +369,7 @@ fn an_expired_use_may_be_running_until_someone_records_that_it_is_off() {
     let pilot = pass(
         &mut group,
         &server,
-        &use_form("Pilot", "Wards").and("duration", "1s"),
+        &edited(&use_form("Pilot", "Wards"), &[("duration", "1s")]),
     );
 
     let endings = || chair.get("/v1/status").json()["not_switched_off"].clone();
@@ -643,7 +647,7 @@ fn a_rejected_use_that_is_in_use_may_be_running_until_someone_records_that_it_is
 
     // It stays off while a second vote is lost, and its owner hears when it may run.
     for (title, decision) in [("Again", Decision::Reject), ("At last", Decision::Approve)] {
-        let form = use_form("Copilot (Police)", "Police").and("title", title);
+        let form = use_form("Copilot (Police)", "Police").with_title(title);
         let draft = form.draft_in(&group.ledger.view().unwrap().state).unwrap();
         let id = open(&group, draft);
         decide(&mut group, id, decision);

@@ -1,36 +1,51 @@
 //! The fields of each kind of proposal.
 
-use crate::model::facts::FACTS;
+use std::fmt::Display;
+
+use super::FormProblem;
+use crate::model::facts;
 use althing::ProposalKind;
 
 /// A field of a form.
-#[derive(Debug, Clone, Copy)]
-pub struct FormField {
-    /// Its name.
-    pub name: &'static str,
-    /// Its label.
-    pub label: &'static str,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct FormField {
+    pub(crate) name: &'static str,
+    pub(crate) label: &'static str,
     /// An example, or what leaving it empty means.
-    pub hint: &'static str,
-    /// Its input type.
-    pub input: FieldInput,
-    /// Whether it is required.
-    pub is_needed: bool,
-    /// Whether it is rarely used.
-    pub is_rare: bool,
+    pub(crate) hint: &'static str,
+    pub(crate) input: FieldInput,
+    pub(crate) prominence: Prominence,
+    pub(crate) is_needed: bool,
+    /// Whether a phone's keyboard starts it with a capital letter.
+    pub(crate) is_prose: bool,
 }
 
 /// A field's input type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FieldInput {
-    /// A line of text.
+pub(crate) enum FieldInput {
     Line,
-    /// Several lines.
     Lines,
     /// One of the members.
     Member,
+    /// One of the approved systems, or all of them.
+    System,
     /// One of the active freezes.
     Freeze,
+}
+
+/// When a field is collapsed under "More terms".
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Prominence {
+    /// Never.
+    Usual,
+    /// Always, but a value opens the section.
+    Rare,
+    /// Once a page has filled it in, because people don't need to read keys and ids.
+    Identifier,
+    /// Always, and a value does not open the section.
+    RareIdentifier,
+    /// If it has a system's full identifier instead of a name.
+    NameOrIdentifier,
 }
 
 impl FormField {
@@ -39,10 +54,7 @@ impl FormField {
         label: &'static str,
         hint: &'static str,
     ) -> Self {
-        Self {
-            is_needed: true,
-            ..Self::optional(name, label, hint)
-        }
+        Self::optional(name, label, hint).required()
     }
 
     pub(super) const fn optional(
@@ -55,140 +67,159 @@ impl FormField {
             label,
             hint,
             input: FieldInput::Line,
+            prominence: Prominence::Usual,
             is_needed: false,
-            is_rare: false,
+            is_prose: false,
         }
     }
 
-    const fn rare(name: &'static str, label: &'static str, hint: &'static str) -> Self {
-        Self {
-            is_rare: true,
-            ..Self::optional(name, label, hint)
-        }
+    pub(super) const fn required(mut self) -> Self {
+        self.is_needed = true;
+        self
     }
 
-    pub(super) const fn by(self, input: FieldInput) -> Self {
+    const fn by(self, input: FieldInput) -> Self {
         Self { input, ..self }
+    }
+
+    const fn shown(self, prominence: Prominence) -> Self {
+        Self { prominence, ..self }
+    }
+
+    const fn prose(mut self) -> Self {
+        self.is_prose = true;
+        self
+    }
+
+    pub(super) fn problem(self, problem: impl Display) -> FormProblem {
+        FormProblem {
+            label: self.label,
+            problem: problem.to_string(),
+        }
     }
 }
 
-const SUBJECT: FormField = FormField::needed(
+pub(super) const SUBJECT: FormField = FormField::needed(
     "subject",
     "Model or agent",
     "The name that programs use for it, such as gpt-4o",
-);
-const SCOPE: FormField = FormField::optional(
+)
+.shown(Prominence::NameOrIdentifier);
+pub(super) const SCOPE: FormField = FormField::optional(
     "scope",
     "Limits",
     "Such as environment=prod, max_amount=100. Without these, a new use may run everywhere. A line in words becomes a condition",
 )
 .by(FieldInput::Lines);
-const DURATION: FormField = FormField::optional(
+pub(super) const DURATION: FormField = FormField::optional(
     "duration",
     "For how long",
     "Such as one year (from the decision), until 31 December 2027, or indefinitely. For a new use, empty means no end",
 );
-const EXPIRES: FormField = FormField::rare(
+pub(super) const EXPIRES: FormField = FormField::optional(
     "expires_at",
     "Until",
     "Such as 31 March 2027. It ends as that day begins (UTC)",
-);
-const NOT_BEFORE: FormField = FormField::rare("not_before", "Not before", "A date or a time");
-const FRESH: FormField = FormField::rare(
+)
+.shown(Prominence::Rare);
+pub(super) const NOT_BEFORE: FormField =
+    FormField::optional("not_before", "Not before", "A date or a time").shown(Prominence::Rare);
+pub(super) const FRESH: FormField = FormField::optional(
     "fresh_within",
     "Maximum age of a check",
     "Such as 5 minutes, after which programs must check again, or none",
-);
-const REPLACES: FormField = FormField::rare(
+)
+.shown(Prominence::Rare);
+pub(super) const REPLACES: FormField = FormField::optional(
     "replaces",
     "Approvals that it replaces",
     "Their ids, one per line",
 )
-.by(FieldInput::Lines);
-const NAME: FormField = FormField::optional("name", "Name", "Such as st-mary");
-const SHOWN_AS: FormField = FormField::optional("display_name", "Shown as", "Such as Åsa Lind");
-const WEIGHT: FormField = FormField::optional("weight", "Number of votes", "A whole number");
-const ROLES: FormField = FormField::optional("roles", "Roles", "Such as doctor, privacy-officer");
-const DOMAIN: FormField = FormField::optional(
+.by(FieldInput::Lines)
+.shown(Prominence::RareIdentifier);
+pub(super) const NAME: FormField = FormField::optional("name", "Name", "Such as st-mary");
+pub(super) const SHOWN_AS: FormField =
+    FormField::optional("display_name", "Shown as", "Such as Åsa Lind");
+pub(super) const WEIGHT: FormField =
+    FormField::optional("weight", "Number of votes", "A whole number");
+pub(super) const ROLES: FormField =
+    FormField::optional("roles", "Roles", "Such as doctor, privacy-officer");
+pub(super) const DOMAIN: FormField = FormField::optional(
     "domain",
     "Domain",
     "Where its server publishes checkpoints, such as st-mary.example",
 );
-const MEMBER: FormField = FormField::needed("node", "Member", "").by(FieldInput::Member);
-const CLAIM: FormField = FormField::needed(
+pub(super) const MEMBER: FormField = FormField::needed("node", "Member", "").by(FieldInput::Member);
+pub(super) const CLAIM: FormField = FormField::needed(
     "key",
     "New key",
     "Filled in from an invitation (see Members), or what the command “althing key claim” prints",
 )
-.by(FieldInput::Lines);
-const TITLE: FormField = FormField::needed("title", "Title", "One line");
-const CASE: FormField = FormField::optional(
+.by(FieldInput::Lines)
+.shown(Prominence::Identifier);
+pub(super) const TITLE: FormField = FormField::needed("title", "Title", "One line").prose();
+pub(super) const CASE: FormField = FormField::optional(
     "description",
     "The case for it",
     "Why should others approve? This stays in the history. Markdown works, including tables",
 )
-.by(FieldInput::Lines);
+.by(FieldInput::Lines)
+.prose();
 
-const PARENT: FormField = FormField::needed("parent", "Approval to delegate from", "Its id");
-const GRANT: FormField = FormField::optional(
+pub(super) const PARENT: FormField =
+    FormField::needed("parent", "Approval to delegate from", "Its id")
+        .shown(Prominence::Identifier);
+pub(super) const GRANTS: FormField = FormField::optional(
     "grant",
     "Only these approvals",
     "Their ids. Leave it empty for all of them",
-);
-const TARGET: FormField = FormField::needed("target", "Model or agent", "");
-const LENGTH: FormField = FormField::optional(
+)
+.shown(Prominence::Identifier);
+pub(super) const TARGET: FormField =
+    FormField::needed("target", "Model or agent", "").by(FieldInput::System);
+pub(super) const FREEZE_DURATION: FormField = FormField::optional(
     "duration",
     "For how long",
     "Up to 3 days, which is the default",
 );
-const FREEZE: FormField = FormField::needed("target", "Freeze", "").by(FieldInput::Freeze);
-const POLICY: FormField =
-    FormField::needed("policy", "Policy", "The complete new policy").by(FieldInput::Lines);
+pub(super) const FREEZE: FormField =
+    FormField::needed("target", "Freeze", "").by(FieldInput::Freeze);
 
-pub(super) fn fact_fields() -> impl Iterator<Item = FormField> {
-    FACTS.iter().map(|fact| {
-        let field = FormField::optional(fact.key, fact.label, fact.help);
-        match fact.key {
-            "display_name" => FormField {
-                label: "Name of this use",
-                ..field
-            },
-            "purpose" | "conditions" => field.by(FieldInput::Lines),
-            _ => field,
-        }
-    })
-}
-
-/// The fields of a kind's form.
-#[must_use]
-pub fn fields(kind: ProposalKind) -> Vec<FormField> {
-    use ProposalKind as Kind;
-    let terms = [
-        SUBJECT, SCOPE, DURATION, EXPIRES, NOT_BEFORE, FRESH, REPLACES,
-    ];
-    let mut fields = match kind {
-        Kind::AuthorizeModel | Kind::AuthorizeAgent => terms.to_vec(),
-        Kind::Delegation => [&[PARENT], terms.as_slice()].concat(),
-        Kind::RevokeModel | Kind::RevokeAgent | Kind::RevokeDelegation => vec![SUBJECT, GRANT],
-        Kind::EmergencyFreeze => vec![TARGET, LENGTH],
-        Kind::LiftFreeze => vec![FREEZE],
-        Kind::AddNode => vec![CLAIM, NAME, SHOWN_AS, WEIGHT, ROLES, DOMAIN],
-        Kind::ChangeNode => vec![MEMBER, WEIGHT, NAME, SHOWN_AS, ROLES, DOMAIN],
-        Kind::RemoveNode => vec![MEMBER],
-        Kind::ReplaceKey => vec![CLAIM],
-        Kind::UpdatePolicy => vec![POLICY],
-    };
-
-    if kind.grants().is_some() {
-        fields.extend(fact_fields());
-    }
-    fields.extend([TITLE, CASE]);
-    fields
-}
+pub(super) const USE_NAME: FormField = FormField::optional(
+    "display_name",
+    "Name of this use",
+    "Such as Clinical scribe. Another name for an approved model makes a separate use",
+);
+pub(super) const OWNER: FormField = FormField::optional(
+    "owner",
+    "Owner",
+    "The person or team that answers for it, and can switch it off",
+)
+.prose();
+pub(super) const PURPOSE: FormField = FormField::optional(
+    "purpose",
+    "Purpose",
+    "What it does, for whom, and with which data",
+)
+.by(FieldInput::Lines)
+.prose();
+pub(super) const RISK: FormField =
+    FormField::optional("risk", "Risk class", "Such as high, limited or minimal");
+pub(super) const REVIEW_DATE: FormField = FormField::optional(
+    "review_date",
+    "Review date",
+    "Such as 31 March 2027, or in six months. This does not end the approval",
+);
+pub(super) const CONDITIONS: FormField = FormField::optional(
+    "conditions",
+    facts::CONDITIONS,
+    "Such as: A doctor signs every note",
+)
+.by(FieldInput::Lines)
+.prose();
 
 /// The label under which people choose this kind of proposal.
-#[must_use]
-pub const fn invitation(kind: ProposalKind) -> &'static str {
+pub(crate) const fn invitation(kind: ProposalKind) -> &'static str {
     match kind {
         ProposalKind::AuthorizeModel => "Let a model run",
         ProposalKind::RevokeModel => "Revoke a model",

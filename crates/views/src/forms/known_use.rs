@@ -1,227 +1,145 @@
-//! Forms for a use that the group already knows.
+//! Completing a form from what the group has approved for its use. Nobody must drop limits by accident, least of all
+//! a team, which can't see them.
 
-use super::{EXTENDS, FormProblem, ProposalForm, RENEWS, REPEATS, lines};
-use crate::SettledState;
-use crate::model::facts::{Citation, FACTS, SystemFacts};
+use super::grant::{GrantForm, Occasion, read_subject};
+use super::value::words;
+use super::{FormProblem, lines};
+use crate::model::facts::SystemFacts;
 use crate::model::renewal;
 use crate::model::system_uses::{Use, UseIndex};
-use althing::guards::{Hazard, gives_way};
 use althing::rules::preview::duration;
-use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, ProposalStatus, State, Timestamp};
+use althing::{Grant, GrantId, GrantTerms, State, Timestamp};
 
-impl ProposalForm {
-    /// The form for an action that proposes a grant, with these facts.
-    pub(super) fn of_grant(action: &Action, facts: &SystemFacts) -> Option<Self> {
-        let (_, terms) = action.grants()?;
-        let parent = match action {
-            Action::Delegation { parent, .. } => parent.to_string(),
-            _ => String::new(),
-        };
-        let length = |length: Option<_>| length.map(duration).unwrap_or_default();
-        let time = |at: Option<Timestamp>| at.map(|at| at.to_string()).unwrap_or_default();
-        let replaces = Vec::from_iter(terms.replaces.iter().map(GrantId::to_string));
-
-        let values = [
-            ("subject", terms.subject.to_string()),
-            ("scope", lines(&terms.scope)),
-            ("duration", length(terms.duration_seconds)),
-            ("expires_at", time(terms.expires_at)),
-            ("not_before", time(terms.not_before)),
-            ("fresh_within", length(terms.fresh_within)),
-            ("parent", parent),
-            ("replaces", replaces.join("\n")),
-        ];
-        let facts = FACTS
-            .iter()
-            .map(|fact| (fact.key, (fact.value)(facts).clone()));
-        let pairs = values.into_iter().chain(facts);
-        Some(Self::from_pairs(
-            action.kind(),
-            pairs.map(|(name, value)| (name.to_owned(), value)),
-        ))
-    }
-
-    /// The form that proposes a grant again after its vote has failed, as it is or with changes.
-    pub(crate) fn again(state: &State, vote: &ProposalState) -> Option<Self> {
-        let proposal = &vote.content;
-        let mut form = Self::of_grant(&proposal.action, &SystemFacts::of(&proposal.parameters))?
-            .and("title", &proposal.title);
-        if !proposal.description.as_str().is_empty() {
-            form = form.and("description", proposal.description.as_str());
-        }
-        // Empty fields would keep the limits and the end that this proposal meant to drop.
-        let (_, terms) = proposal.action.grants()?;
-        if let Some(replaced) = terms.replaces.first() {
-            if terms.scope.is_unrestricted() {
-                form = form.and("scope", "everywhere");
-            }
-            if terms.duration_seconds.is_none() && terms.expires_at.is_none() {
-                form = form.and("duration", "indefinitely");
-            }
-            let old = state.grants.get(*replaced);
-            let had_maximum_age = old.is_some_and(|old| old.terms.fresh_within.is_some());
-            if had_maximum_age && terms.fresh_within.is_none() {
-                form = form.and("fresh_within", "none");
-            }
-        }
-        for (number, file) in (1..).zip(Citation::all(&proposal.parameters)) {
-            form = form
-                .and(&format!("file.{number}.name"), file.name)
-                .and(&format!("file.{number}.link"), file.link)
-                .and(&format!("file.{number}.sha256"), file.sha256);
-        }
-        Some(form)
-    }
-
-    /// Like [`again`](Self::again), but only if the vote has failed or can't pass, and no later vote covers the same
-    /// use.
-    pub(crate) fn after_failure(state: &SettledState<'_>, vote: &ProposalState) -> Option<Self> {
-        let has_failed = match vote.status {
-            ProposalStatus::Open => gives_way(state, vote),
-            status => status == ProposalStatus::Rejected,
-        };
-        if !has_failed {
-            return None;
-        }
-
-        let form = Self::again(state, vote)?.and(REPEATS, "on");
-        let draft = form.draft_at(state, state.at).ok()?;
-        Hazard::check_draft(state, &draft.action, &draft.parameters).ok()?;
-
-        let is_as_it_was =
-            draft.action.grants()?.1.replaces == vote.content.action.grants()?.1.replaces;
-        is_as_it_was.then_some(form)
-    }
-
+impl GrantForm {
     /// Fills in the name and owner of the subject's only use, if the form has neither. Fails if the subject has several
     /// uses.
-    pub(super) fn naming_its_use(&self, uses: &UseIndex<'_>) -> Result<Self, FormProblem> {
-        let form = self.clone();
-        let is_anonymous = ["display_name", "owner", "replaces"]
-            .iter()
-            .all(|name| self.value(name).is_empty());
-        let (Some(kind), true) = (self.kind.grants(), is_anonymous) else {
-            return Ok(form);
-        };
-
-        match uses.uses(kind, &self.subject()?).all() {
-            all if !all.iter().any(Use::is_described) => Ok(form),
-            [only] => Ok(form
-                .and("display_name", only.name())
-                .and("owner", &only.facts.owner)),
-            _ => Err(self.problem(
-                "display_name",
-                "this system has several uses; name one of them, or a new one",
-            )),
+    pub(super) fn name_its_use(&mut self, uses: &UseIndex<'_>) -> Result<(), FormProblem> {
+        if !self.name.is_empty() || !self.owner.is_empty() || !self.replaces.is_empty() {
+            return Ok(());
         }
+
+        let subject = read_subject(&self.subject, self.kind)?;
+        match uses.uses(self.kind, &subject).all() {
+            all if !all.iter().any(Use::is_described) => {}
+            [only] => {
+                self.name.set(only.name());
+                self.owner.set(&only.facts.owner);
+            }
+            _ => {
+                let problem = "this system has several uses; name one of them, or a new one";
+                return Err(self.name.problem(problem));
+            }
+        }
+        Ok(())
     }
 
     /// Fills the terms that the form leaves empty from the approval that it replaces, or from the latest approval of the
-    /// use that it names. Nobody must drop limits by accident, least of all a team, which can't see them.
-    pub(super) fn with_known_terms(
-        &self,
+    /// use that it names.
+    pub(super) fn keep_known_terms(
+        &mut self,
         state: &State,
         uses: &UseIndex<'_>,
         now: Timestamp,
-    ) -> Result<Self, FormProblem> {
+    ) -> Result<(), FormProblem> {
         if let Some(id) = self.first_replaced()
             && let Some(grant) = state.grants.get(id)
         {
-            return Ok(self
-                .with_limits_of(grant)
-                .with_end_of(state, id, grant, now));
+            self.keep_limits(grant);
+            self.keep_end(state, id, grant, now);
+            return Ok(());
         }
 
         let approvals = self.known_approvals(state, uses, now).unwrap_or_default();
         let Some(&(id, grant)) = approvals.last() else {
-            return Ok(self.clone());
+            return Ok(());
         };
         // The proposal would replace them all, so a request for staging would end production.
-        if approvals
-            .iter()
-            .any(|(_, it)| it.terms.scope != grant.terms.scope)
-        {
+        if !have_limits_of(&approvals, grant) {
             let problem = "this use has several approvals with different limits, and this form would replace them all. A member can renew or change them one after another on the use's page, under Inventory";
-            return Err(self.problem("scope", problem));
+            return Err(self.scope.problem(problem));
         }
-
-        Ok(self.with_terms_of(state, id, grant))
+        self.renew(state, id, grant);
+        Ok(())
     }
 
     /// Makes the form replace only one approval, if its use has others that differ. A form with limits of its own stays
     /// as it is, because it could mean any of them.
-    pub(super) fn for_one_approval(self, state: &State, id: GrantId, now: Timestamp) -> Self {
+    pub(super) fn choose_approval(&mut self, state: &State, id: GrantId, now: Timestamp) {
         let Some(grant) = state.grants.get(id) else {
-            return self;
+            return;
         };
         let approvals = self
             .known_approvals(state, &UseIndex::of(state), now)
             .unwrap_or_default();
-        let are_alike = approvals
-            .iter()
-            .all(|(_, it)| it.terms.scope == grant.terms.scope);
-        if are_alike || self.states_limits() {
-            return self;
+        if !have_limits_of(&approvals, grant) && !self.states_limits() {
+            self.renew(state, id, grant);
+            self.replaces.set(id);
         }
-        self.with_terms_of(state, id, grant).and("replaces", id)
+    }
+
+    /// Says in words which limits and which end a proposal dropped, because empty fields would keep them.
+    pub(super) fn state_dropped_terms(&mut self, state: &State, proposed: &GrantTerms) {
+        let Some(replaced) = proposed.replaces.first() else {
+            return;
+        };
+        if proposed.scope.is_unrestricted() {
+            self.scope.set("everywhere");
+        }
+        if proposed.duration_seconds.is_none() && proposed.expires_at.is_none() {
+            self.duration.set("indefinitely");
+        }
+        let old = state.grants.get(*replaced);
+        let had_maximum_age = old.is_some_and(|old| old.terms.fresh_within.is_some());
+        if had_maximum_age && proposed.fresh_within.is_none() {
+            self.fresh_within.set("none");
+        }
     }
 
     /// The approval that the form was opened for. A review's limit lists the overlapping ones after it.
     pub(super) fn first_replaced(&self) -> Option<GrantId> {
-        let mut ids = self
-            .value("replaces")
-            .split(|c: char| c.is_whitespace() || c == ',');
-        ids.next()?.to_ascii_lowercase().parse().ok()
+        words(self.replaces.text()).next()?.parse().ok()
     }
 
     /// Adds a grant's limits, unless the form states its own. A condition in words does not take their place.
-    fn with_limits_of(&self, grant: &Grant) -> Self {
-        let mut form = self.clone();
-        if !self.states_limits() && !grant.terms.scope.is_unrestricted() {
-            let both = format!("{}\n{}", lines(&grant.terms.scope), self.value("scope"));
-            form = form.and("scope", both.trim_end());
+    fn keep_limits(&mut self, grant: &Grant) {
+        if !self.states_limits() {
+            let both = format!("{}\n{}", lines(&grant.terms.scope), self.scope.text());
+            self.scope.set(both);
         }
-        if let Some(fresh_within) = grant.terms.fresh_within
-            && self.value("fresh_within").is_empty()
-        {
-            form = form.and("fresh_within", duration(fresh_within));
+        if self.fresh_within.is_empty() {
+            let age = grant.terms.fresh_within.map(duration);
+            self.fresh_within.set_optional(age);
         }
-        form
     }
 
     /// Unless the form states an end, gives a renewal the term of the grant that it replaces, and any other change that
     /// grant's end date.
-    fn with_end_of(self, state: &State, id: GrantId, grant: &Grant, now: Timestamp) -> Self {
+    fn keep_end(&mut self, state: &State, id: GrantId, grant: &Grant, now: Timestamp) {
         let Some(end) = grant.expires_at else {
-            return self;
+            return;
         };
-        let renews = !self.value(RENEWS).is_empty() || !self.value(EXTENDS).is_empty();
-        if renews || end <= now {
-            self.with_term_of(state, id)
-        } else if self.states_end() {
-            self
-        } else {
-            self.and("expires_at", end)
+        if self.occasion.is_renewal() || end <= now {
+            self.keep_term(state, id);
+        } else if !self.states_end() {
+            self.expires_at.set(end);
         }
     }
 
     /// Adds the length that a grant was approved for, unless the form states an end.
-    fn with_term_of(self, state: &State, id: GrantId) -> Self {
-        match renewal::term(state, id) {
-            Some(term) if !self.states_end() => self.and("duration", duration(term)),
-            _ => self,
+    fn keep_term(&mut self, state: &State, id: GrantId) {
+        if !self.states_end() {
+            let term = renewal::term(state, id).map(duration);
+            self.duration.set_optional(term);
         }
     }
 
     /// Fills the terms that the form leaves empty from a grant, as for its renewal.
-    fn with_terms_of(&self, state: &State, id: GrantId, grant: &Grant) -> Self {
-        let mut form = self.with_limits_of(grant).with_term_of(state, id);
-
-        if form.scope().is_ok_and(|scope| scope == grant.terms.scope) {
-            form = form.and(EXTENDS, "on");
+    fn renew(&mut self, state: &State, id: GrantId, grant: &Grant) {
+        self.keep_limits(grant);
+        self.keep_term(state, id);
+        if self.limits().is_ok_and(|scope| scope == grant.terms.scope) {
+            self.occasion = Occasion::Extension;
         }
-        form
     }
 
     /// The live approvals of the use that the form names, or else its last one; `None` if the form's `replaces` field
@@ -232,12 +150,12 @@ impl ProposalForm {
         uses: &UseIndex<'_>,
         now: Timestamp,
     ) -> Option<Vec<(GrantId, &'a Grant)>> {
-        let kind = self.kind.grants()?;
+        let kind = self.kind;
         let SystemFacts { name, owner, .. } = self.facts().ok()?;
-        if !self.value("replaces").is_empty() || name.is_empty() && owner.is_empty() {
+        if !self.replaces.is_empty() || name.is_empty() && owner.is_empty() {
             return None;
         }
-        let subject = self.subject().ok()?;
+        let subject = read_subject(&self.subject, kind).ok()?;
         let found = uses.identify(kind, &subject, &name, &owner).existing?;
 
         let mut ids = found.approvals_of_kind(state, kind, now);
@@ -249,4 +167,10 @@ impl ProposalForm {
             .filter_map(|id| Some((id, state.grants.get(id)?)));
         Some(grants.filter(|(_, grant)| grant.kind == kind).collect())
     }
+}
+
+fn have_limits_of(approvals: &[(GrantId, &Grant)], grant: &Grant) -> bool {
+    approvals
+        .iter()
+        .all(|(_, it)| it.terms.scope == grant.terms.scope)
 }

@@ -1,45 +1,43 @@
 //! The field "Limits": pairs that programs enforce, and conditions in words, which only bind the owner.
 
-use super::{FormProblem, NARROWS, ProposalForm};
+use super::FormProblem;
+use super::grant::{GrantForm, Occasion};
 use crate::input;
 use crate::model::conditions::adds_condition;
 use crate::model::register::approved_facts;
 use althing::values::scope::ScopeDimension;
 use althing::{GrantTerms, Scope, Seconds, State, Timestamp};
 
-impl ProposalForm {
-    pub(super) fn scope(&self) -> Result<Scope, FormProblem> {
-        let pairs = self
-            .value("scope")
-            .lines()
-            .filter(|line| !is_sentence(line) && !input::means_none(line));
-        read_scope(&Vec::from_iter(pairs).join("\n"))
-            .map_err(|problem| self.problem("scope", problem))
+impl GrantForm {
+    pub(super) fn limits(&self) -> Result<Scope, FormProblem> {
+        let lines = self.scope.text().lines();
+        let pairs = lines.filter(|line| !is_sentence(line) && !input::means_none(line));
+        read_scope(&Vec::from_iter(pairs).join("\n")).map_err(|problem| self.scope.problem(problem))
     }
 
     /// The maximum age of a check, which is a limit with a field of its own.
     pub(super) fn maximum_age(&self) -> Result<Option<Seconds>, FormProblem> {
-        if input::means_none(self.value("fresh_within")) {
+        if input::means_none(self.fresh_within.text()) {
             return Ok(None);
         }
-        self.typed("fresh_within", input::duration)
+        self.fresh_within.read_optional(input::duration)
     }
 
     /// Whether "Limits" has a pair, or says that there are no limits.
     pub(super) fn states_limits(&self) -> bool {
-        let mut lines = self.value("scope").lines().map(str::trim);
+        let mut lines = self.scope.text().lines().map(str::trim);
         lines.any(|line| !line.is_empty() && (!is_sentence(line) || input::means_none(line)))
     }
 
     /// The lines under "Limits" that are conditions.
     pub(super) fn limits_in_words(&self) -> impl Iterator<Item = &str> {
-        let lines = self.value("scope").lines().map(str::trim);
+        let lines = self.scope.text().lines().map(str::trim);
         lines.filter(|line| is_sentence(line) && !input::means_none(line))
     }
 
     /// The conditions from both fields.
-    pub(super) fn conditions(&self) -> String {
-        let mut lines = Vec::from_iter(self.value("conditions").lines());
+    pub(super) fn all_conditions(&self) -> String {
+        let mut lines = Vec::from_iter(self.conditions.text().lines());
         for line in self.limits_in_words() {
             if !lines.contains(&line) {
                 lines.push(line);
@@ -50,12 +48,18 @@ impl ProposalForm {
 
     /// Whether this is a review's "Limit" form in which the terms and conditions have not been changed yet.
     pub(crate) fn awaits_limit(&self, state: &State) -> bool {
+        if self.occasion != Occasion::Limit {
+            return false;
+        }
         let unchanged = self
             .first_replaced()
-            .and_then(|id| Self::change_facts(state, id));
-        let fields = ["scope", "conditions", "duration", "expires_at"];
-        !self.value(NARROWS).is_empty()
-            && unchanged.is_some_and(|old| fields.iter().all(|it| old.value(it) == self.value(it)))
+            .and_then(|id| Self::unchanged(state, id));
+        unchanged.is_some_and(|old| {
+            old.scope == self.scope
+                && old.conditions == self.conditions
+                && old.duration == self.duration
+                && old.expires_at == self.expires_at
+        })
     }
 
     /// Whether the form allows less than a grant that it replaces, and nothing that the grant does not.
@@ -83,7 +87,10 @@ impl ProposalForm {
                 terms.scope.is_within(&old.terms.scope) && end <= old_end && is_as_fresh;
             let is_less = terms.scope != old.terms.scope
                 || end < old_end
-                || adds_condition(&approved_facts(state, *id).conditions, &self.conditions());
+                || adds_condition(
+                    &approved_facts(state, *id).conditions,
+                    &self.all_conditions(),
+                );
             is_within && is_less
         })
     }

@@ -8,8 +8,11 @@ use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 
-use super::fields::fact_fields;
-use super::{FieldInput, FormField, FormProblem, ProposalForm};
+use super::fields::{self, FieldInput, FormField};
+use super::files::FileRow;
+use super::grant::GrantForm;
+use super::value::{FieldValue, Posted};
+use super::{FormProblem, ProposalForm};
 use crate::input;
 use crate::model::facts::Citation;
 use crate::model::review;
@@ -17,7 +20,7 @@ use crate::model::system_uses::UseIndex;
 use crate::text::date;
 use crate::wording::words::shortened;
 use althing::ledger::signing::ProposalDraft;
-use althing::{GrantId, GrantKind, ProposalKind, State, Timestamp};
+use althing::{GrantId, GrantKind, State, Timestamp};
 
 const SUBJECT: FormField = FormField::needed(
     "subject",
@@ -29,33 +32,24 @@ const ADDRESS: FormField = FormField::needed(
     "Owner's mail address",
     "For the members' questions, the decision and any stop",
 );
-const DURATION: FormField = FormField::optional(
-    "duration",
-    "For how long",
-    "Such as one year, until 31 December 2027, or indefinitely. For a new use, empty means no end",
-);
 const SCOPE: FormField = FormField::optional(
     "scope",
     "Limits",
     "What your software states when it asks Althing, such as app=scribe. If it never asks, leave this empty",
 );
 
-pub(crate) fn request_fields() -> Vec<FormField> {
-    let mut fields = Vec::new();
-    for field in fact_fields() {
-        let needed = FormField::needed(field.name, field.label, field.hint);
-        match field.name {
-            "display_name" => fields.extend([needed, SUBJECT]),
-            "owner" => fields.extend([needed, ADDRESS]),
-            "purpose" => fields.push(needed.by(field.input)),
-            // The board sets this date.
-            "review_date" => {}
-            _ => fields.push(field),
-        }
-    }
-    fields.extend([DURATION, SCOPE]);
-    fields
-}
+/// There is no review date, because the board sets it.
+pub(crate) const FIELDS: [FormField; 9] = [
+    fields::USE_NAME.required(),
+    SUBJECT,
+    fields::OWNER.required(),
+    ADDRESS,
+    fields::PURPOSE.required(),
+    fields::RISK,
+    fields::CONDITIONS,
+    fields::DURATION,
+    SCOPE,
+];
 
 /// Lists the fields that the team can't change. It is stored with the form, but never read from a browser.
 const FIXED: &str = "fixed";
@@ -82,10 +76,10 @@ pub struct RequestForm(BTreeMap<String, String>);
 impl RequestForm {
     /// The form as a browser posted it. Other names are ignored.
     pub fn from_pairs(pairs: impl IntoIterator<Item = (String, String)>) -> Self {
-        let mut known = Vec::from_iter(request_fields().iter().map(|field| field.name.to_owned()));
+        let mut known = Vec::from_iter(FIELDS.iter().map(|field| field.name.to_owned()));
         known.push(IS_AGENT.to_owned());
-        for number in 1..=DOCUMENTS {
-            known.extend(["name", "link", "sha256"].map(|part| format!("file.{number}.{part}")));
+        for file in FileRow::blanks(&[]).take(DOCUMENTS) {
+            known.extend(file.values().map(FieldValue::name));
         }
 
         let pairs = pairs.into_iter().filter(|(name, _)| known.contains(name));
@@ -148,22 +142,15 @@ impl RequestForm {
 
     /// An error at the field for the owner's address.
     pub fn address_problem(problem: impl Display) -> FormProblem {
-        FormProblem {
-            label: ADDRESS.label,
-            problem: problem.to_string(),
-        }
+        ADDRESS.problem(problem)
     }
 
     pub fn delete_address(&mut self) {
         self.0.remove("address");
     }
 
-    pub(crate) fn as_proposal(&self) -> ProposalForm {
-        let kind = match self.value(IS_AGENT) {
-            "" => ProposalKind::AuthorizeModel,
-            _ => ProposalKind::AuthorizeAgent,
-        };
-        ProposalForm::from_pairs(kind, self.0.clone())
+    pub(crate) fn files(&self) -> Vec<FileRow> {
+        FileRow::read_all(&Posted::new(self.0.clone()))
     }
 
     /// The proposal that a member would sign, with a review in a year.
@@ -171,7 +158,7 @@ impl RequestForm {
     /// # Errors
     /// [`FormProblem`] for the first invalid field.
     pub fn draft(&self, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
-        for field in request_fields().iter().filter(|it| !self.is_fixed(it.name)) {
+        for field in FIELDS.iter().filter(|it| !self.is_fixed(it.name)) {
             let value = self.value(field.name);
             let problem = if field.is_needed && value.is_empty() {
                 "please fill this in".to_owned()
@@ -182,13 +169,10 @@ impl RequestForm {
             } else {
                 continue;
             };
-            return Err(FormProblem {
-                label: field.label,
-                problem,
-            });
+            return Err(field.problem(problem));
         }
 
-        let mut draft = self.dated(now).draft()?;
+        let mut draft = self.proposal(self.grant(now)).draft()?;
         review::schedule(&mut draft, now.saturating_add(review::INTERVAL));
 
         for Citation { name, link, .. } in Citation::all(&draft.parameters) {
@@ -212,18 +196,16 @@ impl RequestForm {
     /// # Errors
     /// [`FormProblem`] for the first invalid field.
     pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
-        let mut form = self.dated(now);
+        let mut grant = self.grant(now);
         if let Some(chosen) = self.approval(state, now) {
-            form = form.for_one_approval(state, chosen, now);
+            grant.choose_approval(state, chosen, now);
         }
-        let mut draft = form.draft_at(state, now)?;
-        form.check_end(state, &draft, now)?;
+        let mut draft = self.proposal(grant.clone()).draft_at(state, now)?;
+        grant.check_end(state, &draft, now)?;
         let uses = UseIndex::of(state);
         if uses.exists_elsewhere(&draft, now) {
-            return Err(FormProblem {
-                label: SUBJECT.label,
-                problem: "the board has this name and owner under another model. To renew or change that use, ask the board for a link from its page. For a separate use, choose another name".to_owned(),
-            });
+            let problem = "the board has this name and owner under another model. To renew or change that use, ask the board for a link from its page. For a separate use, choose another name";
+            return Err(SUBJECT.problem(problem));
         }
         let known = uses.facts_after(&draft);
         if known.review_date < date(now) {
@@ -232,8 +214,21 @@ impl RequestForm {
         Ok(draft)
     }
 
-    fn dated(&self, now: Timestamp) -> ProposalForm {
-        let title = format!("Request: {}", shortened(self.value("display_name"), 50));
-        self.as_proposal().dated(now).and("title", title)
+    /// The terms and facts, with relative times counted from `now`.
+    fn grant(&self, now: Timestamp) -> GrantForm {
+        let kind = match self.value(IS_AGENT) {
+            "" => GrantKind::Model,
+            _ => GrantKind::Agent,
+        };
+        let mut grant = GrantForm::read(kind, &Posted::new(self.0.clone()));
+        grant.resolve_times(now);
+        grant
+    }
+
+    fn proposal(&self, grant: GrantForm) -> ProposalForm {
+        let title = format!("Request: {}", shortened(grant.name.text(), 50));
+        let mut form = ProposalForm::from(grant).with_title(title);
+        form.files = self.files();
+        form
     }
 }

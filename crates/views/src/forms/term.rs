@@ -1,6 +1,7 @@
 //! The fields that say how long an approval lasts.
 
-use super::{FormProblem, NARROWS, ProposalForm};
+use super::grant::{GrantForm, Occasion};
+use super::{Fields, FormProblem, ProposalForm};
 use crate::input::{self, Term};
 use crate::model::early_end::EarlyEnd;
 use crate::text::date;
@@ -18,27 +19,33 @@ impl ProposalForm {
     #[must_use]
     pub(crate) fn dated(&self, now: Timestamp) -> Self {
         let mut form = self.clone();
-        if let Ok(length) = input::length(self.value("duration")) {
-            let length = length.counted_from(now);
-            if self.value(NARROWS).is_empty() || self.value("expires_at").is_empty() {
-                form = form.and("duration", duration(length));
-            } else {
-                // A length counts from the decision, so a late vote could make a limit outlast the old end.
-                form.values.remove("duration");
-                form = form.and("expires_at", now.saturating_add(length));
-            }
-        }
-        if let Ok(length) = input::length(self.value("review_date")) {
-            form = form.and(
-                "review_date",
-                date(now.saturating_add(length.counted_from(now))),
-            );
+        if let Fields::Grant(grant) = &mut form.fields {
+            grant.resolve_times(now);
         }
         form
     }
+}
+
+impl GrantForm {
+    pub(super) fn resolve_times(&mut self, now: Timestamp) {
+        if let Ok(length) = input::length(self.duration.text()) {
+            let length = length.counted_from(now);
+            if self.occasion == Occasion::Limit && !self.expires_at.is_empty() {
+                // A length counts from the decision, so a late vote could make a limit outlast the old end.
+                self.duration.clear();
+                self.expires_at.set(now.saturating_add(length));
+            } else {
+                self.duration.set(duration(length));
+            }
+        }
+        if let Ok(length) = input::length(self.review_date.text()) {
+            let day = date(now.saturating_add(length.counted_from(now)));
+            self.review_date.set(day);
+        }
+    }
 
     pub(super) fn states_end(&self) -> bool {
-        !self.value("duration").is_empty() || !self.value("expires_at").is_empty()
+        !self.duration.is_empty() || !self.expires_at.is_empty()
     }
 
     /// Refuses a draft of this form that would end before the vote on it.
@@ -51,23 +58,27 @@ impl ProposalForm {
         let Some(early) = EarlyEnd::of(state, &draft.action, now) else {
             return Ok(());
         };
-        let is_until = self.value("duration").is_empty() && !self.value("expires_at").is_empty();
-        let field = if is_until { "expires_at" } else { "duration" };
-        Err(self.problem(field, early_end::problem(&early)))
+        let is_until = self.duration.is_empty() && !self.expires_at.is_empty();
+        let field = if is_until {
+            &self.expires_at
+        } else {
+            &self.duration
+        };
+        Err(field.problem(early_end::problem(&early)))
     }
 
     /// The duration and the expiry to sign.
     pub(super) fn end(&self) -> Result<(Option<Seconds>, Option<Timestamp>), FormProblem> {
-        let until = match self.typed("expires_at", input::term)? {
+        let until = match self.expires_at.read_optional(input::term)? {
             None | Some(Term::NoEnd) => None,
             Some(Term::Until(end)) => Some(end),
             Some(Term::For(_)) => {
                 let problem = "expected a date; a length belongs under “For how long”";
-                return Err(self.problem("expires_at", problem));
+                return Err(self.expires_at.problem(problem));
             }
         };
 
-        match (self.typed("duration", input::term)?, until) {
+        match (self.duration.read_optional(input::term)?, until) {
             (None, _) | (Some(Term::NoEnd), None) => Ok((None, until)),
             (Some(Term::For(length)), _) => Ok((Some(length.nominal()), until)),
             (Some(Term::Until(end)), None) => Ok((None, Some(end))),
@@ -79,7 +90,7 @@ impl ProposalForm {
                     "“Until”, under “More terms”, ends it earlier, on {}; clear one of the two",
                     date(until)
                 );
-                Err(self.problem("duration", problem))
+                Err(self.duration.problem(problem))
             }
         }
     }

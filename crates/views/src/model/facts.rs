@@ -41,56 +41,41 @@ pub struct SystemFacts {
 }
 
 /// One field of [`SystemFacts`].
-pub(crate) struct Fact {
-    /// Its name in forms.
-    pub(crate) key: &'static str,
-    pub(crate) label: &'static str,
-    pub(crate) help: &'static str,
-    pub(crate) value: fn(&SystemFacts) -> &String,
-    pub(crate) value_mut: fn(&mut SystemFacts) -> &mut String,
+struct Fact {
+    label: &'static str,
+    value: fn(&SystemFacts) -> &String,
+    value_mut: fn(&mut SystemFacts) -> &mut String,
 }
 
-/// Every fact, in the order in which forms and pages list them.
-pub(crate) const FACTS: &[Fact] = &[
+/// Every fact, in the order in which pages list them.
+const FACTS: &[Fact] = &[
     Fact {
-        key: "display_name",
         label: "Name",
-        help: "Such as Clinical scribe. Another name for an approved model makes a separate use",
         value: |facts| &facts.name,
         value_mut: |facts| &mut facts.name,
     },
     Fact {
-        key: "owner",
         label: "Owner",
-        help: "The person or team that answers for it, and can switch it off",
         value: |facts| &facts.owner,
         value_mut: |facts| &mut facts.owner,
     },
     Fact {
-        key: "purpose",
         label: "Purpose",
-        help: "What it does, for whom, and with which data",
         value: |facts| &facts.purpose,
         value_mut: |facts| &mut facts.purpose,
     },
     Fact {
-        key: "risk",
         label: "Risk class",
-        help: "Such as high, limited or minimal",
         value: |facts| &facts.risk,
         value_mut: |facts| &mut facts.risk,
     },
     Fact {
-        key: "review_date",
         label: "Review date",
-        help: "Such as 31 March 2027, or in six months. This does not end the approval",
         value: |facts| &facts.review_date,
         value_mut: |facts| &mut facts.review_date,
     },
     Fact {
-        key: "conditions",
         label: CONDITIONS,
-        help: "Such as: A doctor signs every note",
         value: |facts| &facts.conditions,
         value_mut: |facts| &mut facts.conditions,
     },

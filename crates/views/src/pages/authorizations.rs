@@ -167,9 +167,15 @@ fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
 
     let grant = match last {
         Some(last) => ("Propose to renew it", ProposalForm::renew(last)),
-        None => ("Propose to allow it", ProposalForm::allow(kind, subject)),
+        None => (
+            "Propose to allow it",
+            ProposalForm::allow(kind, subject, &[]),
+        ),
     };
-    let recall = ("Propose to revoke it", ProposalForm::recall(kind, subject));
+    let recall = (
+        "Propose to revoke it",
+        ProposalForm::revoke(kind, subject, &[]),
+    );
     let freeze = match why.freezes.first() {
         Some(freeze) => (
             "Propose to lift the freeze",

@@ -6,73 +6,48 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::authorizations::FreezeView;
-use crate::forms::rows::{FILE, HAS_RULES, RULE, Row};
-use crate::forms::{
-    FieldInput, FormField, MARKS, NARROWS, ProposalForm, REPEATS, fields, invitation,
-};
+use crate::forms::files::FileRow;
+use crate::forms::policy::{HAS_RULES, RuleRow};
+use crate::forms::{FieldInput, FieldValue, Fields, Prominence, ProposalForm, invitation};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
-use crate::wording::policy::RULE_KINDS;
 use crate::wording::vocabulary::Vocabulary;
 
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
 pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalForm) -> Markup {
-    let form = &form.with_policy_rows(&state.policy);
-
     // A change of facts keeps the terms, so their fields are collapsed.
-    let replaced = form
-        .value("replaces")
-        .parse()
-        .ok()
-        .and_then(|id| ProposalForm::change_facts(state, id));
-    let is_term = |name: &str| ["parent", "subject", "scope", "duration"].contains(&name);
-    let (all, is_filled) = (fields(form.kind), |field: &FormField| {
-        !form.value(field.name).is_empty()
-    });
-    let narrows = !form.value(NARROWS).is_empty();
-    let keeps_terms = !narrows
-        && replaced.is_some_and(|same| {
-            let mut terms = all
-                .iter()
-                .filter(|field| field.is_rare || is_term(field.name));
-            terms.all(|field| form.value(field.name) == same.value(field.name))
-        });
-
-    // Collapse the keys and identifiers that a page has filled in, because people don't need to read them.
-    let is_prefilled = |field: &FormField| match field.name {
-        "key" | "parent" | "replaces" | "grant" => is_filled(field),
-        "subject" => form.value("subject").starts_with("urn:"),
-        _ => false,
-    };
-    let (rare, usual): (Vec<_>, Vec<_>) = all.into_iter().partition(|field| {
-        field.is_rare || is_prefilled(field) || keeps_terms && is_term(field.name)
-    });
-    let has_rare = !keeps_terms
+    let kept_terms = form.grant().and_then(|grant| grant.kept_terms(state));
+    let kept_terms = kept_terms.unwrap_or_default();
+    let (rare, usual): (Vec<_>, Vec<_>) = form
+        .values()
+        .into_iter()
+        .partition(|value| is_collapsed(value) || kept_terms.contains(value));
+    let has_rare = kept_terms.is_empty()
         && rare
             .iter()
-            .any(|field| is_filled(field) && !is_prefilled(field));
+            .any(|value| value.field.prominence == Prominence::Rare && !value.is_empty());
 
     html! {
         form.draft method="post" action="/propose/preview" autocapitalize="none" autocorrect="off" autocomplete="off"
-            aria-label=(invitation(form.kind)) {
-            input type="hidden" name="kind" value=(form.kind);
-            @for mark in MARKS {
-                @if !form.value(mark).is_empty() { input type="hidden" name=(mark) value="on"; }
+            aria-label=(invitation(form.kind())) {
+            input type="hidden" name="kind" value=(form.kind());
+            @if let Some(grant) = form.grant() {
+                @for name in grant.occasion.hidden_fields() { input type="hidden" name=(name) value="on"; }
             }
-            @for field in &usual {
-                @if field.name == "policy" { (policy(form)) } @else { (input(state, names, form, field)) }
-            }
+            @if let Fields::Policy(form) = &form.fields { (policy(&form.rows(&state.policy))) }
+            @for value in usual { (input(state, names, form, value)) }
 
-            details open[!form.rows(FILE, 0).is_empty()] {
+            details open[!form.files.is_empty()] {
                 summary { "Cite files" }
                 p { "For example, a model card or an evaluation. The file stays on your device: only its name, link and checksum are signed. Each preview adds room for more." }
-                @for row in form.rows(FILE, 2) { (citation(&row)) }
+                @for file in &form.files { (citation(file)) }
+                @for file in FileRow::blanks(&form.files).take(2) { (citation(&file)) }
             }
             @if !rare.is_empty() {
                 details open[has_rare] {
                     summary { "More terms" }
-                    @for field in &rare { (input(state, names, form, field)) }
+                    @for value in rare { (input(state, names, form, value)) }
                 }
             }
 
@@ -81,13 +56,22 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
     }
 }
 
+fn is_collapsed(value: &FieldValue) -> bool {
+    match value.field.prominence {
+        Prominence::Usual => false,
+        Prominence::Rare | Prominence::RareIdentifier => true,
+        Prominence::Identifier => !value.is_empty(),
+        Prominence::NameOrIdentifier => value.text().starts_with("urn:"),
+    }
+}
+
 /// The values and labels of a field that is chosen from a list.
 fn choices(
     state: &SettledState<'_>,
     names: &Names<'_>,
-    field: &FormField,
+    input: FieldInput,
 ) -> Option<Vec<(String, String)>> {
-    Some(match field.input {
+    Some(match input {
         FieldInput::Member => state
             .members
             .iter()
@@ -102,7 +86,7 @@ fn choices(
                 )
             })
             .collect(),
-        _ if field.name == "target" => {
+        FieldInput::System => {
             let subjects: BTreeSet<_> = state
                 .grants
                 .iter()
@@ -123,82 +107,72 @@ fn input(
     state: &SettledState<'_>,
     names: &Names<'_>,
     form: &ProposalForm,
-    field: &FormField,
+    value: &FieldValue,
 ) -> Markup {
-    let FormField {
-        name,
-        label,
-        hint,
-        is_needed,
-        ..
-    } = *field;
-    let value = form.value(name);
-    let capitals = ["title", "description", "purpose", "owner", "conditions"]
-        .contains(&name)
-        .then_some("sentences");
-    let is_fixed = !form.value(REPEATS).is_empty() && ["display_name", "owner"].contains(&name);
+    let field = value.field;
+    let text = value.text();
+    let capitals = field.is_prose.then_some("sentences");
+    let is_fixed = form.grant().is_some_and(|grant| grant.is_read_only(value));
     // A one-line input drops line breaks, which any fact that a program has proposed can have.
-    let has_lines = field.input == FieldInput::Lines || value.contains(['\n', '\r']);
+    let has_lines = field.input == FieldInput::Lines || text.contains(['\n', '\r']);
 
     html! {
         label.field {
-            (label) @if !is_needed { span.quiet { " (optional)" } }
-            @if let Some(choices) = choices(state, names, field) {
-                select name=(name) required[is_needed] {
+            (field.label) @if !field.is_needed { span.quiet { " (optional)" } }
+            @if let Some(choices) = choices(state, names, field.input) {
+                select name=(field.name) required[field.is_needed] {
                     option value="" { "Choose…" }
-                    @for (id, text) in choices { option value=(id) selected[id == value] { (escaped(&text)) } }
+                    @for (id, label) in choices { option value=(id) selected[id == text] { (escaped(&label)) } }
                 }
             } @else if has_lines {
-                textarea name=(name) rows="4" required[is_needed] readonly[is_fixed] autocapitalize=[capitals] { "\n" (value) }
+                textarea name=(field.name) rows="4" required[field.is_needed] readonly[is_fixed] autocapitalize=[capitals] { "\n" (text) }
             } @else {
-                input type="text" name=(name) value=(value) required[is_needed] readonly[is_fixed] autocapitalize=[capitals];
+                input type="text" name=(field.name) value=(text) required[field.is_needed] readonly[is_fixed] autocapitalize=[capitals];
             }
-            small { @if is_fixed { "This identifies the use. To correct it, change the facts once the use is approved" } @else { (hint) } }
+            small { @if is_fixed { "This identifies the use. To correct it, change the facts once the use is approved" } @else { (field.hint) } }
         }
     }
 }
 
-fn line(row: &Row<'_>, field: &str, label: &str, hint: &str) -> Markup {
-    html! { label.field { (label) input type="text" name=(row.name(field)) value=(row.value(field)); small { (hint) } } }
+fn line(value: &FieldValue) -> Markup {
+    html! { label.field { (value.field.label) input type="text" name=(value.name()) value=(value.text()); small { (value.field.hint) } } }
 }
 
-fn checkbox(row: &Row<'_>, field: &str, label: &str) -> Markup {
-    html! { label { input type="checkbox" name=(row.name(field)) checked[!row.value(field).is_empty()]; " " (label) " " } }
+fn checkbox(value: &FieldValue) -> Markup {
+    html! { label { input type="checkbox" name=(value.name()) checked[!value.is_empty()]; " " (value.field.label) " " } }
 }
 
-pub(super) fn citation(row: &Row<'_>) -> Markup {
+pub(super) fn citation(file: &FileRow) -> Markup {
     html! {
         fieldset.row.cite {
-            legend { "File " (row.number) }
+            legend { "File " (file.row.number) }
             label.field.needs-script hidden { "Choose the file" input type="file"; }
             div role="alert" {}
-            (line(row, "name", "Name", ""))
-            (line(row, "link", "Link", "Where reviewers can get it"))
-            (line(row, "sha256", "Checksum (SHA-256)", "Filled in when you choose the file"))
+            @for value in file.values() { (line(value)) }
         }
     }
 }
 
-fn policy(form: &ProposalForm) -> Markup {
+fn policy(rules: &[RuleRow]) -> Markup {
     html! {
         input type="hidden" name=(HAS_RULES) value="on";
         p { "An approval must meet every requirement that applies to it, on top of the usual majority. Each preview adds room for another one." }
-        @for row in form.rows(RULE, 1) {
+        @for rule in rules {
             fieldset.row {
-                legend { "Requirement " (row.number) }
-                (line(&row, "name", "Name", "Such as production"))
-                p { "Applies to: " @for (kind, label) in RULE_KINDS { (checkbox(&row, kind.name(), label)) } }
+                legend { "Requirement " (rule.row.number) }
+                (line(&rule.name))
+                p { "Applies to: " @for (_, kind) in &rule.kinds { (checkbox(kind)) } }
                 label.field {
-                    "Only where"
-                    textarea name=(row.name("scope")) rows="2" { "\n" (row.value("scope")) }
-                    small { "Such as environment=prod. Leave it empty for everywhere" }
+                    (rule.scope.field.label)
+                    textarea name=(rule.scope.name()) rows="2" { "\n" (rule.scope.text()) }
+                    small { (rule.scope.field.hint) }
                 }
-                (line(&row, "roles", "Roles that must approve", "Such as doctor=2, privacy=1"))
-                (line(&row, "approvers", "Members who must approve", "A number"))
-                (line(&row, "share", "Share of all votes", "Such as 2/3 or 75%"))
-                (line(&row, "time", "Time for voting", "Such as 2 weeks"))
-                p { (checkbox(&row, "full", "Always wait for the deadline")) }
-                @if !row.value("name").is_empty() { p { (checkbox(&row, "remove", "Remove this requirement")) } }
+                (line(&rule.roles))
+                (line(&rule.approvers))
+                (line(&rule.share))
+                (line(&rule.time))
+                p { (checkbox(&rule.waits)) }
+                @if !rule.name.is_empty() { p { (checkbox(&rule.remove)) } }
             }
         }
     }

@@ -7,8 +7,8 @@ use super::links::{LinkStyle, NavItem, node_anchor};
 use super::parts;
 use crate::forms::ProposalForm;
 use crate::nodes::{NodeList, NodeView};
+use althing::Digest;
 use althing::values::slug::Slug;
-use althing::{Digest, ProposalKind};
 
 /// The page: the members, warnings about the group's weights and policy, and the former members.
 #[must_use]
@@ -65,7 +65,6 @@ fn standing(view: &NodeView, have_equal_votes: bool) -> Markup {
 
 fn facts(view: &NodeView, links: LinkStyle) -> Markup {
     let key = |key: &Option<Digest>| html! { @match key { Some(key) => (parts::hash(key)), None => "none" } };
-    let form = |kind| ProposalForm::change(kind, view.node.id);
     html! {
         dl.facts {
             dt { "Joined" } dd { (parts::day(view.joined_at)) }
@@ -76,8 +75,8 @@ fn facts(view: &NodeView, links: LinkStyle) -> Markup {
         }
         @if view.left_at.is_none() {
             (parts::proposable(&[
-                ("Propose a change", form(ProposalKind::ChangeNode)),
-                ("Propose removal", form(ProposalKind::RemoveNode)),
+                ("Propose a change", ProposalForm::change_member(view.node.id)),
+                ("Propose removal", ProposalForm::remove_member(view.node.id)),
             ], links))
         }
     }

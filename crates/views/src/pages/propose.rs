@@ -6,7 +6,8 @@ use super::links::LinkStyle;
 use super::signing::Signing;
 use super::{decision, inputs, parts};
 use crate::SettledState;
-use crate::forms::{NARROWS, ProposalForm, invitation};
+use crate::forms::grant::Occasion;
+use crate::forms::{ProposalForm, invitation};
 use crate::model::early_end::EarlyEnd;
 use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
@@ -142,15 +143,18 @@ impl<'a> ProposalDesk<'a> {
             }
             checked.ends_use = !others.is_empty() && revoke_whole_use(state, names, &drafts);
 
-            checked.preview.warnings.extend(form.remarks());
+            if let Some(grant) = form.grant() {
+                checked.preview.warnings.extend(grant.remarks());
+            }
             Ok(checked)
         };
+        let awaits_limit = form.grant().is_some_and(|grant| grant.awaits_limit(state));
 
         Self {
             form,
             inputs: inputs::form(state, names, form),
             // Don't check a template that was just opened, and still lacks its title or its limit.
-            draft: (!form.value("title").is_empty() && !form.awaits_limit(state)).then(draft),
+            draft: (!form.title().is_empty() && !awaits_limit).then(draft),
             dated,
         }
     }
@@ -309,7 +313,7 @@ pub fn page(desk: &ProposalDesk<'_>) -> Markup {
     html! {
         div.desk {
             @match &desk.draft {
-                None if !desk.form.value(NARROWS).is_empty() => p.notice {
+                None if desk.form.grant().is_some_and(|grant| grant.occasion == Occasion::Limit) => p.notice {
                     "To limit it, add a condition in words or a limit such as ward=icu, or choose an earlier end."
                 },
                 None => {},
@@ -354,7 +358,7 @@ fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
             ul.plain { @for need in &draft.needs { li { (need) } } }
 
             @if draft.signing.is_for_secretary() {
-                (Signing::hand_over("/drafts/proposal", &html! { input type="hidden" name="kind" value=(form.kind); (fields) }))
+                (Signing::hand_over("/drafts/proposal", &html! { input type="hidden" name="kind" value=(form.kind()); (fields) }))
             } @else {
                 (draft.signing.form(&link, &fields, "propose"))
                 p.label { "No vote of your own? Send this draft to a member" }

@@ -7,7 +7,8 @@ use althing::{Action, GrantKind, Policy, ProposalKind};
 use serde_json::json;
 
 use super::approve;
-use crate::forms::ProposalForm;
+use crate::forms::policy::RuleRow;
+use crate::forms::{Fields, ProposalForm};
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
 use crate::wording::inventory_csv::csv;
@@ -165,7 +166,13 @@ fn the_policy_form_keeps_every_part_of_a_policy() {
          "roles": {"doctor": 2, "privacy": 1}, "scope": {"ward": [" a", "a, b=c", "east wing"]}, "voting_seconds": 90},
         {"name": "a", "kinds": ["authorize-agent"]},
     ])).unwrap();
-    let rows = form(ProposalKind::UpdatePolicy, &[]).with_policy_rows(&policy);
+    let mut rows = form(ProposalKind::UpdatePolicy, &[("rules", "on")]);
+    let Fields::Policy(blank) = form(ProposalKind::UpdatePolicy, &[]).fields else {
+        panic!("expected the policy's form");
+    };
+    for value in blank.rows(&policy).iter().flat_map(RuleRow::values) {
+        rows = rows.and(&value.name(), value.text());
+    }
     assert_eq!(
         rows.draft().unwrap().action,
         Action::UpdatePolicy { policy }

@@ -216,7 +216,7 @@ fn people_get_display_names_that_can_not_pass_for_another_member() {
         ("Ольга Berg", "Ольга Berg"),
         ("\u{41c}ember-0", "\u{41c}ember-0 (member-1)"),
     ] {
-        let form = ProposalForm::change(althing::ProposalKind::ChangeNode, group.id(1));
+        let form = ProposalForm::change_member(group.id(1));
         let draft = form
             .and("title", "Name")
             .and("display_name", shown)
@@ -257,7 +257,7 @@ fn a_review_comes_due_and_changes_facts_without_extending_the_grant() {
     );
 
     let form = ProposalForm::change_facts(&group.state, first).unwrap();
-    assert_eq!(form.value("owner"), "Radiology");
+    assert_eq!(form.pairs()["owner"], "Radiology");
     let draft = form
         .and("title", "Review")
         .and("review_date", "2027-03-01")

@@ -183,13 +183,9 @@ fn a_stop_of_a_shared_system_names_its_uses() {
     let uses = names.uses(GrantKind::Model, &actions::model("gpt"));
     assert!(uses.are_several());
     let form = crate::forms::review::revocation_of_use(&names, id, group.now).unwrap();
-    assert_eq!(form.value("title"), format!("Revoke {name}"));
+    assert_eq!(form.title(), format!("Revoke {name}"));
     let form = Conclusion::Continue.form(&group.state, &names, id, group.now);
-    assert!(
-        form.unwrap()
-            .value("title")
-            .ends_with("Services): continue")
-    );
+    assert!(form.unwrap().title().ends_with("Services): continue"));
 
     let freeze = group.propose(0, actions::freeze("gpt", 3));
     let head = card(&group, freeze).head(&maud::html! {}).0;

@@ -1,5 +1,7 @@
 //! Forms that people fill in.
 
+use std::collections::BTreeMap;
+
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
 use althing::{Action, GrantTerms, ProposalKind};
@@ -7,18 +9,15 @@ use serde_json::{Value, json};
 
 use super::{approve, settled};
 use crate::authorizations::GrantView;
-use crate::forms::{ProposalForm, fields, invitation};
+use crate::forms::ProposalForm;
 
 /// A form with values such as `name=value; other=…`.
 fn filled(kind: &str, values: &str) -> ProposalForm {
-    let values: Vec<_> = values
-        .split("; ")
-        .filter_map(|it| it.split_once('='))
-        .collect();
-    ProposalForm::new(kind.parse().unwrap(), |name| {
-        let value = values.iter().find(|(it, _)| *it == name);
-        value.map_or_else(String::new, |(_, value)| (*value).to_owned())
-    })
+    let pairs = values.split("; ").filter_map(|it| it.split_once('='));
+    ProposalForm::from_pairs(
+        kind.parse().unwrap(),
+        pairs.map(|(name, value)| (name.to_owned(), value.to_owned())),
+    )
 }
 
 #[test]
@@ -120,14 +119,15 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
 }
 
 #[test]
-fn every_kind_has_a_form_and_no_field_twice() {
+fn every_field_of_every_form_comes_back_as_it_was_posted() {
     for kind in ProposalKind::ALL {
-        let mut names: Vec<_> = fields(*kind).iter().map(|it| it.name).collect();
-        names.sort_unstable();
-        let count = names.len();
-        names.dedup();
-        assert_eq!(names.len(), count, "{kind}");
-        assert!(!invitation(*kind).is_empty());
+        let blank = ProposalForm::from_pairs(*kind, []);
+        let names = Vec::from_iter(blank.values().iter().map(|value| value.name()));
+        let posted = BTreeMap::from_iter(names.iter().map(|it| (it.clone(), format!("my {it}"))));
+        assert_eq!(posted.len(), names.len(), "{kind}");
+
+        let form = ProposalForm::from_pairs(*kind, posted.clone());
+        assert_eq!((form.kind(), form.pairs()), (*kind, posted));
     }
 }
 
@@ -200,7 +200,7 @@ fn words_under_limits_become_a_condition_and_an_address_is_not_signed() {
         draft.parameters["system"],
         json!({"owner": "Dora Nagy", "review_date": "2027-12-01", "conditions": "A doctor signs\nOnly for adults"})
     );
-    assert_eq!(form.remarks().len(), 2);
+    assert_eq!(form.grant().unwrap().remarks().len(), 2);
 
     let mistyped = form.and("scope", "environment: prod").draft();
     assert_eq!(mistyped.unwrap_err().label, "Limits");
@@ -212,9 +212,7 @@ fn a_new_condition_limits_a_use() {
     let given = group.propose(0, actions::authorize("triage"));
     approve(&mut group, &[0, 1, 2], given);
     let limit = ProposalForm::change_facts(&group.state, given).unwrap();
-    let limit = limit
-        .and("title", "Limit it")
-        .and(crate::forms::NARROWS, "on");
+    let limit = limit.and("title", "Limit it").and("narrows", "on");
 
     assert!(limit.draft_in(&group.state).is_err());
     for field in ["scope", "conditions"] {
@@ -234,7 +232,7 @@ fn none_is_no_limit_and_a_signed_address_gets_a_warning() {
         let draft = form.draft().unwrap();
         assert!(draft.action.grants().unwrap().1.scope.is_unrestricted());
         assert!(
-            draft.parameters.is_empty() && form.remarks().is_empty(),
+            draft.parameters.is_empty() && form.grant().unwrap().remarks().is_empty(),
             "{none}"
         );
     }
@@ -253,7 +251,10 @@ fn none_is_no_limit_and_a_signed_address_gets_a_warning() {
             &format!("subject=x; title=T; owner={owner}"),
         );
         assert_eq!(form.draft().unwrap().parameters["system"]["owner"], signed);
-        assert!(form.remarks().concat().contains(remark), "{owner}");
+        assert!(
+            form.grant().unwrap().remarks().concat().contains(remark),
+            "{owner}"
+        );
     }
 }
 

@@ -32,6 +32,7 @@ use althing::testing::TestGroup;
 use althing::{Action, Command, Decision, NodeId, ProposalId};
 
 use crate::SettledState;
+use crate::forms::ProposalForm;
 use crate::model::sections::List;
 use crate::model::stopped_work::LedgerOnly;
 use crate::model::timeline::Timeline;
@@ -118,4 +119,13 @@ fn worded_lists(group: &TestGroup, agenda: &SharedAgenda) -> Vec<List<StatusItem
         items: Vec::from_iter(list.items.iter().map(|item| item.worded(&state, &names))),
     });
     lists.collect()
+}
+
+impl ProposalForm {
+    /// The form as a browser posts it after one field was typed over.
+    fn and(self, name: &str, text: impl ToString) -> Self {
+        let mut pairs = self.pairs();
+        pairs.insert(name.to_owned(), text.to_string());
+        Self::from_pairs(self.kind(), pairs)
+    }
 }

@@ -13,14 +13,8 @@ use crate::wording::names::Names;
 
 /// The form as a browser posts it after these fields were typed over.
 fn edited(form: &ProposalForm, typed: &[(&str, &str)]) -> ProposalForm {
-    let kept = form
-        .pairs()
-        .filter(|(name, _)| typed.iter().all(|(other, _)| other != name));
-    let pairs = kept.chain(typed.iter().copied());
-    ProposalForm::from_pairs(
-        form.kind,
-        pairs.map(|(name, value)| (name.to_owned(), value.to_owned())),
-    )
+    let type_over = |form: ProposalForm, (name, text): &(&str, &str)| form.and(name, text);
+    typed.iter().fold(form.clone(), type_over)
 }
 
 fn terms(group: &TestGroup, form: &ProposalForm) -> GrantTerms {

@@ -190,11 +190,9 @@ fn a_renewal_keeps_its_heading_whatever_its_title() {
     let view = crate::authorizations::GrantView::of(&settled(&group), id, grant);
 
     let form = ProposalForm::renew(&view).and("title", "Another year");
-    let posted = form
-        .pairs()
-        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let posted = form.pairs();
     assert_eq!(
-        ProposalForm::from_pairs(form.kind, posted).heading(),
+        ProposalForm::from_pairs(form.kind(), posted).heading(),
         "Renew an approval"
     );
 
@@ -413,11 +411,7 @@ fn a_use_with_a_condition_never_reads_as_unlimited() {
         ),
         (continued.and("duration", "30 days"), Verb::Limit),
     ] {
-        let form = ProposalForm::from_pairs(
-            form.kind,
-            form.pairs()
-                .map(|(name, value)| (name.to_owned(), value.to_owned())),
-        );
+        let form = ProposalForm::from_pairs(form.kind(), form.pairs());
         let draft = draft(&group, &form);
         let id = open(&mut group, draft);
         let card = card(&group, id);
@@ -538,10 +532,8 @@ fn the_name_and_owner_are_read_only_when_a_use_is_proposed_again() {
 
     let state = settled(&group);
     let again = ProposalForm::after_failure(&state, group.proposal(lapsed)).unwrap();
-    let posted = again
-        .pairs()
-        .map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let previewed = ProposalForm::from_pairs(again.kind, posted);
+    let posted = again.pairs();
+    let previewed = ProposalForm::from_pairs(again.kind(), posted);
     for (form, is_fixed) in [(previewed, true), (scribe(&[]), false)] {
         let page = unplanned_page(&group, &form);
         for field in [

@@ -34,11 +34,8 @@ fn remedy(refusal: &Refusal) -> Markup {
     let (label, link) = match &refusal.remedy {
         Remedy::Vote(id) => ("Go to the vote", LinkStyle::Paths.proposal(*id)),
         Remedy::Propose(limits) => {
-            let form = ProposalForm::allow(GrantKind::Model, &refusal.subject);
-            (
-                "Propose to allow it",
-                form.and("scope", limits.join("\n")).link(),
-            )
+            let form = ProposalForm::allow(GrantKind::Model, &refusal.subject, limits);
+            ("Propose to allow it", form.link())
         }
         _ => return Markup::default(),
     };

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use crate::forms::request::{DOCUMENTS, IS_AGENT, RequestForm, max_chars, request_fields};
-use crate::forms::rows::FILE;
+use crate::forms::files::FileRow;
+use crate::forms::request::{DOCUMENTS, FIELDS, IS_AGENT, RequestForm, max_chars};
 use crate::forms::{FieldInput, FormProblem};
 use crate::model::early_end::EarlyEnd;
 use crate::model::inventory::Status;
@@ -170,10 +170,11 @@ fn comments(ownership: &Ownership<'_>, can_be_corrected: bool) -> Markup {
 }
 
 fn sent(form: &RequestForm) -> Markup {
-    let filled = request_fields()
+    let filled = FIELDS
         .into_iter()
         .filter(|field| !form.value(field.name).is_empty());
-    let documents = (1..=DOCUMENTS).map(|number| form.value(&format!("{FILE}.{number}.name")));
+    let files = form.files();
+    let documents = files.iter().map(|file| file.name.text());
     html! {
         dl.cards.facts #sent {
             @for field in filled { div { dt { (field.label) } dd { (parts::prose(form.value(field.name))) } } }
@@ -184,7 +185,7 @@ fn sent(form: &RequestForm) -> Markup {
 }
 
 fn fields(form: &RequestForm, version: Option<&str>, problem: Option<&FormProblem>) -> Markup {
-    let proposal = form.as_proposal();
+    let files = form.files();
 
     html! {
         form.card.slim.request method="post" {
@@ -192,7 +193,7 @@ fn fields(form: &RequestForm, version: Option<&str>, problem: Option<&FormProble
                 @if let Some(version) = version { p #version { "It is for one version: " (parts::said(version)) "." } } }
             @else { p { "To renew or change an approved use, ask the board for a link from that use's page." } }
 
-            @for field in &request_fields() {
+            @for field in &FIELDS {
                 @let value = form.value(field.name);
                 @let problem = problem.filter(|problem| problem.label == field.label);
                 @let is_invalid = problem.map(|_| "true");
@@ -209,10 +210,10 @@ fn fields(form: &RequestForm, version: Option<&str>, problem: Option<&FormProble
             }
 
             p { label { input type="checkbox" name=(IS_AGENT) disabled[form.is_fixed(IS_AGENT)] checked[!form.value(IS_AGENT).is_empty()]; " It is an agent, which takes actions by itself" } }
-            details.more open[!proposal.rows(FILE, 0).is_empty()] {
+            details.more open[!files.is_empty()] {
                 summary { "Documents" }
                 p { "A file stays on your device. The board gets its link, and a checksum that shows it has not changed." }
-                @for row in proposal.rows(FILE, DOCUMENTS).iter().take(DOCUMENTS) { (inputs::citation(row)) }
+                @for file in files.iter().cloned().chain(FileRow::blanks(&files)).take(DOCUMENTS) { (inputs::citation(&file)) }
             }
             p { small { "Once a member signs it, everything but the mail address stays on the board's record permanently." } }
             p { button type="submit" { "Send to the board" } }

@@ -19,9 +19,8 @@ use crate::wording::way_back::HEADING;
 use crate::wording::words;
 use althing::ProposalId;
 use althing::authorization::Block;
-use althing::plan::renewal::longest_parent;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, State, Subject};
+use althing::{Action, State, Subject};
 
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;
@@ -228,7 +227,7 @@ pub(super) fn way_back(state: &SettledState<'_>, names: &Names<'_>, subject: &Su
                 p {
                     (escaped(&names.label(&grant.terms).after(&names.grant(stopped.id)))) ": "
                     @match stopped.step {
-                        NextStep::Propose => a data-restore href=(restoring_form(state, stopped.id, grant).link()) { "Propose to restore it" },
+                        NextStep::Propose => a data-restore href=(ProposalForm::restoration(state, stopped.id, grant).link()) { "Propose to restore it" },
                         NextStep::ProposeLater => "first restore the approval that it comes from.",
                         NextStep::Vote(vote) => a href=(LinkStyle::Paths.proposal(vote)) { "Go to the vote" },
                     }
@@ -237,15 +236,6 @@ pub(super) fn way_back(state: &SettledState<'_>, names: &Names<'_>, subject: &Su
         }
     };
     parts::folded(HEADING, &rows)
-}
-
-fn restoring_form(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> ProposalForm {
-    let form = ProposalForm::renewal(state, id, grant);
-    let parent = grant.parent;
-    match parent.and_then(|old| longest_parent(state, old, &grant.terms.scope, state.at)) {
-        Some(parent) => form.and("parent", parent),
-        None => form,
-    }
 }
 
 pub fn chooser(names: &Names<'_>, systems: &[System<'_>]) -> Markup {

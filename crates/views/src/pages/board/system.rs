@@ -301,7 +301,7 @@ fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<
                 .filter(is_own)
                 .filter_map(|vote| ProposalForm::again(state, vote))
                 .last();
-            let form = form.unwrap_or_else(|| ProposalForm::allow(page.kind, page.subject));
+            let form = form.unwrap_or_else(|| ProposalForm::allow(page.kind, page.subject, &[]));
             html! { a.link href=(form.link()) { "Propose to allow it" } }
         }
     }

@@ -6,7 +6,7 @@ use super::system::SystemPage;
 use super::{inventory_rows, stop};
 use crate::SettledState;
 use crate::forms::ProposalForm;
-use crate::forms::review::revocation_of_use;
+use crate::forms::review::{revocation_of_one, revocation_of_use};
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::review;
@@ -146,8 +146,8 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
                         (review_links(state, id))
                         @if let Some(form) = renewal(state, row, id) { a.link href=(form.link()) { "Propose to renew it" } }
                         @if are_several {
-                            @if let Some(form) = revocation_of_use(names, id, state.at) {
-                                a.link href=(form.and("grant", id).link()) { "Propose to revoke this approval" }
+                            @if let Some(form) = revocation_of_one(state, names, id, state.at) {
+                                a.link href=(form.link()) { "Propose to revoke this approval" }
                             }
                         }
                     }
@@ -185,7 +185,7 @@ pub(super) fn renewal(
     id: GrantId,
 ) -> Option<ProposalForm> {
     let form = ProposalForm::renewal(state, id, state.grants.get(id)?);
-    Some(form.and("title", format!("Renew {}", shortened(row.name(), 50))))
+    Some(form.with_title(format!("Renew {}", shortened(row.name(), 50))))
 }
 
 /// The system's uses, without the one that the page is about. Those that are approved come first.
@@ -296,7 +296,7 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
                 a.link.stop href=(stop::link("/stop", page.subject)) { "Stop " (what) }
             }
             @if let Some(form) = own { a.link href=(form.link()) { "Propose to revoke this use" } }
-            a.link href=(ProposalForm::recall(page.kind, page.subject).link()) { "Propose to revoke " (what) }
+            a.link href=(ProposalForm::revoke(page.kind, page.subject, &[]).link()) { "Propose to revoke " (what) }
         }
     }
 }

@@ -296,9 +296,8 @@ impl<'a> VersionList<'a> {
         let is_expired = row.status() == Status::Expired && self.state.grants.stands(row.id);
         let can_renew = row.grant.expires_at.is_some() && (row.is_live() || is_expired);
         let can_revoke = row.is_live() || (is_expired && row.is_down());
-        let revocation = ProposalForm::recall(row.grant.kind, &terms.subject)
-            .and("grant", row.id)
-            .and("title", REVOKE_ONE_VERSION);
+        let revocation = ProposalForm::revoke(row.grant.kind, &terms.subject, &[row.id])
+            .with_title(REVOKE_ONE_VERSION);
 
         html! {
             @if let Some(vote) = vote { (self.link("Go to the vote", &LINKS.proposal(vote.id), terms)) }
