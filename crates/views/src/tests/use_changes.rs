@@ -13,14 +13,8 @@ use crate::wording::names::Names;
 
 /// The form as a browser posts it after these fields were typed over.
 fn edited(form: &ProposalForm, typed: &[(&str, &str)]) -> ProposalForm {
-    let kept = form
-        .pairs()
-        .filter(|(name, _)| typed.iter().all(|(other, _)| other != name));
-    let pairs = kept.chain(typed.iter().copied());
-    ProposalForm::from_pairs(
-        form.kind,
-        pairs.map(|(name, value)| (name.to_owned(), value.to_owned())),
-    )
+    let type_over = |form: ProposalForm, (name, text): &(&str, &str)| form.and(name, text);
+    typed.iter().fold(form.clone(), type_over)
 }
 
 fn terms(group: &TestGroup, form: &ProposalForm) -> GrantTerms {
@@ -87,6 +81,51 @@ fn limits_and_an_end_are_dropped_on_request_and_stay_dropped_in_a_retry() {
     group.wait_days(8);
     let again = ProposalForm::after_failure(&settled(&group), group.proposal(lapsed));
     assert_eq!(terms(&group, &again.unwrap()), wide);
+}
+
+#[test]
+fn the_maximum_age_of_a_check_is_kept_and_dropped_like_the_other_limits() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let first = scribe(&[("fresh_within", "1 hour"), ("duration", "60 days")]);
+    let id = pass(&mut group, &first);
+    for form in [
+        renewal(&group, id),
+        review(&group, Conclusion::Continue, id),
+        scribe(&[]),
+    ] {
+        for (typed, expected) in [
+            ("", Some(Seconds::HOUR)),
+            ("1 day", Some(Seconds::DAY)),
+            ("none", None),
+        ] {
+            let form = edited(&form, &[("fresh_within", typed)]);
+            assert_eq!(terms(&group, &form).fresh_within, expected, "{typed}");
+        }
+    }
+
+    let limit = review(&group, Conclusion::Limit, id);
+    for (typed, is_a_limit) in [
+        ("", true),
+        ("5 minutes", true),
+        ("1 day", false),
+        ("none", false),
+    ] {
+        let form = edited(&limit, &[("scope", "ward=icu"), ("fresh_within", typed)]);
+        assert_eq!(
+            form.draft_at(&group.state, group.now).is_ok(),
+            is_a_limit,
+            "{typed}"
+        );
+    }
+
+    let without = draft(
+        &group,
+        &edited(&renewal(&group, id), &[("fresh_within", "none")]),
+    );
+    let lapsed = open(&mut group, without);
+    group.wait_days(8);
+    let again = ProposalForm::after_failure(&settled(&group), group.proposal(lapsed));
+    assert_eq!(terms(&group, &again.unwrap()).fresh_within, None);
 }
 
 #[test]
