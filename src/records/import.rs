@@ -19,7 +19,6 @@ pub(crate) mod governance_export;
 pub(crate) mod hashed_text;
 pub(crate) mod intervals;
 pub(crate) mod layout;
-pub(crate) mod log_form;
 pub(crate) mod log_line;
 pub(crate) mod log_reader;
 pub(crate) mod mapping;

@@ -32,11 +32,10 @@ use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
 pub use error::RecordsError;
-pub use import::log_form::{LogForm, LogMember};
 pub use import::log_line::flat;
 pub use import::mapping::{Mapping, MappingError};
 pub use import::older_log::{OlderLog, OlderLogError};
-pub use import::options::LogOptions;
+pub use import::options::{LogMember, LogOptions};
 pub use import::positions::{PositionLock, Positions};
 pub use import::presets::Preset;
 #[doc(hidden)]

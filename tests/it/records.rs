@@ -23,7 +23,7 @@ use std::time::Duration;
 use althing::chain::line::Line;
 use althing::ledger::LedgerOptions;
 use althing::records::{
-    LogForm, LogMember, Prediction, PredictionLog, RecordDeletion, RecordKind, RecordLog,
+    LogMember, LogOptions, Prediction, PredictionLog, RecordDeletion, RecordKind, RecordLog,
     RecordQuery, RecordsError, StoredRecord, pseudonym, verify,
 };
 use althing::storage::LockTimeout;
@@ -104,8 +104,8 @@ impl Machine {
     }
 }
 
-fn form() -> LogForm {
-    LogForm::new(RecordKind::Prediction, Some(actions::model("triage")))
+fn form() -> LogOptions {
+    LogOptions::new(RecordKind::Prediction, Some(actions::model("triage")))
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn each_record_is_judged_by_its_own_subject_and_the_latest_revocation() {
     let last = group.ballot(1, recall, althing::Decision::Approve);
     let machine = Machine::of(&group);
     let denied = |form| machine.records.append(form, "{}").unwrap().denied;
-    let other = LogForm::new(RecordKind::Prediction, Some(actions::model("other")));
+    let other = LogOptions::new(RecordKind::Prediction, Some(actions::model("other")));
     assert_eq!([form(), other, form()].map(denied), [0, 1, 0]);
     machine.ledger.submit(althing::Command::Vote(last)).unwrap();
     assert_eq!(denied(form()), 1);
@@ -237,7 +237,7 @@ fn the_first_follow_up_in_a_long_log_is_erased_with_its_request() {
     drop(earlier);
 
     machine.records.append_then(form(), "{}", drop);
-    let follow_up = LogForm::new(RecordKind::FollowUp, None);
+    let follow_up = LogOptions::new(RecordKind::FollowUp, None);
     let outcome = r#"{"about":"r1","outcome":"recovered"}"#;
     machine.records.append(follow_up, outcome).unwrap();
 
@@ -259,14 +259,14 @@ fn the_first_follow_up_in_a_long_log_is_erased_with_its_request() {
 }
 
 /// The form whose records are longest.
-fn longest_form() -> LogForm {
-    let mut form = form();
+fn longest_form() -> LogOptions {
+    let mut context = althing::Context::default();
     for key in 0..64 {
-        form.context
+        context
             .set(&format!("{key:064}"), &"\"".repeat(256))
             .unwrap();
     }
-    form
+    form().context(context)
 }
 
 #[test]
@@ -300,10 +300,9 @@ fn an_output_is_kept_as_long_as_the_longest_record_has_room_for_it() {
         ("\"".repeat(300_000), false),
     ] {
         let line = json!({"about": name, "model": name, "model_version": name, "request": name, "tool": name, "output": output});
-        let mut form = longest_form();
-        form.members.insert(LogMember::About, "about".to_owned());
-        form.members
-            .insert(LogMember::Request, "request".to_owned());
+        let form = longest_form()
+            .field(LogMember::About, "about")
+            .field(LogMember::Request, "request");
         let report = machine.records.append(form, line.to_string()).unwrap();
         let hash = (!is_kept).then(|| Digest::of(json!(output).to_string().as_bytes()));
         assert_eq!(machine.column("cut").pop(), Some(json!(hash)));
@@ -476,7 +475,7 @@ fn assert_verdicts_match_the_rules(history: &GeneratedHistory) {
         }
         machine
             .records
-            .append(LogForm::new(RecordKind::Prediction, None), log)
+            .append(LogOptions::new(RecordKind::Prediction, None), log)
             .unwrap();
     }
     let found = machine

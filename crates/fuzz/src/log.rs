@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::sync::Arc;
 
-use althing::records::{LogForm, LogOptions, RecordKind};
+use althing::records::{LogOptions, RecordKind};
 use althing_logs::{Format, Rows, Table, Workbook};
 use serde_json::Value;
 
@@ -38,7 +38,7 @@ impl Read for Trickle<'_> {
 
 /// Rows do not depend on how the input is chunked, and agree with a JSON library.
 pub fn run(bytes: &[u8]) -> bool {
-    let options = Arc::new(LogOptions::new(LogForm::new(RecordKind::Prediction, None)));
+    let options = Arc::new(LogOptions::new(RecordKind::Prediction, None));
     let lines = |mut rows: Rows| -> Vec<String> {
         let text = String::from_utf8(rows.take_lines()).expect("rows are UTF-8");
         text.split('\n')

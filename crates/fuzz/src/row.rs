@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use althing::Timestamp;
-use althing::records::{LogForm, LogOptions, RecordKind};
+use althing::records::{LogOptions, RecordKind};
 use serde_json::{Value, json};
 
 /// Paths into arrays and strings, with times of several families.
@@ -26,7 +26,7 @@ pub fn run(bytes: &[u8]) -> bool {
     let [path, time, row, ..] = text.split('\n').collect::<Vec<_>>()[..] else {
         return false;
     };
-    let options = || LogOptions::new(LogForm::new(RecordKind::Prediction, None));
+    let options = || LogOptions::new(RecordKind::Prediction, None);
     let read = |options: LogOptions, row: &str| {
         BTreeMap::from_iter(options.preview(row.as_bytes(), Timestamp::MAX))
     };

@@ -31,8 +31,7 @@ pub(crate) fn require_subject(
     state: &State,
     now: Timestamp,
 ) -> Result {
-    let form = options.form();
-    if form.subject.is_some() || !form.subjects.is_empty() || options.has_mapping() {
+    if options.names_subjects() {
         return Ok(());
     }
     let report = options.inspect(lines, state, now);

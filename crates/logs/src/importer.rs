@@ -434,7 +434,7 @@ impl Importer {
         report.ignored += left_out.rows;
 
         if left_out.has_other_kind {
-            (self.warn)(match self.options.form().kind {
+            (self.warn)(match self.options.kind() {
                 RecordKind::Action => {
                     "an earlier import skipped model calls, and this one does not read them again; to judge them, run `althing record prediction` on this log"
                 }

@@ -239,12 +239,12 @@ impl<'a> Sources<'a> {
     }
 
     fn scoped(&self, name: &str) -> String {
-        let form = self.importer.options.form();
+        let options = &self.importer.options;
         format!(
             "{} {} {}{name}",
-            form.kind,
-            form.subject.as_ref().map_or("", |subject| subject.as_str()),
-            self.importer.options.selection()
+            options.kind(),
+            options.subject().map_or("", |subject| subject.as_str()),
+            options.selection()
         )
     }
 

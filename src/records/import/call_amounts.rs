@@ -19,7 +19,7 @@ pub(crate) fn largest(
     report: &mut LogReport,
 ) -> Option<String> {
     let name = bare_name(key);
-    let is_given = options.form.context.get(key).is_some();
+    let is_given = options.context.get(key).is_some();
     let mut doubt = match options.mapping {
         Some(_) if !is_given => add_tool_amounts(key, row, &mut values).err(),
         _ => None,

@@ -200,7 +200,7 @@ impl<'a> CallReader<'a> {
         }
 
         let kind = stated.and_then(|field| unquoted(field.value).parse().ok());
-        let own = options.form.kind;
+        let own = options.kind;
         RowType {
             kind: kind
                 .filter(|kind: &RecordKind| kind.is_judged() && own.is_judged())
@@ -219,7 +219,7 @@ impl<'a> CallReader<'a> {
         row_type: &RowType<'_>,
     ) -> Result<Option<Vec<Call>>, TooMany> {
         let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
-        let is_named = self.options.form.members.contains_key(&LogMember::Model);
+        let is_named = self.options.members.contains_key(&LogMember::Model);
         if row_type.is_span && !is_named {
             return Ok(None);
         }

@@ -103,12 +103,12 @@ impl Layout {
             Some(mapping) => &mapping.rules,
             None => preset.rules(),
         };
-        let roles = options.form.members.iter();
+        let roles = options.members.iter();
         let named = roles.filter(|(role, _)| **role != LogMember::Input);
         Self {
             rules: base.with(&options.flags),
             preset,
-            kind: options.form.kind,
+            kind: options.kind,
             named: named.map(|(_, path)| path.clone()).collect(),
             shapes: RefCell::default(),
         }

@@ -7,6 +7,8 @@ use std::fmt;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+use crate::values::digest::Digest;
+
 /// The non-empty lines of a log, without surrounding white space or a byte order mark. Bytes that are not UTF-8 are
 /// read as Latin-1; only a line with such bytes is `Cow::Owned`.
 pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
@@ -116,6 +118,14 @@ pub(crate) fn unquoted(value: &str) -> Cow<'_, str> {
     }
 }
 
+/// Returns a name or id unchanged, or its hash if it is longer than 1 KiB.
+pub(crate) fn short(text: Cow<'_, str>) -> Cow<'_, str> {
+    if text.len() <= 1_024 {
+        return text;
+    }
+    format!("sha256:{}", Digest::of(text.as_bytes())).into()
+}
+
 /// The deepest level of objects that [`flat`] flattens.
 const MAX_DEPTH: usize = 8;
 
@@ -177,7 +187,8 @@ pub(crate) fn with_plain_numbers(text: &str) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::{LogForm, LogMember, RecordKind};
+    use crate::records::{LogMember, LogOptions, RecordKind};
+    use crate::values::time::Timestamp;
 
     #[test]
     fn extracting_a_field_leaves_the_rest_of_the_line_unchanged() {
@@ -196,10 +207,12 @@ mod tests {
         ];
 
         for (text, path, taken, rest) in cases {
-            let mut form = LogForm::new(RecordKind::Prediction, None);
-            form.members.insert(LogMember::Model, path.into());
-            let shown: std::collections::BTreeMap<_, _> =
-                form.preview(text.as_bytes()).into_iter().collect();
+            let options =
+                LogOptions::new(RecordKind::Prediction, None).field(LogMember::Model, path);
+            let shown: std::collections::BTreeMap<_, _> = options
+                .preview(text.as_bytes(), Timestamp::EARLIEST)
+                .into_iter()
+                .collect();
             assert_eq!(shown["model"].as_deref(), taken, "{text}");
             assert_eq!(shown["output"].as_deref(), Some(rest));
         }

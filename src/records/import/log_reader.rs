@@ -8,8 +8,7 @@ use std::sync::PoisonError;
 use serde::Serialize;
 
 use super::calls::CallReader;
-use super::log_form::short;
-use super::log_line::{lines_of, unquoted};
+use super::log_line::{lines_of, short, unquoted};
 use super::mapping;
 use super::repeats::{Match, Repeats, Route};
 use super::report::{Problem, excerpt};
@@ -141,7 +140,7 @@ impl<'a> Judge<'a> {
         }
 
         let CallQuestion { keys, values } = question;
-        let (context, _) = keys.merge(&self.options.form.context, values, false);
+        let (context, _) = keys.merge(&self.options.context, values, false);
         let at = row.time.unwrap_or(self.authorizer.now());
         let checked = keys.subject.as_ref().map(|subject| {
             let asked = judgement::question(row.kind, subject, &context);
@@ -200,7 +199,7 @@ impl<'a> Judge<'a> {
         question: &CallQuestion,
         report: &mut LogReport,
     ) -> CallGroup {
-        let (keys, given) = (&question.keys, &self.options.form.context);
+        let (keys, given) = (&question.keys, &self.options.context);
         let at = row.time.unwrap_or(self.authorizer.now());
         let judged = self.judge(row, question, report);
 
@@ -402,13 +401,7 @@ impl<'a> LogReader<'a> {
         }
         let owner = self.request_owner(row)?;
         if let Some(repeats) = &mut repeats {
-            match repeats.take(
-                row,
-                &question,
-                &options.form.context,
-                &mut self.persons,
-                now,
-            )? {
+            match repeats.take(row, &question, &options.context, &mut self.persons, now)? {
                 Match::Same => {
                     report.repeated += 1;
                     return Ok(true);
@@ -572,10 +565,14 @@ fn judge(
     authorizer: &Authorizer,
     mapping: Option<&str>,
 ) -> (Judged, Range<Timestamp>) {
-    let (form, subject) = (&options.form, keys.subject.as_ref());
+    let subject = keys.subject.as_ref();
     let (context, hidden) = match row.is_event() {
         true => Default::default(),
-        false => keys.merge(&form.context, values, row.marks.has(RecordMark::Erasable)),
+        false => keys.merge(
+            &options.context,
+            values,
+            row.marks.has(RecordMark::Erasable),
+        ),
     };
 
     let at = row.time.unwrap_or(authorizer.now());

@@ -13,22 +13,45 @@ use super::layout::INPUT_NAMES;
 use super::log_line::{fields_of, lines_of, unquoted};
 use super::log_reader::Judge;
 use super::mapping::rules::Rules;
-use super::mapping::values::{Constant, List};
+use super::mapping::values::{Constant, List, Target};
 use super::paths::{is_named, step};
 use super::repeats::{Repeats, Route};
 use super::row::Row;
 use super::row_context::ContextReader;
+use super::subjects::name_of;
 use super::times::{Offsets, TimeReader};
 use crate::authorization::Authorizer;
 use crate::ledger::Ledger;
 use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::book::RecordBook;
-use crate::records::{LogForm, LogMember, LogReport, Mapping, Preset, RecordsError};
+use crate::records::{LogReport, Mapping, Preset, RecordKind, RecordsError};
 use crate::rules::state::State;
-use crate::values::scope::ScopeKey;
+use crate::values::id::Subject;
+use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
-/// A [`LogForm`] with options for privacy, times and context.
+/// A role that a field of a log's line can have in the record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LogMember {
+    /// The request that a follow-up is about.
+    About,
+    /// The input, which is stored only as a hash.
+    Input,
+    /// The model or agent, by its name in the log.
+    Model,
+    /// The person, who is stored only as a pseudonym.
+    Person,
+    /// The request id.
+    Request,
+    /// The time of the call.
+    Time,
+    /// The tool that an agent used.
+    Tool,
+    /// The version of the model or agent.
+    Version,
+}
+
+/// How to read a log: which model or agent its rows are about, what their fields mean, and what is stored of them.
 ///
 /// Without a [`mapping`](Self::mapping) or a [kept field](Self::keep_field), a call's text is stored only as a hash,
 /// except its output and the fields that its verdict needs.
@@ -36,14 +59,21 @@ use crate::values::time::Timestamp;
 /// Paths enter objects, arrays and JSON inside strings, as in `body.messages[0].content`.
 ///
 /// ```
-/// use althing::records::{LogForm, LogOptions, RecordKind};
+/// use althing::records::{LogOptions, RecordKind};
 ///
-/// let form = LogForm::new(RecordKind::Prediction, "did:example:triage".parse().ok());
-/// let options = LogOptions::new(form).hash_input("prompt").drop_field("client.ip");
+/// let options = LogOptions::new(RecordKind::Prediction, "did:example:triage".parse().ok())
+///     .hash_input("prompt")
+///     .drop_field("client.ip");
 /// ```
 #[derive(Clone)]
 pub struct LogOptions {
-    pub(crate) form: Arc<LogForm>,
+    pub(crate) kind: RecordKind,
+    /// The model or agent of the rows that name none.
+    pub(crate) subject: Option<Subject>,
+    /// The context of every call.
+    pub(crate) context: Context,
+    /// The paths that [`field`](Self::field) has named.
+    pub(crate) members: BTreeMap<LogMember, String>,
     /// The options, as entries that replace those of the preset or the mapping file.
     pub(super) flags: Rules,
     pub(crate) mapping: Option<Mapping>,
@@ -63,7 +93,8 @@ pub struct LogOptions {
 impl fmt::Debug for LogOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LogOptions")
-            .field("form", &self.form)
+            .field("kind", &self.kind)
+            .field("subject", &self.subject)
             .finish_non_exhaustive()
     }
 }
@@ -71,16 +102,18 @@ impl fmt::Debug for LogOptions {
 impl LogOptions {
     /// Returns whether the context for the whole log names a tool.
     pub(crate) fn is_tool_given(&self) -> bool {
-        self.form.context.keys().any(|key| key.as_str() == "tool")
+        self.context.keys().any(|key| key.as_str() == "tool")
     }
 
     /// Starts with the defaults: detect the platform, assume UTC and encrypt nothing.
     #[must_use]
-    pub fn new(form: impl Into<Arc<LogForm>>) -> Self {
-        let form: Arc<LogForm> = form.into();
+    pub fn new(kind: RecordKind, subject: Option<Subject>) -> Self {
         Self {
-            flags: Rules::of_form(&form),
-            form,
+            flags: Rules::of_subject(kind, subject.as_ref()),
+            kind,
+            subject,
+            context: Context::default(),
+            members: BTreeMap::new(),
             mapping: None,
             preset: Preset::Auto,
             times: TimeReader::default(),
@@ -92,16 +125,40 @@ impl LogOptions {
         }
     }
 
+    /// Sets the context of every call. Call it before [`mapping`](Self::mapping), which adds its constants.
+    #[must_use]
+    pub fn context(mut self, context: Context) -> Self {
+        self.context = context;
+        self
+    }
+
+    /// Names the field that has a role, instead of its default names.
+    #[must_use]
+    pub fn field(mut self, role: LogMember, path: impl Into<String>) -> Self {
+        let path = path.into();
+        self.flags.set_path(self.kind, role, &path);
+        self.members.insert(role, path);
+        self
+    }
+
+    /// Says which subject a name in the log stands for.
+    #[must_use]
+    pub fn name(mut self, logged: impl Into<String>, subject: &Subject) -> Self {
+        let target = Target(name_of(subject, self.kind));
+        self.flags.names.insert(logged.into(), target);
+        self
+    }
+
     /// Reads rows with a mapping file instead of a preset. The other options take precedence over its entries.
     #[must_use]
     pub fn mapping(mut self, mapping: Mapping) -> Self {
-        let (rules, form) = (&mapping.rules, Arc::make_mut(&mut self.form));
-        if form.subject.is_none() {
-            form.subject = rules.default_subject(form.kind);
+        let rules = &mapping.rules;
+        if self.subject.is_none() {
+            self.subject = rules.default_subject(self.kind);
         }
         for (key, Constant(value)) in &rules.constants {
             // This fails for a key that the options have set, and they take precedence.
-            let _ = form.context.set(key.as_str(), value);
+            let _ = self.context.set(key.as_str(), value);
         }
         self.times.format = self.times.format.or(rules.time_format.clone());
         self.times.zone = self.times.zone.or(mapping.zone.clone());
@@ -184,10 +241,16 @@ impl LogOptions {
         self
     }
 
-    /// Returns the form that these options extend.
+    /// Returns the kind of the log's records.
     #[must_use]
-    pub fn form(&self) -> &LogForm {
-        &self.form
+    pub const fn kind(&self) -> RecordKind {
+        self.kind
+    }
+
+    /// Returns the model or agent of the rows that name none.
+    #[must_use]
+    pub const fn subject(&self) -> Option<&Subject> {
+        self.subject.as_ref()
     }
 
     /// Returns whether a field name has a meaning, by default or through an option.
@@ -385,9 +448,10 @@ impl LogOptions {
         self
     }
 
+    /// Returns whether an option or a mapping says whose calls the rows are.
     #[must_use]
-    pub const fn has_mapping(&self) -> bool {
-        self.mapping.is_some()
+    pub fn names_subjects(&self) -> bool {
+        self.subject.is_some() || !self.flags.names.is_empty() || self.mapping.is_some()
     }
 
     /// Describes the filters, or returns an empty string without any. Saved read positions depend on this exact format.
@@ -448,7 +512,7 @@ impl LogOptions {
             let question = contexts.read(row, report)?;
             if result.is_ok() {
                 result = repeats
-                    .take(row, &question, &self.form.context, &mut persons, now)
+                    .take(row, &question, &self.context, &mut persons, now)
                     .map(drop);
             }
             Some(())

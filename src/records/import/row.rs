@@ -199,7 +199,7 @@ impl<'a> Row<'a> {
             || options.is_export
             || self.is_span()
             || self.row_type.layout.preset != Preset::None;
-        !is_log && options.form.subject.is_some()
+        !is_log && options.subject.is_some()
     }
 
     /// Takes the values at the mapped paths, and notes any problems.
@@ -444,7 +444,7 @@ impl<'a> Row<'a> {
 
     /// Returns whether an option names a role's field.
     fn is_option(&self, role: LogMember) -> bool {
-        self.options.form.members.contains_key(&role)
+        self.options.members.contains_key(&role)
     }
 
     pub(crate) fn get(&self, role: LogMember) -> Option<&str> {
@@ -622,9 +622,10 @@ impl<'a> Row<'a> {
 
     /// Reports each field that an option names and the row lacks.
     fn check_options(&mut self, report: &mut LogReport) {
-        let (form, flags) = (&self.options.form, &self.options.flags);
-        for (role, path) in &form.members {
-            if *role == Input || matches!(role, Model | Tool) && self.kind != form.kind {
+        let options = self.options;
+        let flags = &options.flags;
+        for (role, path) in &options.members {
+            if *role == Input || matches!(role, Model | Tool) && self.kind != options.kind {
                 continue;
             }
             let values = self.require(path, Problem::MissingField, report);

@@ -83,7 +83,7 @@ impl<'a> ContextReader<'a> {
     pub(crate) fn judging(options: &'a LogOptions, authorizer: &'a Authorizer) -> Self {
         Self {
             authorizer: Some(authorizer),
-            intervals: Some(Intervals::new(authorizer, &options.form.context)),
+            intervals: Some(Intervals::new(authorizer, &options.context)),
             ..Self::new(options, authorizer.state(), authorizer.now())
         }
     }
@@ -214,9 +214,7 @@ impl<'a> ContextReader<'a> {
         if !row.other_names.is_empty() || !row.aliases.is_empty() {
             others = self.other_names(row, &mut first);
         }
-        if row.kind != self.options.form.kind
-            && !self.takes_other_kind(row, first.as_deref(), report)
-        {
+        if row.kind != self.options.kind && !self.takes_other_kind(row, first.as_deref(), report) {
             return None;
         }
 
@@ -311,7 +309,7 @@ impl<'a> ContextReader<'a> {
         let options = self.options;
         if options.takes_all_calls
             || options.mapping.is_some()
-            || is_listed && options.form.subject.is_none()
+            || is_listed && options.subject.is_none()
         {
             return true;
         }
@@ -387,7 +385,7 @@ impl<'a> ContextReader<'a> {
     }
 
     fn severity(&self, row: &Row<'_>, CallQuestion { keys, values }: &CallQuestion) -> Severity {
-        let (context, _) = keys.merge(&self.options.form.context, values, false);
+        let (context, _) = keys.merge(&self.options.context, values, false);
         let mut reason = CheckReason::NoGrant;
         if let (Some(authorizer), Some(subject)) = (self.authorizer, &keys.subject) {
             let asked = question(row.kind, subject, &context);

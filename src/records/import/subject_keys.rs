@@ -147,7 +147,7 @@ impl Source {
 
     /// Returns whether a call may have a limited value although none was read.
     fn may_be_overlooked(&self, key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
-        if !self.is_limit || options.mapping.is_some() || options.form.context.get(key).is_some() {
+        if !self.is_limit || options.mapping.is_some() || options.context.get(key).is_some() {
             return false;
         }
         // The user has said where the value is, if the call has one.
@@ -162,7 +162,7 @@ impl Source {
     /// Returns whether a mapping file expects a limited value at its paths, in at least one call.
     fn is_expected(&self, key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
         let is_mapped = self.is_limit && options.mapping.is_some() && !self.paths.is_empty();
-        if !is_mapped || options.form.context.get(key).is_some() {
+        if !is_mapped || options.context.get(key).is_some() {
             return false;
         }
         let mut optional = row.rules().optional.iter();
@@ -241,7 +241,7 @@ impl SubjectKeys {
             }
         }
 
-        let sources = sources_of(&granted, &options.form.context, row);
+        let sources = sources_of(&granted, &options.context, row);
 
         let mut changes = Vec::new();
         if let Some(subject) = &subject {
@@ -293,7 +293,7 @@ impl SubjectKeys {
                 missing_amounts::note_found(bare_name(key), report);
             }
 
-            match options.form.context.get(key) {
+            match options.context.get(key) {
                 Some(given) if source.agrees(key, given, &value) => continue,
                 Some(given) => {
                     let why = format!(
@@ -338,7 +338,7 @@ impl SubjectKeys {
         if unknown.is_empty() {
             return None;
         }
-        let (context, _) = self.merge(&options.form.context, values, false);
+        let (context, _) = self.merge(&options.context, values, false);
         let interval = interval_of(row, now);
         let changes = self.changes.iter().filter(|at| interval.contains(at));
         let mut moments = changes.chain([interval.start()]);
@@ -384,7 +384,7 @@ impl SubjectKeys {
         now: Timestamp,
         report: &mut LogReport,
     ) {
-        let (context, _) = self.merge(&options.form.context, values, false);
+        let (context, _) = self.merge(&options.context, values, false);
         let Some(open) = self.open_keys(&context, row.time.unwrap_or(now)) else {
             return;
         };

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::book::records_dir;
 use crate::chain::lines::LineReader;
-use crate::records::import::log_form::short;
+use crate::records::import::log_line::short;
 use crate::records::import::spelling;
 use crate::records::{RecordKind, RecordMark, RecordsError, StoredRecord};
 use crate::rules::grants::CheckReason;

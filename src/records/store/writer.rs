@@ -28,7 +28,7 @@ use crate::records::import::positions;
 use crate::records::import::repeats::Repeats;
 use crate::records::privacy::follow_ups::RequestIndex;
 use crate::records::{
-    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordKind, RecordLog,
+    LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordKind, RecordLog,
     RecordedLog, RecordsError,
 };
 use crate::storage::{AppendError, LockTimeout};
@@ -59,13 +59,13 @@ type PositionValue = Box<dyn FnOnce(&LogReport) -> String + Send>;
 /// model's answers, [`PredictionLog` may suit you better](crate::records#records-or-predictionlog).
 ///
 /// ```no_run
-/// use althing::records::{LogForm, RecordKind};
+/// use althing::records::{LogOptions, RecordKind};
 /// use althing::{Ledger, Records};
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let records = Records::open(&Ledger::open("governance")?)?;
-/// let form = LogForm::new(RecordKind::Prediction, Some("did:example:triage".parse()?));
-/// let report = records.append(form, r#"{"request":"b1f6","patient":"Anna Lind","risk":0.93}"#)?;
+/// let options = LogOptions::new(RecordKind::Prediction, Some("did:example:triage".parse()?));
+/// let report = records.append(options, r#"{"request":"b1f6","patient":"Anna Lind","risk":0.93}"#)?;
 /// assert_eq!((report.recorded, report.denied), (1, 0));
 /// # Ok(())
 /// # }
@@ -103,7 +103,7 @@ impl LogSubmission {
     }
 
     fn has_follow_ups(&self) -> bool {
-        matches!(&self.content, SubmissionContent::Lines(options, _) if options.form.kind == RecordKind::FollowUp)
+        matches!(&self.content, SubmissionContent::Lines(options, _) if options.kind == RecordKind::FollowUp)
     }
 }
 
@@ -145,9 +145,13 @@ impl Records {
     ///
     /// # Errors
     /// [`RecordsError`]. No line is refused because of its content.
-    pub fn append(&self, form: impl Into<Arc<LogForm>>, lines: impl Into<Vec<u8>>) -> RecordResult {
+    pub fn append(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+    ) -> RecordResult {
         let (answer, answered) = channel();
-        self.append_then(form, lines, move |result| drop(answer.send(result)));
+        self.append_then(options, lines, move |result| drop(answer.send(result)));
         answered.recv().map_err(|_| RecordsError::Closed)?
     }
 
@@ -157,11 +161,11 @@ impl Records {
     /// not own a clone of this handle, because dropping the last clone waits for the writer.
     pub fn append_then(
         &self,
-        form: impl Into<Arc<LogForm>>,
+        options: impl Into<Arc<LogOptions>>,
         lines: impl Into<Vec<u8>>,
         answer: impl FnOnce(RecordResult) + Send + 'static,
     ) {
-        self.append_with_then(LogOptions::new(form), lines, None, |outcome| {
+        self.append_with_then(options, lines, None, |outcome| {
             // These counts have no field for unjudged calls, which must not look granted.
             answer(outcome.map(|report| RecordedLog {
                 denied: report.counts.denied + report.unjudged,
@@ -170,7 +174,7 @@ impl Records {
         });
     }
 
-    /// As [`append`](Self::append), with more options, and with warnings in the result.
+    /// As [`append`](Self::append), with warnings in the result.
     ///
     /// # Errors
     /// [`RecordsError`]. A doubtful row is marked, not refused.
@@ -186,7 +190,7 @@ impl Records {
         answered.recv().map_err(|_| RecordsError::Closed)?
     }
 
-    /// As [`append_then`](Self::append_then), with more options. A `position` takes its new value
+    /// As [`append_then`](Self::append_then), with warnings in the result. A `position` takes its new value
     /// if and only if rows are recorded, even across a crash. Hold its lock until the answer.
     pub fn append_with_then(
         &self,

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use althing::authorization::{Fault, Installation};
-use althing::records::{LogForm, Prediction, PredictionLog, RecordLog, RecordQuery, RecordsError};
+use althing::records::{Prediction, PredictionLog, RecordLog, RecordQuery, RecordsError};
 use althing::testing::{TestGroup, actions};
 use althing::{Context, Decision, Digest, Proposal, Seconds, Timestamp};
 use proptest::collection::vec;
@@ -207,10 +207,7 @@ fn both_writers_give_a_call_the_same_verdict_marks_and_person() {
         let mut log = PredictionLog::open(machine.path(), WAIT).unwrap();
         log.append(&batch, &machine.ledger).unwrap();
         for call in &case.calls {
-            let form = LogForm {
-                context: call.context(),
-                ..form()
-            };
+            let form = form().context(call.context());
             machine.records.append(form, call.row(&times)).unwrap();
         }
 

@@ -67,7 +67,7 @@ impl Member {
     }
 
     fn import(&self, row: Value) {
-        let options = LogOptions::new(LogForm::new(RecordKind::Prediction, None)).imported();
+        let options = LogOptions::new(RecordKind::Prediction, None).imported();
         let records = &self.machine.records;
         records.append_with(options, row.to_string()).unwrap();
     }
@@ -265,7 +265,7 @@ fn revoking_an_agent_is_a_stop_for_the_delegations_above_and_below_it() {
             subject: actions::agent(revoked),
         }));
 
-        let form = LogForm::new(RecordKind::Action, Some(actions::agent("helper")));
+        let form = LogOptions::new(RecordKind::Action, Some(actions::agent("helper")));
         member.machine.records.append(form, "{}").unwrap();
         assert_eq!(member.assessments(), ["after-stop"], "{revoked}");
     }

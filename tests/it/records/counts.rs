@@ -31,7 +31,7 @@ fn events_are_summarized_apart_from_uses() {
         .map(|time| event(EventKind::Denied, time).with_count(2));
     machine.records.append_events(denials.collect()).unwrap();
     // A follow-up that only looks like an event does not count.
-    let follow_up = LogForm::new(RecordKind::FollowUp, None);
+    let follow_up = LogOptions::new(RecordKind::FollowUp, None);
     let imitation = json!({"about": 1, "output": event(EventKind::Started, 0)});
     machine
         .records

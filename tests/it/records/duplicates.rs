@@ -6,9 +6,7 @@ use proptest::test_runner::RngSeed;
 use super::*;
 
 fn options() -> LogOptions {
-    LogOptions::new(form())
-        .hash_input("prompt")
-        .skip_duplicates()
+    form().hash_input("prompt").skip_duplicates()
 }
 
 fn send(records: &Records, options: LogOptions, row: &Value) -> u64 {
@@ -92,14 +90,11 @@ fn calls_that_may_be_distinct_are_never_merged() {
 fn a_call_in_another_context_is_another_call() {
     let machine = Machine::new();
     for (environment, expected) in [("test", 1), ("prod", 1), ("test", 0)] {
-        let mut form = form();
-        form.context.set("environment", environment).unwrap();
+        let mut context = althing::Context::default();
+        context.set("environment", environment).unwrap();
+        let form = form().context(context);
         assert_eq!(
-            send(
-                &machine.records,
-                LogOptions::new(form).skip_duplicates(),
-                &call(0)
-            ),
+            send(&machine.records, form.skip_duplicates(), &call(0)),
             expected
         );
     }

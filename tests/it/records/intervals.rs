@@ -51,8 +51,8 @@ proptest! {
     #[test]
     fn a_verdict_holds_throughout_its_interval(pauses in prop::collection::vec(prop_oneof![1..90_u64, 1..2 * DAY], 2..6)) {
         let (machine, decisions) = history(&pauses);
-        let options = LogOptions::new(form());
-        let in_utc = LogOptions::new(form()).time_zone(|_| [0; 2]);
+        let options = form();
+        let in_utc = form().time_zone(|_| [0; 2]);
         let changes_between = |start, end| decisions.iter().any(|time| at(start) < *time && *time < at(end));
 
         let mut reasons = BTreeSet::new();
@@ -97,8 +97,8 @@ fn a_date_is_a_day_of_the_given_zone_even_if_that_has_25_hours() {
         (-3_600, -3_600, "unjudged"),
         (0, -3_600, "unjudged"),
     ] {
-        let options = LogOptions::new(form())
-            .time_zone(move |local| [if local < noon { morning } else { evening }; 2]);
+        let options =
+            form().time_zone(move |local| [if local < noon { morning } else { evening }; 2]);
         let (reason, report) = judge(&machine, &options, day_before);
         assert_eq!((reason, report.assumed_utc()), (expected, 0));
     }

@@ -118,7 +118,7 @@ fn with_noise(row: &Value, places: &[(&str, &[&str])], additions: &Additions) ->
 #[test]
 fn text_outside_the_mapped_paths_never_changes_a_verdict() {
     let (machine, mapping) = (machine(), Mapping::parse(MAPPING, |_| None).unwrap());
-    let options = |kind| LogOptions::new(LogForm::new(kind, None)).mapping(mapping.clone());
+    let options = |kind| LogOptions::new(kind, None).mapping(mapping.clone());
     let (models, tools) = (options(RecordKind::Prediction), options(RecordKind::Action));
     let row = |answering: &str, tool: &str, amount: Value| {
         let call = json!({"name": tool, "arguments": {"amount": amount, "invoice": {}}});
@@ -187,7 +187,7 @@ fn a_missing_context_value_is_out_of_scope_for_a_program_and_unjudged_in_a_log()
     group.pass(&[0, 1], serde_json::from_value(scoped).unwrap());
     let machine = Machine::of(&group);
     let row = json!({"model": "small"});
-    let reported = LogOptions::new(LogForm::new(RecordKind::Prediction, None));
+    let reported = LogOptions::new(RecordKind::Prediction, None);
     assert_eq!(verdicts(&machine, &reported, &row), ["1 out-of-scope"]);
     let mapped = reported.mapping(Mapping::parse(MAPPING, |_| None).unwrap());
     assert_eq!(verdicts(&machine, &mapped, &row), ["1 unjudged"]);
@@ -207,7 +207,7 @@ fn every_preset_is_a_valid_mapping_file() {
 #[test]
 fn counts_without_a_field_for_unjudged_calls_have_them_as_denied() {
     let machine = machine();
-    let form = LogForm::new(RecordKind::Prediction, None);
+    let form = LogOptions::new(RecordKind::Prediction, None);
     let counts = machine
         .records
         .append(form, r#"{"model":"small:v2"}"#)

@@ -74,10 +74,7 @@ fn a_bad_answer_costs_no_record_and_excuses_no_call() {
     for (path, value, expected) in &cases {
         let mut row = row(&yes);
         *row.pointer_mut(path).unwrap() = value.clone();
-        let report = member
-            .machine
-            .records
-            .append_with(LogOptions::new(form()), row.to_string());
+        let report = member.machine.records.append_with(form(), row.to_string());
         let report = report.unwrap();
         let is_disregarded = report.warnings().any(|it| it.code() == "record.answer");
         assert_eq!(is_disregarded, *expected == "not-allowed", "{path} {value}");
@@ -94,8 +91,7 @@ fn a_bad_answer_costs_no_record_and_excuses_no_call() {
 #[test]
 fn a_file_can_state_no_answer() {
     let (member, yes) = with_stale_yes();
-    let options = || LogOptions::new(form());
-    for options in [options().imported(), options().exported()] {
+    for options in [form().imported(), form().exported()] {
         let records = &member.machine.records;
         records.append_with(options, row(&yes).to_string()).unwrap();
     }
@@ -179,7 +175,7 @@ fn a_restored_installation_accuses_no_call_from_before_the_restore() {
 
     member.call(row(&yes));
     member.call(json!({"timestamp": yes.at()}));
-    let newer = LogForm::new(RecordKind::Prediction, Some(actions::model("newer")));
+    let newer = LogOptions::new(RecordKind::Prediction, Some(actions::model("newer")));
     let line = json!({"timestamp": yes.at()}).to_string();
     member.machine.records.append(newer, line).unwrap();
     append(&member, prediction().with_time(yes.at()));

@@ -23,14 +23,13 @@ fn hashed(json: &str) -> String {
 
 /// Stores every field, as the releases up to 0.1.11 did without a mapping.
 fn keeping_all() -> LogOptions {
-    LogOptions::new(form()).keep_field("*")
+    form().keep_field("*")
 }
 
 #[test]
 fn without_a_mapping_only_the_output_and_what_the_verdict_needs_stay_text() {
-    let plain = || LogOptions::new(form());
     let mapping = Mapping::parse("version = 1", |_| None).unwrap();
-    let follow_up = LogOptions::new(LogForm::new(RecordKind::FollowUp, None));
+    let follow_up = LogOptions::new(RecordKind::FollowUp, None);
     let row = r#"{"to":"eva@example.org","risk":0.5,"answer":"yes"}"#;
     let container_line = r#"{"althing.time":"2025-03-04T10:00:00Z","output":"key=sk-1"}"#;
     let answered = r#"{"althing_answer":{"as_of_seq":1,"at":"2025-03-04T10:00:00Z","grant":"GRANT","overridden":false},"error":"KeyError","prompt":"Help"}"#;
@@ -41,45 +40,45 @@ fn without_a_mapping_only_the_output_and_what_the_verdict_needs_stay_text() {
 
     for (options, row, output) in [
         (
-            plain(),
+            form(),
             row,
             format!(r#"{{"to":{to},"risk":0.5,"answer":"yes"}}"#),
         ),
         (
-            plain(),
+            form(),
             r#"{"turns":[{"n":1,"text":"Help"}]}"#,
             format!(r#"{{"turns":{nested}}}"#),
         ),
-        (plain(), r#"{"request":"Help"}"#, "{}".into()),
+        (form(), r#"{"request":"Help"}"#, "{}".into()),
         (
-            plain(),
+            form(),
             r#"{"model":"triage","agent":"triage","input_sha256":"ab"}"#,
             r#"{"agent":"triage","input_sha256":"ab"}"#.into(),
         ),
         (
-            plain(),
+            form(),
             r#"{"scores": {"urgent": 0.9}}"#,
             r#"{"scores": {"urgent": 0.9}}"#.into(),
         ),
         (
-            plain(),
+            form(),
             r#"{"response": {"text": "Yes", "headers": "Help"}}"#,
             format!(r#"{{"response":{{"text":"Yes","headers":{help}}}}}"#),
         ),
-        (plain(), "key=sk-1", hashed("key=sk-1")),
-        (plain(), container_line, hashed(r#""key=sk-1""#)),
+        (form(), "key=sk-1", hashed("key=sk-1")),
+        (form(), container_line, hashed(r#""key=sk-1""#)),
         (
-            plain(),
+            form(),
             &answered,
             format!(r#"{{"error":"KeyError","prompt":{help}}}"#),
         ),
         (
-            plain().keep_field("to"),
+            form().keep_field("to"),
             row,
             r#"{"to":"eva@example.org"}"#.into(),
         ),
         (keeping_all(), row, row.into()),
-        (plain().mapping(mapping), row, row.into()),
+        (form().mapping(mapping), row, row.into()),
         (follow_up, row, row.into()),
     ] {
         let machine = Machine::new();
@@ -93,11 +92,7 @@ fn a_hashed_field_is_named_in_the_preview_and_found_by_its_hash() {
     let machine = Machine::new();
     let row = r#"{"user":"ana","prompt":"Help","risk":0.5}"#;
     let mut survey = RecordSurvey::default();
-    survey.add(
-        row.as_bytes(),
-        &LogOptions::new(form()),
-        machine.ledger.now(),
-    );
+    survey.add(row.as_bytes(), &form(), machine.ledger.now());
     let hints = survey.hints();
     assert!(
         matches!(&hints[..], [hint] if hint.starts_with("text is stored only as a hash at prompt;")),
@@ -127,7 +122,7 @@ fn hashing_what_may_be_the_answer_gets_a_warning() {
         (r#"{"user":"ana","prompt":"Help","risk":0.5}"#, false),
     ] {
         let machine = Machine::new();
-        let options = LogOptions::new(form());
+        let options = form();
         let report = machine.records.append_with(options, row).unwrap();
         let warnings = serde_json::to_string(&Vec::from_iter(report.warnings())).unwrap();
         assert_eq!(
@@ -152,7 +147,7 @@ fn a_call_matches_the_record_that_kept_its_text() {
 
     let other = Records::open(&machine.ledger).unwrap();
     for (to, recorded) in [("eva", 0), ("ben", 1), ("ben", 0)] {
-        let options = LogOptions::new(form()).skip_duplicates();
+        let options = form().skip_duplicates();
         let report = other.append_with(options, row(to)).unwrap();
         assert_eq!(report.counts().recorded, recorded, "{to}");
     }
@@ -182,7 +177,7 @@ fn both_writers_erase_a_persons_output_and_unnamed_context() {
     let row = r#"{"user":"ana","output":0.5}"#;
     machine
         .records
-        .append(LogForm { context, ..form() }, row)
+        .append(form().context(context), row)
         .unwrap();
 
     let shown = |record: &Value| {

@@ -20,7 +20,7 @@ fn read(options: &LogOptions, row: &str) -> BTreeMap<&'static str, String> {
 
 #[test]
 fn times_are_read_as_they_are_written_or_not_at_all() {
-    let defaults = LogOptions::new(form());
+    let defaults = form();
     let time = |options: &LogOptions, text: &str| {
         read(options, &json!({"timestamp": text}).to_string())["time"].clone()
     };
@@ -74,28 +74,22 @@ fn a_named_date_is_joined_with_its_time_of_day() {
         ("Date", r#"{"Date":"2026-03-04","Time":"10:15:30"}"#),
         ("Datum", r#"{"Datum":"04.03.2026","Uhrzeit":"10:15:30"}"#),
     ] {
-        let mut form = form();
-        form.members
-            .insert(althing::records::LogMember::Time, name.to_owned());
-        assert_eq!(
-            read(&LogOptions::new(form), row)["time"],
-            "2026-03-04T10:15:30.000000Z"
-        );
+        let form = form().field(althing::records::LogMember::Time, name);
+        assert_eq!(read(&form, row)["time"], "2026-03-04T10:15:30.000000Z");
     }
 }
 
 #[test]
 fn options_beat_default_names_and_reach_into_arrays_and_strings() {
-    let options = || LogOptions::new(form());
     let row = r#"{"request":"secret","requestId":"r1","user":{"id":7,"mail":"m"},"body":"{\"m\":[{\"c\":1,\"r\":2},{\"c\":3}]}","x":4}"#;
     for (options, input, output) in [
         (
-            options().hash_input("request").drop_field("BODY"),
+            form().hash_input("request").drop_field("BODY"),
             "secret",
             r#"{"x":4}"#,
         ),
         (
-            options()
+            form()
                 .hash_input("request")
                 .hash_input("body.m[*].c")
                 .keep_field("*"),
@@ -103,7 +97,7 @@ fn options_beat_default_names_and_reach_into_arrays_and_strings() {
             r#"{"body":"{\"m\":[{\"r\":2},{}]}","x":4}"#,
         ),
         (
-            options().drop_field("request").keep_field("body.m.1"),
+            form().drop_field("request").keep_field("body.m.1"),
             "",
             r#"{"body":"{\"m\":[null,{\"c\":3}]}"}"#,
         ),
@@ -202,7 +196,7 @@ fn a_record_key_opens_one_record_and_only_with_its_commitment() {
     machine
         .records
         .append(
-            LogForm::new(RecordKind::FollowUp, None),
+            LogOptions::new(RecordKind::FollowUp, None),
             r#"{"about":1,"output":1}"#,
         )
         .unwrap();

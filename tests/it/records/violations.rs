@@ -10,12 +10,12 @@ use super::*;
 
 type Pairs = &'static [(&'static str, &'static str)];
 
-fn form_with(context: Pairs) -> LogForm {
-    let mut form = form();
-    for (key, value) in context {
-        form.context.set(key, value).unwrap();
+fn form_with(pairs: &[(&str, &str)]) -> LogOptions {
+    let mut context = althing::Context::default();
+    for (key, value) in pairs {
+        context.set(key, value).unwrap();
     }
-    form
+    form().context(context)
 }
 
 fn call(member: &mut Member, context: Pairs) {
@@ -80,7 +80,7 @@ fn an_old_import_is_resolved_only_by_a_grant_after_its_recording_whose_limits_it
     let row = json!({"time": member.group.now, "amount": 900}).to_string();
     member.wait(40 * 86_400);
     member.hear(approve(&[], &[]));
-    let options = LogOptions::new(form()).imported();
+    let options = form().imported();
     member.machine.records.append_with(options, row).unwrap();
     member.wait(1);
     assert_eq!(open(&member), [(NoGrant, 1)]);
@@ -95,8 +95,7 @@ fn an_old_import_is_resolved_only_by_a_grant_after_its_recording_whose_limits_it
 fn contexts_beyond_the_limit_are_resolved_only_by_a_grant_without_limits() {
     let mut member = Member::new();
     for number in 0..130 {
-        let mut form = form_with(&[("env", "prod")]);
-        form.context.set("trace", &number.to_string()).unwrap();
+        let form = form_with(&[("env", "prod"), ("trace", &number.to_string())]);
         member.machine.records.append(form, "{}").unwrap();
     }
     member.wait(1);

@@ -19,7 +19,7 @@ use althing::artifact::Artifact;
 use althing::authorization::{Authorizer, Question};
 use althing::ledger::clock::system_time;
 use althing::model_files::ApprovedFiles;
-use althing::records::{DeniedRequest, EventKind, LogForm, RecordEvent, RecordKind};
+use althing::records::{DeniedRequest, EventKind, LogOptions, RecordEvent, RecordKind};
 use althing::{Context, DenialLog, Digest, GrantKind, Records, Seconds, Subject, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, Replication, WaitingWrapper};
@@ -318,11 +318,9 @@ impl Authority {
 
         match self {
             Self::Local { records, .. } => {
-                let form = LogForm {
-                    context,
-                    ..LogForm::new(RecordKind::Action, Some(agent.clone()))
-                };
-                let recorded = records.append(form, line.to_string()).map(drop);
+                let options =
+                    LogOptions::new(RecordKind::Action, Some(agent.clone())).context(context);
+                let recorded = records.append(options, line.to_string()).map(drop);
                 recorded.map_err(|error| {
                     CliError::new(ExitReason::Failure, error.code(), error.to_string())
                 })

@@ -22,8 +22,8 @@ use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::http::shares::ShareGuard;
 use crate::service::Asker;
 use althing::records::{
-    EventKind, LogForm, LogMember, LogOptions, LogReport, LogWarning, Mapping, RecordEvent,
-    RecordKind, Records, RecordsError,
+    EventKind, LogMember, LogOptions, LogReport, LogWarning, Mapping, RecordEvent, RecordKind,
+    Records, RecordsError,
 };
 use althing::storage::files;
 use althing::values::slug::Slug;
@@ -132,8 +132,7 @@ pub(crate) async fn record(
 
     let format = parameters.take::<Format>("format")?.unwrap_or_default();
     let is_lenient = parameters.take("lenient")?.unwrap_or(false);
-    let form = form(&what, &mut parameters)?;
-    let options = Arc::new(options(&asker, form, format, &mut parameters).await?);
+    let options = Arc::new(options(&asker, &what, format, &mut parameters).await?);
     parameters.end()?;
 
     let (RawBody { bytes, room }, desk) = (body, &asker.service.records);
@@ -142,7 +141,7 @@ pub(crate) async fn record(
     let inline = is_small
         .then(|| Rows::decode(&bytes, format, &options))
         .transpose()?;
-    let has_subject = options.form().subject.is_some() || !options.form().kind.is_judged();
+    let has_subject = options.subject().is_some() || !options.kind().is_judged();
     let (mut rows, permit) = match inline.filter(|rows| rows.is_live() && has_subject) {
         Some(rows) => (rows, None),
         None => {
@@ -190,11 +189,11 @@ fn options_for(rows: &Rows, options: Arc<LogOptions>) -> Arc<LogOptions> {
 
 async fn options(
     asker: &Asker,
-    form: LogForm,
+    kind: &str,
     format: Format,
     parameters: &mut Parameters,
 ) -> Result<LogOptions, HttpError> {
-    let mut options = LogOptions::new(form)
+    let mut options = subjects_and_fields(kind, parameters)?
         .skip_duplicates()
         .preset(
             parameters
@@ -298,7 +297,7 @@ async fn record_events(asker: &Asker, body: RawBody) -> Result<ImportReport, Htt
     Ok(report)
 }
 
-fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
+fn subjects_and_fields(kind: &str, parameters: &mut Parameters) -> Result<LogOptions, HttpError> {
     let kind = match kind {
         "prediction" => RecordKind::Prediction,
         "action" => RecordKind::Action,
@@ -315,16 +314,15 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     };
 
     let subject: Option<SubjectName> = parameters.take("subject")?;
-    let mut subjects = BTreeMap::new();
+    let mut options = LogOptions::new(kind, subject.map(|name| name.subject(grant)));
     for pair in parameters.all("subjects") {
         let (logged, name) = pair
             .split_once('=')
             .ok_or_else(|| bad("subjects", "expected NAME=SUBJECT"))?;
         let name: SubjectName = name.parse().map_err(|error| bad("subjects", error))?;
-        subjects.insert(logged.to_owned(), name.subject(grant));
+        options = options.name(logged, &name.subject(grant));
     }
 
-    let mut members = BTreeMap::new();
     for (member, name) in [
         (LogMember::About, "about"),
         (LogMember::Model, "model"),
@@ -334,16 +332,13 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
         (LogMember::Tool, "tool"),
         (LogMember::Version, "model_version"),
     ] {
-        members.extend(parameters.take(name)?.map(|given| (member, given)));
+        if let Some(path) = parameters.take::<String>(name)? {
+            options = options.field(member, path);
+        }
     }
 
     let (context, _) = take_context(parameters)?;
-    Ok(LogForm {
-        context,
-        members,
-        subjects,
-        ..LogForm::new(kind, subject.map(|name| name.subject(grant)))
-    })
+    Ok(options.context(context))
 }
 
 impl From<&RecordsError> for HttpError {

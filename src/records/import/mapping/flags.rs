@@ -1,50 +1,41 @@
 //! Translates the options of a command into entries of a mapping, and lays them over a preset or a file.
 
 use super::rules::{CallRule, Rules};
-use super::values::{List, Target};
+use super::values::List;
 use crate::records::import::paths::list_of;
 use crate::records::import::subjects::name_of;
-use crate::records::{LogForm, LogMember, RecordKind};
+use crate::records::{LogMember, RecordKind};
+use crate::values::id::Subject;
 
 /// The fields beside a tool's name that usually hold its arguments.
 pub(in crate::records) const ARGUMENTS: [&str; 5] =
     ["arguments", "args", "input", "parameters", "params"];
 
 impl Rules {
-    pub(in crate::records) fn of_form(form: &LogForm) -> Self {
+    pub(in crate::records) fn of_subject(kind: RecordKind, subject: Option<&Subject>) -> Self {
         let mut rules = Self::default();
-        let is_action = form.kind == RecordKind::Action;
-        let subject = form
-            .subject
-            .as_ref()
-            .and_then(|subject| name_of(subject, form.kind));
-        if is_action {
-            rules.default_agent = subject;
+        let name = subject.and_then(|subject| name_of(subject, kind));
+        if kind == RecordKind::Action {
+            rules.default_agent = name;
         } else {
-            rules.default_model = subject;
-        }
-
-        for (name, subject) in &form.subjects {
-            rules
-                .names
-                .insert(name.clone(), Target(name_of(subject, form.kind)));
-        }
-
-        for (role, path) in &form.members {
-            let paths = List::of(path);
-            match role {
-                LogMember::About => rules.about = paths,
-                LogMember::Input => rules.input = paths,
-                LogMember::Model if is_action => rules.agent = paths,
-                LogMember::Model => rules.model = paths,
-                LogMember::Person => rules.person = paths,
-                LogMember::Request => rules.request = paths,
-                LogMember::Time => rules.time = paths,
-                LogMember::Tool => rules.calls = [call_rule(path)].into(),
-                LogMember::Version => rules.model_version = paths,
-            }
+            rules.default_model = name;
         }
         rules
+    }
+
+    pub(in crate::records) fn set_path(&mut self, kind: RecordKind, role: LogMember, path: &str) {
+        let paths = List::of(path);
+        match role {
+            LogMember::About => self.about = paths,
+            LogMember::Input => self.input = paths,
+            LogMember::Model if kind == RecordKind::Action => self.agent = paths,
+            LogMember::Model => self.model = paths,
+            LogMember::Person => self.person = paths,
+            LogMember::Request => self.request = paths,
+            LogMember::Time => self.time = paths,
+            LogMember::Tool => self.calls = [call_rule(path)].into(),
+            LogMember::Version => self.model_version = paths,
+        }
     }
 
     /// Returns these rules with the entries of `flags` in place of their own.

@@ -109,7 +109,7 @@ impl<'a> MappingDraft<'a> {
         let questions = self.questions();
         let scopes = self.list_scopes(&names.subjects);
 
-        let given = &self.options.form.context;
+        let given = &self.options.context;
         let mut constants = Vec::new();
         for key in given.keys() {
             constants.push(entry(key, quoted(given.get(key).unwrap_or_default())));

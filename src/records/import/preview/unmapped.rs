@@ -23,7 +23,7 @@ impl Survey {
     #[must_use]
     pub fn hints(&self, options: &LogOptions, state: &State) -> Vec<String> {
         let rules = self.layout(options).rules;
-        let kind = options.form.kind;
+        let kind = options.kind;
         let mut hints = Vec::new();
         if self.has_spans() {
             let hint = "a span's standard attributes also count, through the paths that start with `althing.`";

@@ -37,7 +37,7 @@ impl Row<'_> {
             return;
         }
 
-        if wants_erasable && self.options.form.kind == RecordKind::FollowUp {
+        if wants_erasable && self.options.kind == RecordKind::FollowUp {
             report.note(Problem::Readable, "", || {
                 "this follow-up names no person and no erasable request, so it cannot be erased"
                     .into()

@@ -99,12 +99,11 @@ impl Row<'_> {
             self.filter.remove.push(WRAPPER_TIME);
         }
 
-        let form = &self.options.form;
         if self.time.is_none()
             && self.time_doubt.is_none()
             && report.counts.undated < SEARCHED_ROWS
-            && form.kind.is_judged()
-            && !form.members.contains_key(&Time)
+            && self.options.kind.is_judged()
+            && !self.options.members.contains_key(&Time)
             && self.options.mapping.is_none()
         {
             self.time_doubt = self.overlooked_time().map(|path| {

@@ -8,7 +8,7 @@ use clap::Args;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::statement_file::read_text;
-use althing::records::{LogForm, LogMember, LogOptions, Preset, RecordKind};
+use althing::records::{LogMember, LogOptions, Preset, RecordKind};
 use althing::values::scope::ScopeKey;
 use althing::{GrantKind, SubjectName};
 use althing_logs::{Format, LogError, Zone, read_draft};
@@ -134,7 +134,8 @@ impl RowArgs {
     /// Builds the options that a draft starts from.
     pub fn without_mapping(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
         let preset = self.preset.unwrap_or(self.format.default_preset());
-        let mut options = LogOptions::new(self.form(kind)?)
+        let mut options = self
+            .subjects_and_fields(kind)?
             .preset(preset)
             .erasable(self.erasable);
         options = self.input.iter().fold(options, LogOptions::hash_input);
@@ -155,7 +156,7 @@ impl RowArgs {
         Ok(options)
     }
 
-    fn form(&self, kind: RecordKind) -> Result<LogForm, CliError> {
+    fn subjects_and_fields(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
         let subjects: BTreeMap<String, SubjectName> = match &self.subjects {
             Some(file) => serde_json::from_str(&read_text(file)?).map_err(|error| {
                 let message = format!(
@@ -182,17 +183,17 @@ impl RowArgs {
             GrantKind::Model
         };
 
-        Ok(LogForm {
-            context: context_of(&self.context, self.artifact.as_deref())?,
-            subjects: subjects
-                .into_iter()
-                .map(|(logged, name)| (logged, name.subject(grant)))
-                .collect(),
-            members: fields
-                .into_iter()
-                .filter_map(|(role, path)| Some((role, path.clone()?)))
-                .collect(),
-            ..LogForm::new(kind, self.subject.as_ref().map(|name| name.subject(grant)))
-        })
+        let subject = self.subject.as_ref().map(|name| name.subject(grant));
+        let context = context_of(&self.context, self.artifact.as_deref())?;
+        let mut options = LogOptions::new(kind, subject).context(context);
+        for (logged, name) in subjects {
+            options = options.name(logged, &name.subject(grant));
+        }
+        for (role, path) in fields {
+            if let Some(path) = path {
+                options = options.field(role, path);
+            }
+        }
+        Ok(options)
     }
 }

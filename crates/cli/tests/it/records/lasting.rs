@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use althing::ledger::LedgerOptions;
-use althing::records::{LogForm, LogOptions, RecordKind, RecordLog, RecordQuery, RecordsError};
+use althing::records::{LogOptions, RecordKind, RecordLog, RecordQuery, RecordsError};
 use althing::storage::LockTimeout;
 use althing::testing::TestGroup;
 use althing::values::time::Seconds;
@@ -57,11 +57,8 @@ fn run_history(seed: u64) -> usize {
         ..LedgerOptions::default()
     };
     let ledger = Ledger::with_writer(group.writer_in(dir.path()), settings).unwrap();
-    let options = LogOptions::new(LogForm::new(
-        RecordKind::Prediction,
-        "did:example:triage".parse().ok(),
-    ))
-    .erasable(true);
+    let options =
+        LogOptions::new(RecordKind::Prediction, "did:example:triage".parse().ok()).erasable(true);
     let send = |row: &str| {
         drop(
             Records::open(&ledger)

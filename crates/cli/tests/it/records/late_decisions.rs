@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use althing::Ledger;
 use althing::ledger::LedgerOptions;
-use althing::records::{LogForm, LogOptions, RecordKind, Records};
+use althing::records::{LogOptions, RecordKind, Records};
 use serde_json::json;
 
 use crate::harness::{LEDGER, Place, Says as _, copy_dir};
@@ -117,8 +117,10 @@ fn a_confirmation_covers_the_calls_that_wait_in_the_spool() {
     }
 
     // Once it has arrived, the record is the same call.
-    let mut form = LogForm::new(RecordKind::Prediction, "urn:model:triage".parse().ok());
-    form.context.set("ward", "a").unwrap();
+    let mut context = althing::Context::default();
+    context.set("ward", "a").unwrap();
+    let form =
+        LogOptions::new(RecordKind::Prediction, "urn:model:triage".parse().ok()).context(context);
     let now = place.tick();
     let options = LedgerOptions {
         clock: Arc::new(move || now),
@@ -126,7 +128,7 @@ fn a_confirmation_covers_the_calls_that_wait_in_the_spool() {
     };
     let ledger = Ledger::open_with(place.path(LEDGER), options).unwrap();
     let records = Records::open(&ledger).unwrap();
-    let report = records.append_with(LogOptions::new(form), r#"{"score": 1}"#);
+    let report = records.append_with(form, r#"{"score": 1}"#);
     assert_eq!(report.unwrap().counts().recorded, 1);
     drop(records);
     assert_eq!(running(), 1);

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use althing::Ledger;
 use althing::ledger::LedgerOptions;
-use althing::records::{LogForm, LogOptions, RecordKind, RecordLog, RecordQuery, RecordsError};
+use althing::records::{LogOptions, RecordKind, RecordLog, RecordQuery, RecordsError};
 use althing::storage::LockTimeout;
 use althing::testing::TestGroup;
 use althing_logs::{Importer, read_mapping};
@@ -166,7 +166,7 @@ fn run_history(seed: u64) -> usize {
     let import = |edition: u64, again: bool, reads: u32| {
         let text =
             format!("# {edition}\nversion = 1\ndefault_model = 'm'\nskip = {{ output = 3 }}");
-        let options = LogOptions::new(LogForm::new(RecordKind::Prediction, None));
+        let options = LogOptions::new(RecordKind::Prediction, None);
         let options = options.mapping(read_mapping(&text).unwrap());
         let importer = Importer::new(&ledger, options).unwrap().again(again);
         let (stop, left) = (importer.stop_flag(), AtomicU32::new(reads));

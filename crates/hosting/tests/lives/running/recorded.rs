@@ -1,6 +1,6 @@
 //! Calls without a lease, which a confirmation knows of only through their records.
 
-use althing::records::{LogForm, LogOptions, Mapping, RecordKind, RecordLog, Records};
+use althing::records::{LogOptions, Mapping, RecordKind, RecordLog, Records};
 use althing::storage::LockTimeout;
 use althing_hosting::internal::ledger_dir;
 use serde_json::json;
@@ -8,7 +8,7 @@ use serde_json::json;
 use super::*;
 
 fn calls_of(name: &str) -> LogOptions {
-    LogOptions::new(LogForm::new(RecordKind::Prediction, Some(model(name))))
+    LogOptions::new(RecordKind::Prediction, Some(model(name)))
 }
 
 impl Group {

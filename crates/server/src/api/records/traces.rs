@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::{form, options, otlp};
+use super::{options, otlp};
 use crate::api::description::{Endpoint, post};
 use crate::api::schemas;
 use crate::auth::access::TokenScope;
@@ -210,8 +210,7 @@ async fn record(
     if let Some(name) = mapping_of(request.headers(), &mut parameters)? {
         parameters = parameters.with("mapping", name);
     }
-    let form = form("action", &mut parameters)?;
-    let options = options(asker, form, Format::JsonLines, &mut parameters).await?;
+    let options = options(asker, "action", Format::JsonLines, &mut parameters).await?;
     let options = Arc::new(options.taking_all_calls());
     parameters.end()?;
     let RawBody { bytes, room } = RawBody::read(request, &asker.service, MAX_BYTES).await?;

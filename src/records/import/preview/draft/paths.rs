@@ -20,7 +20,7 @@ const ANSWERING: [&str; 7] = [
 
 impl MappingDraft<'_> {
     pub(super) fn choose_paths(&mut self, preset: Preset) {
-        let is_action = self.options.form.kind == RecordKind::Action;
+        let is_action = self.options.kind == RecordKind::Action;
         let is_platform = preset != Preset::None;
         // A trace holds calls of both kinds.
         let is_trace = preset.index() == Preset::Otel.index();
@@ -69,7 +69,7 @@ impl MappingDraft<'_> {
         }
 
         rules.context_objects = List::default();
-        if self.options.form.kind == RecordKind::Action {
+        if self.options.kind == RecordKind::Action {
             rules.model = List::default();
             rules.model_aliases = List::default();
             rules.agent_aliases.retain(|path| path.contains("agent"));
@@ -137,7 +137,7 @@ impl MappingDraft<'_> {
 
     fn guess_names(&mut self, is_platform: bool) {
         let survey = self.survey;
-        let kind = self.options.form.kind;
+        let kind = self.options.kind;
         let key = name_key(kind);
         let mut others = guesses::names(survey, &self.rules, self.state, kind);
         let (paths, aliases) = match kind {
@@ -152,7 +152,7 @@ impl MappingDraft<'_> {
             if may_promote && let Some(alias) = alias {
                 aliases.retain(|path| path != alias);
                 paths.push(alias);
-            } else if !others.is_empty() && self.options.form.subject.is_none() {
+            } else if !others.is_empty() && self.options.subject.is_none() {
                 paths.push(others.remove(0));
                 self.notes.insert(key, "guess");
             }

@@ -20,7 +20,7 @@ impl MappingDraft<'_> {
     /// Sets the paths that match the example pattern, except for the entries that an option has set.
     pub(super) fn assume_groups(&mut self) {
         let in_message = |field: &str| List::of(&format!("message.{field}"));
-        let kind = self.options.form.kind;
+        let kind = self.options.kind;
         let key = name_key(kind);
         let names = match kind {
             RecordKind::Action => &mut self.rules.agent,

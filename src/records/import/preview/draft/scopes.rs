@@ -30,7 +30,7 @@ impl MappingDraft<'_> {
                 dimensions.extend(grant.terms.scope.dimensions());
             }
         }
-        dimensions.retain(|key, _| self.options.form.context.about(key).is_none());
+        dimensions.retain(|key, _| self.options.context.about(key).is_none());
 
         let mut lines = ScopeLines::default();
         let mut amounts = BTreeMap::new();
