@@ -38,6 +38,7 @@ pub const MEMBER_LIMIT: &str = "member.limit";
 pub const MEMBER_NAME: &str = "member.name";
 pub const MEMBER_UNKNOWN: &str = "member.unknown";
 pub const RECORDS_OTHER: &str = "records.other";
+pub const RECORD_ENCODING: &str = "record.encoding";
 pub const RECORD_NAME: &str = "record.name";
 pub const RECORD_SUBJECT: &str = "record.subject";
 pub const RECORD_UNMATCHED: &str = "record.unmatched";

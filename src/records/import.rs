@@ -15,6 +15,7 @@
 pub(crate) mod amounts;
 pub(crate) mod call_amounts;
 pub(crate) mod calls;
+pub(crate) mod encoding;
 pub(crate) mod governance_export;
 pub(crate) mod hashed_text;
 pub(crate) mod intervals;

@@ -32,6 +32,9 @@ use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
 pub use error::RecordsError;
+#[doc(hidden)]
+pub use import::encoding::as_first_recorded;
+pub use import::encoding::{LogEncoding, UnknownEncoding};
 pub use import::log_line::flat;
 pub use import::mapping::{Mapping, MappingError};
 pub use import::older_log::{OlderLog, OlderLogError};
@@ -143,7 +146,7 @@ pub struct RecordedLog {
     pub without_request: u64,
     /// The number of records whose output was too long, so that only its hash is kept.
     pub cut: u64,
-    /// The number of lines with invalid UTF-8, which was read as Latin-1.
+    /// The number of rows with bytes that could not be decoded, and were replaced by U+FFFD.
     pub latin1: u64,
 }
 

@@ -157,13 +157,15 @@ pub fn read_text(path: &Path) -> Result<String, CliError> {
         let message = format!("{}: expected at most 64 MiB, found more", path.display());
         return Err(CliError::usage("file.too-large", message));
     }
-    althing_logs::unicode_text(&text).map_err(|error| CliError::file(path, &error))
+    let text = althing::values::encoding::decode(&text)
+        .map_err(|error| CliError::file(path, &error.into()))?;
+    Ok(text.to_string())
 }
 
 /// Reads the first line of a file, in UTF-8 or with a byte-order mark.
 pub fn read_passphrase(path: &Path) -> Result<Zeroizing<String>, CliError> {
     let bytes = fs::read(path).map(Zeroizing::new);
-    let text = bytes.and_then(|bytes| althing_logs::unicode_text(&bytes));
+    let text = bytes.and_then(|bytes| Ok(althing::values::encoding::decode(&bytes)?.to_string()));
     let text = Zeroizing::new(text.map_err(|error| CliError::file(path, &error))?);
     Ok(Zeroizing::new(
         text.lines().next().unwrap_or_default().to_owned(),

@@ -4,7 +4,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use althing::records::{LogOptions, RecordKind};
-use althing_logs::{Format, Rows, Table, Workbook};
+use althing_logs::{Format, Rows, Workbook};
 use serde_json::Value;
 
 /// One log of each format.
@@ -18,7 +18,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         "2026-03-04T10:15:30Z stdout P {\"a\n2026-03-04T10:15:30Z stdout F \":1}\n",
         r#"{"resourceSpans":[{"scopeSpans":[{"spans":[{"attributes":[{"key":"gen_ai.x","value":{"intValue":"1"}}]}]}]}]}"#,
     ];
-    let wide = texts[0].encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let marked = format!("\u{feff}{}", texts[0]);
+    let wide = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let gzip = include_bytes!("../../cli/tests/it/records/samples/pandas.csv.gz").to_vec();
     texts
         .into_iter()
@@ -40,7 +41,7 @@ impl Read for Trickle<'_> {
 pub fn run(bytes: &[u8]) -> bool {
     let options = Arc::new(LogOptions::new(RecordKind::Prediction, None));
     let lines = |mut rows: Rows| -> Vec<String> {
-        let text = String::from_utf8(rows.take_lines()).expect("rows are UTF-8");
+        let text = String::from_utf8_lossy(&rows.take_lines()).into_owned();
         text.split('\n')
             .filter(|row| !row.is_empty())
             .map(Into::into)
@@ -67,13 +68,6 @@ pub fn run(bytes: &[u8]) -> bool {
         {
             assert_eq!(parsed.ok(), Some(expected));
         }
-    }
-    if let Ok(table) = Table::read(bytes) {
-        assert!(
-            table
-                .rows()
-                .all(|(_, cells)| cells.len() == table.columns().len())
-        );
     }
     for (_, rows) in Workbook::read(bytes)
         .map(Workbook::into_sheets)

@@ -12,6 +12,8 @@ use crate::check::{refuse, require_subject};
 use crate::codes;
 use crate::decoder::{Decoder, Notes};
 use crate::detect::{Flow, Origin};
+use crate::row::Row;
+use crate::text::BadByte;
 use crate::{CHUNK_BYTES, Format, ImportReport, LogError, Result};
 
 const MAX_BYTES: usize = 16 << 20;
@@ -33,6 +35,7 @@ pub struct Rows {
     lines: Vec<u8>,
     format: Format,
     notes: Notes,
+    bad_byte: Option<BadByte>,
 }
 
 impl Rows {
@@ -42,13 +45,16 @@ impl Rows {
     /// [`LogError`] for binary or malformed input, and beyond 16 MiB of rows.
     pub fn decode(bytes: &[u8], format: Format, options: &Arc<LogOptions>) -> Result<Self> {
         let (mut decoder, mut lines) = (Decoder::new(options, format, Origin::Stream), Vec::new());
-        decoder.push(bytes, Flow::End, &mut |_, row| {
-            append_limited(&mut lines, row).map(|()| lines.push(b'\n'))
+        let mut bad_byte = None;
+        decoder.push(bytes, Flow::End, &mut |row| {
+            bad_byte = bad_byte.or(row.bad_byte);
+            append_limited(&mut lines, row.bytes).map(|()| lines.push(b'\n'))
         })?;
         Ok(Self {
             lines,
             format: decoder.format(),
             notes: decoder.notes(),
+            bad_byte,
         })
     }
 
@@ -65,13 +71,15 @@ impl Rows {
     ) -> Result<Self> {
         let mut decoder = Decoder::new(options, format, name.map_or(Origin::Stream, Origin::of));
         let (mut lines, mut chunk, mut flow) = (Vec::new(), vec![0; CHUNK_BYTES], Flow::More);
+        let mut bad_byte = None;
         while count > 0 && flow == Flow::More {
             let read = input.read(&mut chunk)?;
             flow = if read == 0 { Flow::End } else { Flow::More };
-            decoder.push(&chunk[..read], flow, &mut |_, row| {
-                if count > 0 && !row.is_empty() {
+            decoder.push(&chunk[..read], flow, &mut |row| {
+                if count > 0 && !row.bytes.is_empty() {
+                    bad_byte = bad_byte.or(row.bad_byte);
                     count -= 1;
-                    lines.extend([row, b"\n"].concat());
+                    lines.extend([row.bytes, b"\n"].concat());
                 }
                 Ok(())
             })?;
@@ -81,6 +89,7 @@ impl Rows {
             lines,
             format: decoder.format(),
             notes: decoder.notes(),
+            bad_byte,
         })
     }
 
@@ -88,6 +97,14 @@ impl Rows {
     #[must_use]
     pub const fn is_live(&self) -> bool {
         self.format.is_live()
+    }
+
+    /// Checks that every row could be decoded. Otherwise its bad bytes would be recorded as U+FFFD.
+    ///
+    /// # Errors
+    /// [`LogError`] with the first line that is not valid in the log's encoding.
+    pub fn check_encoding(&self) -> Result {
+        self.bad_byte.map_or(Ok(()), |bad| Err(bad.in_log()))
     }
 
     /// Checks that every row would be read correctly.
@@ -138,7 +155,7 @@ pub fn record_export(
 
     let mut report = LogReport::default();
     let mut part = Vec::new();
-    let mut take_row = |_, row: &[u8]| -> Result {
+    let mut take_row = |Row { bytes: row, .. }: Row<'_>| -> Result {
         budget = budget.checked_sub(row.len()).ok_or_else(|| {
             LogError::new(
                 codes::RECORD_TOO_LARGE,
@@ -154,6 +171,8 @@ pub fn record_export(
     };
 
     let mut decoder = Decoder::new(options, Format::JsonLines, Origin::Stream);
+    // An export is UTF-8 even if the mapping names another encoding, and a byte order mark says so.
+    decoder.push("\u{feff}".as_bytes(), Flow::More, &mut take_row)?;
     for chunk in json.chunks(CHUNK_BYTES) {
         decoder.push(chunk, Flow::More, &mut take_row)?;
     }

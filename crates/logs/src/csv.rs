@@ -7,7 +7,7 @@ use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
 use crate::codes;
 use crate::decoder::Tolerance;
-use crate::text::repair;
+use crate::text::{trim, without_joined_mark};
 use crate::{LogError, Result};
 
 /// The number of rows that are examined to find the delimiter and the header.
@@ -157,7 +157,9 @@ impl Dialect {
                 rows.push(
                     cells
                         .iter()
-                        .map(|cell| repair(cell).trim_start_matches('#').trim().to_owned())
+                        .map(|cell| {
+                            trim(String::from_utf8_lossy(cell).trim_start_matches('#')).to_owned()
+                        })
                         .collect(),
                 );
             }
@@ -274,7 +276,7 @@ impl CsvReader {
             let filled = || {
                 cells
                     .iter()
-                    .map(|cell| crate::text::without_bom(cell))
+                    .map(|cell| without_joined_mark(cell))
                     .filter(|cell| !cell.is_empty())
             };
             let is_name = |cell: &&[u8]| {
@@ -290,12 +292,7 @@ impl CsvReader {
             let (cells, extra) = cells.split_at(cells.len().min(self.header.len()));
             let has_extra = extra.iter().any(|cell| !cell.is_empty());
             let names = self.header.iter().map(String::as_bytes);
-            if !has_extra
-                && cells
-                    .iter()
-                    .map(|cell| crate::text::without_bom(cell))
-                    .eq(names)
-            {
+            if !has_extra && cells.iter().map(|cell| without_joined_mark(cell)).eq(names) {
                 // Concatenated files repeat their header.
                 Ok(())
             } else if named > 1 && named * 2 > filled().count() {
@@ -366,7 +363,7 @@ impl JsonRows {
         })
     }
 
-    /// Returns a row as a JSON object. Cells keep their original encoding.
+    /// Returns a row as a JSON object.
     pub(crate) fn write(&mut self, line: u64, cells: &[&[u8]]) -> Result<&[u8]> {
         let is_total = ["total", "totals", "sum", "grand total"]
             .iter()

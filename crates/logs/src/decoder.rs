@@ -1,6 +1,5 @@
 //! The pipeline from bytes to rows. Input is pushed, so it works for streams that never end.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use althing::records::LogOptions;
@@ -11,19 +10,18 @@ use crate::csv::{CsvReader, JsonRows, SkippedRow};
 use crate::detect::{Flow, Origin, SAMPLE_BYTES, Sample, Shape};
 use crate::documents::Documents;
 use crate::lines::Lines;
+use crate::row::Row;
 use crate::spans::export::{Export, is_export};
 use crate::spans::traces::Traces;
 use crate::spans::{Span, may_hold_spans, spans_of};
-use crate::text::{Text, repair, without_bom};
+use crate::text::{Found, Text, as_str, restore_bad_bytes};
 use crate::{Format, LogError, MAX_ROW_BYTES, Result};
 
-/// Receives each row, without a line break, and the detected format. Empty lines are empty rows.
-pub(crate) type Sink<'a> = &'a mut dyn FnMut(Format, &[u8]) -> Result;
+pub(crate) type Sink<'a> = &'a mut dyn FnMut(Row<'_>) -> Result;
 
 /// What decoding changed or left out.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Notes {
-    pub(crate) windows_1252: u64,
     pub(crate) titles: u64,
     /// The number of spans that are not calls.
     pub(crate) spans: u64,
@@ -63,17 +61,12 @@ pub(crate) struct Output<'a> {
     pub(crate) format: Format,
     pub(crate) notes: &'a mut Notes,
     pub(crate) tolerance: Tolerance,
+    found: Found,
     traces: &'a mut Traces,
     sink: Sink<'a>,
 }
 
 impl Output<'_> {
-    pub(crate) fn repair<'b>(&mut self, bytes: &'b [u8]) -> Cow<'b, str> {
-        let text = repair(bytes);
-        self.notes.windows_1252 += u64::from(matches!(text, Cow::Owned(_)));
-        text
-    }
-
     /// Skips an unreadable row if the tolerance allows that, and otherwise returns the error.
     pub(crate) fn skip(&mut self, error: LogError) -> Result {
         if !self.tolerance.skips(&error) {
@@ -85,7 +78,7 @@ impl Output<'_> {
 
     pub(crate) fn raw(&mut self, row: &[u8]) -> Result {
         LogError::check_memory(row)?;
-        (self.sink)(self.format, row)
+        emit(row, self.format, self.found, self.sink)
     }
 
     /// Emits a row, or the calls in the spans that it holds.
@@ -140,6 +133,26 @@ impl Output<'_> {
     }
 }
 
+fn emit(text: &[u8], format: Format, found: Found, sink: Sink<'_>) -> Result {
+    let mut row = Row {
+        bytes: text,
+        format,
+        encoding: found.encoding,
+        bad_byte: None,
+    };
+    if found.bad_byte.is_none() {
+        return sink(row);
+    }
+
+    let restored = restore_bad_bytes(text);
+    row.bytes = &restored;
+    // The halves of a character that a container runtime has split are whole again.
+    if str::from_utf8(row.bytes).is_err() {
+        row.bad_byte = found.bad_byte;
+    }
+    sink(row)
+}
+
 enum Stage {
     Detecting(Vec<u8>),
     Lines(Lines),
@@ -157,6 +170,7 @@ struct RowSplitter {
     format: Format,
     origin: Origin,
     stage: Stage,
+    found: Found,
     notes: Notes,
     traces: Traces,
     tolerance: Tolerance,
@@ -168,17 +182,22 @@ impl Decoder {
             Format::Auto if options.has_pattern() => Format::JsonLines,
             given => given,
         };
+        let encoding = options.text_encoding();
         let rows = RowSplitter {
             options: Arc::clone(options),
             format,
             origin,
             stage: Stage::Detecting(Vec::new()),
+            found: Found {
+                encoding,
+                bad_byte: None,
+            },
             notes: Notes::default(),
             traces: Traces::default(),
             tolerance: Tolerance::Strict,
         };
         Self {
-            text: Text::default(),
+            text: Text::new(encoding),
             rows,
         }
     }
@@ -204,21 +223,28 @@ impl Decoder {
     /// Emits the waiting calls whose ancestors `next` has read. Without `next`, emits all of them.
     pub(crate) fn continue_in(&mut self, next: Option<&mut Self>, sink: Sink<'_>) -> Result {
         let traces = &mut self.rows.traces;
+        let mut found = self.rows.found;
         match next {
-            Some(next) => traces.adopt(&mut next.rows.traces),
+            Some(next) => {
+                traces.adopt(&mut next.rows.traces);
+                // A call takes over the names in its ancestors, along with their bad bytes.
+                found.bad_byte = found.bad_byte.or(next.rows.found.bad_byte);
+            }
             None => traces.is_continued = false,
         }
         while let Some(row) = traces.pop(false, true) {
-            sink(self.rows.format, row.as_bytes())?;
+            emit(row.as_bytes(), self.rows.format, found, sink)?;
         }
         Ok(())
     }
 
     /// Decodes more input and passes the complete rows to `sink`. Nothing may be pushed after [`Flow::End`].
     pub(crate) fn push(&mut self, bytes: &[u8], flow: Flow, sink: Sink<'_>) -> Result {
-        self.text.push(bytes, flow == Flow::End, &mut |text| {
-            self.rows.push(text, Flow::More, sink)
-        })?;
+        self.text
+            .push(bytes, flow == Flow::End, &mut |text, found| {
+                self.rows.found = found;
+                self.rows.push(text, Flow::More, sink)
+            })?;
         if flow == Flow::More {
             Ok(())
         } else {
@@ -255,6 +281,7 @@ impl RowSplitter {
         let mut output = Output {
             options: &self.options,
             format: self.format,
+            found: self.found,
             notes: &mut self.notes,
             tolerance: self.tolerance,
             traces: &mut self.traces,
@@ -268,8 +295,7 @@ impl RowSplitter {
                 let options = output.options;
                 let is_known = |name: &str| options.recognizes(name);
                 let read = reader.push(text, is_last, &is_known, &mut |line, cells| {
-                    let row = output.repair(json.write(line, cells)?);
-                    output.row(&row)
+                    output.row(as_str(json.write(line, cells)?)?)
                 });
                 for row in reader.take_skipped() {
                     output.notes.unreadable += 1;
@@ -291,8 +317,8 @@ impl RowSplitter {
                 }
                 LogError::check_row_length(held.len())?;
 
-                if is_worthwhile && self.detect(without_bom(&held), flow)? {
-                    return self.push(without_bom(&held), flow, sink);
+                if is_worthwhile && self.detect(&held, flow)? {
+                    return self.push(&held, flow, sink);
                 }
                 self.stage = Stage::Detecting(held);
                 return Ok(());

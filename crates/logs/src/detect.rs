@@ -11,7 +11,7 @@ use crate::csv::Dialect;
 use crate::documents::{Frame, Object};
 use crate::lines::Piece;
 use crate::spans::export::is_export;
-use crate::text::{refuse_binary, repair};
+use crate::text::{as_str, refuse_binary, refuse_unmarked};
 use crate::{LogError, Result};
 
 /// Detection waits for at most this much input, or for the end of a longer first line.
@@ -30,7 +30,7 @@ pub enum Format {
     Json,
     /// A table with a header, separated by commas, semicolons, tabs or bars.
     Csv,
-    /// Every line is a row, whatever it holds. Nothing is unwrapped or refused.
+    /// Every line is a row, whatever it holds. Nothing is unwrapped.
     Lines,
 }
 
@@ -122,6 +122,7 @@ impl Sample<'_> {
     /// Detects how the sample is split into rows. Returns `None` if more input is needed.
     pub(crate) fn shape(&self, format: Format) -> Result<Option<Shape>> {
         if format == Format::Lines {
+            refuse_unmarked(self.bytes)?;
             return Ok(Some(Shape::Lines));
         }
         refuse_binary(self.bytes)?;
@@ -142,9 +143,9 @@ impl Sample<'_> {
             _ if opens_list && !is_whole => {
                 (self.is_full() && !text.starts_with(b"[[")).then_some(Shape::Documents)
             }
-            _ if opens_list => Some(self.list(&repair(line), is_alone)),
+            _ if opens_list => Some(self.list(as_str(line)?, is_alone)),
             _ if !text.starts_with(b"{") => self.table(false)?,
-            _ if is_whole => self.object(&repair(line), is_alone)?,
+            _ if is_whole => self.object(as_str(line)?, is_alone)?,
             _ => (self.is_full() && is_export(text)).then_some(Shape::Lines),
         })
     }
@@ -182,8 +183,8 @@ impl Sample<'_> {
 
         if serde_json::from_str::<IgnoredAny>(line).is_err() {
             // Either objects that are not one per line, or a broken first line.
-            let text = repair(self.bytes);
-            let mut values = serde_json::Deserializer::from_str(&text).into_iter::<IgnoredAny>();
+            let text = as_str(self.bytes)?;
+            let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
             let is_document = line.trim() == "{"
                 || matches!(values.next(), Some(Ok(_)))
                     && matches!(

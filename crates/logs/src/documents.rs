@@ -7,6 +7,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use crate::codes;
 use crate::decoder::Output;
 use crate::spans::export::{Export, STREAMED_BYTES, is_export};
+use crate::text::as_str;
 use crate::{LogError, Result};
 
 const MAX_NESTING: usize = 128;
@@ -124,12 +125,12 @@ impl Documents {
         if let Some(export) = self.export.take() {
             return export.finish(&std::mem::take(&mut self.value), output);
         }
-        let text = output.repair(&self.value);
-        let frame = (!self.is_in_array)
-            .then(|| Frame::read(&text, &|name| output.options.recognizes(name)));
+        let text = as_str(&self.value)?;
+        let frame =
+            (!self.is_in_array).then(|| Frame::read(text, &|name| output.options.recognizes(name)));
         match frame.flatten() {
             Some(frame) => frame.emit(output)?,
-            None => output.row(&text)?,
+            None => output.row(text)?,
         }
         self.value.clear();
         Ok(())

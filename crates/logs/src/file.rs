@@ -37,6 +37,7 @@ impl<'a> LogFile<'a> {
 pub(crate) struct FileReader<'a> {
     pub(crate) log: LogFile<'a>,
     importer: &'a Importer,
+    tolerance: Tolerance,
     pub(crate) decoder: Decoder,
     pub(crate) offset: u64,
     chunk: Vec<u8>,
@@ -46,13 +47,15 @@ pub(crate) struct FileReader<'a> {
 impl<'a> FileReader<'a> {
     pub(crate) fn new(log: LogFile<'a>, importer: &'a Importer) -> Self {
         let mut decoder = Decoder::new(&importer.options, importer.format, Origin::of(log.path));
-        decoder.set_tolerance(match log.length {
+        let tolerance = match log.length {
             u64::MAX => Tolerance::Following,
             _ => importer.tolerance(),
-        });
+        };
+        decoder.set_tolerance(tolerance);
         Self {
             log,
             importer,
+            tolerance,
             decoder,
             offset: 0,
             chunk: vec![0; CHUNK_BYTES],
@@ -60,7 +63,7 @@ impl<'a> FileReader<'a> {
         }
     }
 
-    /// Reads rows only to compare their [own parts](crate::spans::traces::own_part).
+    /// Reads rows only to compare their [hashed parts](crate::row::Row::hashed_part).
     pub(crate) fn comparing(log: LogFile<'a>, importer: &'a Importer) -> Self {
         let mut reader = Self::new(log, importer);
         reader.decoder.hurry();
@@ -109,11 +112,14 @@ impl<'a> FileReader<'a> {
             0 => Flow::Idle,
             _ => Flow::More,
         };
-        self.decoder.push(bytes, flow, &mut |format, row| {
-            if row.is_empty() {
+        self.decoder.push(bytes, flow, &mut |row| {
+            if self.tolerance == Tolerance::Strict {
+                row.require_text()?;
+            }
+            if row.bytes.is_empty() {
                 Ok(())
             } else {
-                sink(format, row)
+                sink(row)
             }
         })?;
         Ok(read > 0)

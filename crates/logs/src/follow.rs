@@ -256,13 +256,14 @@ fn await_ancestors(
     if let Some(entry) = Entry::open(path.to_owned())? {
         let mut next = FileReader::comparing(entry.log(path, false), importer);
         while reader.decoder.is_waiting() {
-            let has_more = match next.advance(&mut |_, _| Ok(())) {
+            let has_more = match next.advance(&mut |_| Ok(())) {
                 Err(error) if error.code() == Importer::INTERRUPTED => return Err(error),
                 // The same error is reported later, when that file is recorded.
                 Err(_) => break,
                 Ok(has_more) => has_more,
             };
-            (reader.decoder).continue_in(Some(&mut next.decoder), &mut |_, row| queue.push(row))?;
+            (reader.decoder)
+                .continue_in(Some(&mut next.decoder), &mut |row| queue.push_new(row))?;
             if has_more {
                 continue;
             }
@@ -276,14 +277,14 @@ fn await_ancestors(
         }
     }
 
-    (reader.decoder).continue_in(None, &mut |_, row| queue.push(row))
+    (reader.decoder).continue_in(None, &mut |row| queue.push_new(row))
 }
 
 /// Checks that a table without a readable row is empty. Otherwise the follower would wait while every call is skipped.
 fn expect_no_rows(importer: &Importer, log: LogFile<'_>) -> Result {
     let mut reader = FileReader::comparing(log, importer);
     let mut has_grown = false;
-    while reader.advance(&mut |_, _| {
+    while reader.advance(&mut |_| {
         has_grown = true;
         Ok(())
     })? {}
@@ -394,7 +395,7 @@ impl Follower<'_> {
 
         let mut unreadable = 0;
         let mut read_all = || loop {
-            while reader.advance(&mut |_, row| queue.push(row))? {}
+            while reader.advance(&mut |row| queue.push_new(row))? {}
             if reader.log.is_final && reader.decoder.is_waiting() {
                 await_ancestors(self.importer, &mut reader, &mut queue)?;
             }

@@ -17,7 +17,6 @@ use crate::decoder::{Notes, Tolerance};
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
 use crate::source::{Role, Sources, changed};
-use crate::spans::traces::own_part;
 use crate::{Format, LogError, Result};
 
 const MAX_WARNINGS: usize = 64;
@@ -77,7 +76,6 @@ pub struct ImportReport {
 impl ImportReport {
     pub(crate) fn add(&mut self, recorded: &LogReport, notes: Notes, already_recorded: u64) {
         self.counts.add(recorded.counts());
-        self.counts.latin1 += notes.windows_1252.min(recorded.counts().recorded);
         let skipped = notes.spans + notes.unreadable + recorded.skipped();
         self.has_skipped |= skipped > 0;
         self.ignored += notes.titles + skipped;
@@ -358,9 +356,11 @@ impl Importer {
         let file = &File::open(path)?;
         let log = LogFile::whole(file, path)?;
         let mut reader = FileReader::new(log, self);
-        while reader
-            .advance(&mut |_, row| checker.as_mut().map_or(Ok(()), |checker| checker.push(row)))?
-        {
+        while reader.advance(&mut |row| {
+            checker
+                .as_mut()
+                .map_or(Ok(()), |checker| checker.push(row.bytes))
+        })? {
             self.show_progress("checking", &reader);
         }
         let report = checker
@@ -384,7 +384,7 @@ impl Importer {
 
         let Some(source) = sources.resolve(log, Role::Import)? else {
             let mut reader = FileReader::new(log, self);
-            while reader.advance(&mut |_, _| Ok(()))? {}
+            while reader.advance(&mut |_| Ok(()))? {}
             self.count_skipped(reader.decoder.notes())?;
             report.add(&LogReport::default(), reader.decoder.notes(), 0);
             (self.warn)(&format!("{} has no rows to record", log.path.display()));
@@ -402,8 +402,8 @@ impl Importer {
             skipped == 0 && source.is_distinctive && !is_identified && !self.is_repeated
         }) {
             let mut reader = FileReader::new(log, self);
-            while reader.advance(&mut |_, row| {
-                if edges.contains(&Digest::of(own_part(row))) {
+            while reader.advance(&mut |row| {
+                if edges.contains(&Digest::of(&row.hashed_part())) {
                     Err(changed())
                 } else {
                     Ok(())
@@ -417,9 +417,9 @@ impl Importer {
             Vec::new(),
         );
         let mut read_all = || {
-            while reader.advance(&mut |_, row| {
-                own_part(row).clone_into(&mut last);
-                queue.push(row)
+            while reader.advance(&mut |row| {
+                (*row.hashed_part()).clone_into(&mut last);
+                queue.push_new(row)
             })? {
                 self.show_progress("recording", &reader);
             }

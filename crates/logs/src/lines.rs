@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::decoder::{Output, Tolerance};
 use crate::spans::export::{Export, STREAMED_BYTES, is_export};
-use crate::text::without_bom;
+use crate::text::{as_str, trim, without_joined_mark};
 use crate::{Format, LogError, MAX_ROW_BYTES, Result};
 
 #[derive(Default)]
@@ -44,7 +44,7 @@ struct DockerLine<'a> {
 }
 
 impl<'a> Piece<'a> {
-    /// Parses a Docker or CRI line. It works on bytes, because a runtime may split a line within a character.
+    /// Parses a Docker or CRI line.
     pub(crate) fn read(line: &'a [u8]) -> Option<Self> {
         let stream = |name: &[u8]| {
             [b"stdout", b"stderr"]
@@ -138,13 +138,12 @@ impl Lines {
     }
 
     fn line(&mut self, line: &[u8], output: &mut Output<'_>) -> Result {
-        let line = without_bom(line.strip_suffix(b"\r").unwrap_or(line));
+        let line = without_joined_mark(line.strip_suffix(b"\r").unwrap_or(line));
         if output.format == Format::Lines {
             return output.raw(line.trim_ascii());
         }
         let Some(piece) = Piece::read(line) else {
-            let text = output.repair(line.trim_ascii());
-            return output.row(&text);
+            return output.row(as_str(line.trim_ascii())?);
         };
 
         output.notes.is_reshaped = true;
@@ -174,8 +173,12 @@ impl Lines {
     /// Emits a container's line, with the wrapper's time in case the line has none.
     fn unwrap(&mut self, stream: usize, output: &mut Output<'_>) -> Result {
         let (time, bytes) = std::mem::take(&mut self.pieces[stream]);
-        let (time, text) = (Value::from(time), output.repair(&bytes));
-        for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        let time = Value::from(time);
+        for line in as_str(&bytes)?
+            .lines()
+            .map(trim)
+            .filter(|line| !line.is_empty())
+        {
             output.row(&match line
                 .strip_prefix('{')
                 .filter(|fields| fields.trim_start().starts_with('"'))

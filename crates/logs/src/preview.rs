@@ -62,8 +62,8 @@ impl Importer {
                 let mut reader = FileReader::new(LogFile::whole(file, path)?, self);
                 let (mut lines, mut has_more) = (Vec::new(), true);
                 while has_more {
-                    has_more = reader.advance(&mut |_, row| {
-                        lines.extend_from_slice(row);
+                    has_more = reader.advance(&mut |row| {
+                        lines.extend_from_slice(row.bytes);
                         lines.push(b'\n');
                         Ok(())
                     })?;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use althing::records::{LogOptions, LogReport, RecordsError, Route};
 
 use crate::check::require_subject;
+use crate::row::Row;
 use crate::source::Source;
 use crate::{CHUNK_BYTES, Importer, LogError, Result};
 
@@ -62,16 +63,21 @@ impl<'a> Queue<'a> {
         }
     }
 
-    pub(crate) fn push(&mut self, row: &[u8]) -> Result {
+    /// Adds a row of a file, unless the file's position is past it.
+    pub(crate) fn push_new(&mut self, row: Row<'_>) -> Result {
         if let Some(source) = &mut self.source
             && !source.admit(row)?
         {
             let is_near_new_rows = source.first_wanted() < source.rows_read() + RECALLED_ROWS;
             if self.options.is_none() && is_near_new_rows {
-                self.recall(row);
+                self.recall(row.bytes);
             }
             return Ok(());
         }
+        self.push(row.bytes)
+    }
+
+    pub(crate) fn push(&mut self, row: &[u8]) -> Result {
         self.lines.extend_from_slice(row);
         self.lines.push(b'\n');
         self.rows += 1;
@@ -80,6 +86,16 @@ impl<'a> Queue<'a> {
         } else {
             Ok(())
         }
+    }
+
+    /// Drops the input, unless some of it has been submitted. Returns whether it was dropped.
+    pub(crate) fn withdraw(&mut self) -> bool {
+        if self.options.is_some() {
+            return false;
+        }
+        self.lines.clear();
+        self.rows = 0;
+        true
     }
 
     /// Keeps an already recorded row, so that duplicate detection pairs it with its record before any new row can.

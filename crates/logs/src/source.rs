@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use crate::file::{FileReader, LogFile};
 use crate::history::{History, Import};
 use crate::importer::OTHER_KIND;
-use crate::spans::traces::own_part;
+use crate::row::Row;
 use crate::{Importer, LogError, Result};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -60,9 +60,9 @@ struct Progress {
 }
 
 impl Progress {
-    fn add(&mut self, row: &[u8]) {
+    fn add(&mut self, row: Row<'_>) {
         self.rows += 1;
-        self.hasher.update(own_part(row));
+        self.hasher.update(row.hashed_part());
         self.hasher.update(b"\n");
         if self.rows.is_power_of_two() {
             self.ladder.push(self.hash());
@@ -121,10 +121,10 @@ pub(crate) struct Source {
 
 impl Source {
     /// Counts a row, and returns whether it still has to be recorded.
-    pub(crate) fn admit(&mut self, row: &[u8]) -> Result<bool> {
+    pub(crate) fn admit(&mut self, row: Row<'_>) -> Result<bool> {
         self.progress.add(row);
         let rows = self.progress.rows;
-        if rows == 1 && Digest::of(own_part(row)) != self.first_row
+        if rows == 1 && Digest::of(&row.hashed_part()) != self.first_row
             || rows == self.start.rows && Some(self.progress.hash()) != self.start.hash
         {
             return Err(LogError::truncated());
@@ -274,12 +274,12 @@ impl<'a> Sources<'a> {
     pub(crate) fn resolve(&mut self, log: LogFile<'_>, role: Role) -> Result<Option<Source>> {
         let (mut reader, mut first) = (FileReader::comparing(log, self.importer), None);
         while first.is_none()
-            && reader.advance(&mut |_, row| {
-                first.get_or_insert_with(|| row.to_vec());
+            && reader.advance(&mut |row| {
+                first.get_or_insert_with(|| (row.bytes.to_vec(), Digest::of(&row.hashed_part())));
                 Ok(())
             })?
         {}
-        let Some(first) = first else {
+        let Some((first, first_row)) = first else {
             return Ok(None);
         };
 
@@ -291,7 +291,8 @@ impl<'a> Sources<'a> {
             .iter()
             .any(|(name, value)| matches!(*name, "time" | "request") && value.is_some());
 
-        let (first_row, mut candidates, mut count) = (Digest::of(own_part(&first)), Vec::new(), 0);
+        let mut candidates = Vec::new();
+        let mut count = 0;
         let name_of = |number: usize| self.scoped(&format!("{first_row} {number}"));
         while let Some(position) = self.get::<Position>(&name_of(count))? {
             let is_related = is_distinctive || position.path == self.path;
@@ -413,7 +414,7 @@ impl<'a> Sources<'a> {
             vec![None],
         );
         while read.rows <= longest
-            && reader.advance(&mut |_, row| {
+            && reader.advance(&mut |row| {
                 read.add(row);
                 hashes.extend(ends.contains(&read.rows).then(|| Some(read.hash())));
                 Ok(())

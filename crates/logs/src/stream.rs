@@ -1,17 +1,21 @@
 //! Records standard input or a pipe.
 
+use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 
 use crate::check::Checker;
+use crate::codes;
 use crate::decoder::Decoder;
 use crate::detect::{Flow, Origin};
+use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
-use crate::{CHUNK_BYTES, ImportReport, Importer, LogError, Result};
+use crate::{CHUNK_BYTES, Format, ImportReport, Importer, LogError, Result};
 
 /// How long one poll waits for input. A signal or a failed write is noticed between polls.
 const POLL: Timespec = Timespec {
@@ -55,12 +59,32 @@ impl Importer {
         Ok(())
     }
 
+    /// Checks the encoding of a file that is redirected to standard input, which unlike a pipe can be read twice.
+    fn check_redirected(&self, input: BorrowedFd<'_>) -> Result {
+        let mut file = File::from(input.try_clone_to_owned()?);
+        if self.is_lenient || !file.metadata()?.is_file() || file.stream_position()? > 0 {
+            return Ok(());
+        }
+        let read_as = |format| -> Result {
+            let mut reader = FileReader::new(LogFile::whole(&file, Path::new("-"))?, self);
+            reader.decoder = Decoder::new(&self.options, format, Origin::Stream);
+            while reader.advance(&mut |_| Ok(()))? {}
+            Ok(())
+        };
+        // Plain lines are the quickest to read, but only the real format joins a character that a container has split.
+        match read_as(Format::Lines) {
+            Err(error) if error.code() == codes::RECORD_ENCODING => read_as(self.format),
+            _ => Ok(()),
+        }
+    }
+
     fn read_stream(
         &self,
         input: BorrowedFd<'_>,
         decoder: &mut Decoder,
         queue: &mut Queue<'_>,
     ) -> Result {
+        self.check_redirected(input)?;
         let mut checker = Checker::new(self)?;
         let mut spool = BufWriter::new(tempfile::spooled_tempfile(SPOOL_BYTES));
         let (mut chunk, mut flow, mut rows) = (vec![0; CHUNK_BYTES], Flow::More, 0_u64);
@@ -92,14 +116,20 @@ impl Importer {
             };
 
             stopped_at = stopped_at.or_else(|| self.is_stopped().then(Instant::now));
-            decoder.push(&chunk[..read.unwrap_or(0)], flow, &mut |format, row| {
+            decoder.push(&chunk[..read.unwrap_or(0)], flow, &mut |row| {
                 rows += 1;
-                if format.is_live() || self.is_lenient {
-                    return queue.push(row);
+                // Once rows are recorded, a pipe goes on as a followed log does, because its rows may exist nowhere else.
+                if row.bad_byte.is_some() && !self.is_lenient && queue.withdraw() {
+                    return row.require_text();
+                }
+                if row.format.is_live() || self.is_lenient {
+                    return queue.push(row.bytes);
                 }
                 is_spooling = true;
-                checker.push(row)?;
-                Ok(spool.write_all(row).and_then(|()| spool.write_all(b"\n"))?)
+                checker.push(row.bytes)?;
+                Ok(spool
+                    .write_all(row.bytes)
+                    .and_then(|()| spool.write_all(b"\n"))?)
             })?;
             queue.flush()?;
 

@@ -1,10 +1,14 @@
-//! From bytes to text: gzip, UTF-16 and Windows-1252.
+//! From bytes to text: gzip, then one decoder for UTF-8, or for the encoding that a byte order mark or the user names.
+//!
+//! A byte that can't be decoded does not end the input here. A followed log must go on, and a container runtime may
+//! split a line within a character. Such a byte travels through the parsers as a stand-in character, and is
+//! [restored](restore_bad_bytes) in the finished row, whose reader decides whether to refuse it.
 
 use std::borrow::Cow;
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::mem::take;
 
-use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Decoder, DecoderResult, Encoding};
 use flate2::write::MultiGzDecoder;
 
 use crate::codes;
@@ -14,54 +18,92 @@ use crate::{LogError, Result};
 const FREE_BYTES: u64 = 16 << 20;
 const MAX_RATIO: u64 = 200;
 
-type Next<'a> = &'a mut dyn FnMut(&[u8]) -> Result;
+/// The stand-in for the byte `b` is the private-use character `STAND_INS + b`.
+const STAND_INS: u32 = 0x10_fe00;
 
-/// Decompresses and converts UTF-16. Other encodings pass through, for [`repair`].
-#[derive(Default)]
+/// A decoder reports a bad byte at most this many bytes after it has read it.
+const LOOKBACK_BYTES: usize = 8;
+
+type Next<'a> = &'a mut dyn FnMut(&[u8], Found) -> Result;
+
+/// What decoding has found so far.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Found {
+    pub(crate) encoding: &'static Encoding,
+    /// The first byte that could not be decoded.
+    pub(crate) bad_byte: Option<BadByte>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BadByte {
+    line: usize,
+    encoding: &'static Encoding,
+}
+
+impl BadByte {
+    pub(crate) fn in_log(self) -> LogError {
+        self.refusal(
+            "save the log as UTF-8 (\"CSV UTF-8\" in Excel), or name its encoding, as in --encoding windows-1252. \
+             If only a few bytes are damaged, --lenient replaces them",
+        )
+    }
+
+    pub(crate) fn refusal(self, way_out: &str) -> LogError {
+        let message = format!(
+            "line {} is not valid {}; {way_out}",
+            self.line,
+            self.encoding.name()
+        );
+        LogError::new(codes::RECORD_ENCODING, message)
+    }
+}
+
+/// Decompresses and decodes input into UTF-8.
 pub(crate) struct Text {
-    start: Start,
+    /// The input so far, until it is long enough to tell whether it is gzip.
+    start: Option<Vec<u8>>,
     gzip: Option<MultiGzDecoder<Vec<u8>>>,
     compressed: u64,
     expanded: u64,
-    wide: Wide,
-}
-
-/// Holds back input until its first two bytes are known.
-#[derive(Default)]
-struct Start {
-    held: Vec<u8>,
-    is_past: bool,
-}
-
-impl Start {
-    /// Returns the bytes to process, and whether they begin the input.
-    fn pass<'a>(&mut self, bytes: &'a [u8], is_last: bool) -> (Cow<'a, [u8]>, bool) {
-        if self.is_past {
-            return (bytes.into(), false);
-        }
-        self.held.extend_from_slice(bytes);
-        self.is_past = is_last || self.held.len() >= 2;
-        if self.is_past {
-            (take(&mut self.held).into(), true)
-        } else {
-            (Cow::default(), false)
-        }
-    }
+    letters: Letters,
 }
 
 impl Text {
+    pub(crate) fn new(encoding: &'static Encoding) -> Self {
+        Self {
+            start: Some(Vec::new()),
+            gzip: None,
+            compressed: 0,
+            expanded: 0,
+            letters: Letters {
+                decoder: encoding.new_decoder(),
+                buffer: Vec::new(),
+                recent: Vec::new(),
+                line: 1,
+                bad_byte: None,
+            },
+        }
+    }
+
     /// Returns whether the input is neither gzip nor UTF-16, so that its lines are the lines of the decoded text.
-    pub(crate) const fn is_plain(&self) -> bool {
-        self.gzip.is_none() && self.wide.decoder.is_none()
+    pub(crate) fn is_plain(&self) -> bool {
+        self.gzip.is_none() && self.letters.decoder.encoding().is_ascii_compatible()
     }
 
     pub(crate) fn push(&mut self, bytes: &[u8], is_last: bool, next: Next<'_>) -> Result {
-        let (bytes, is_start) = self.start.pass(bytes, is_last);
-        if is_start && bytes.starts_with(b"\x1f\x8b") {
-            self.gzip = Some(MultiGzDecoder::new(Vec::new()));
+        if let Some(mut start) = self.start.take() {
+            start.extend_from_slice(bytes);
+            if start.len() < 2 && !is_last {
+                self.start = Some(start);
+                return Ok(());
+            }
+            if start.starts_with(b"\x1f\x8b") {
+                self.gzip = Some(MultiGzDecoder::new(Vec::new()));
+            }
+            return self.push(&start, is_last, next);
         }
         let Some(gzip) = &mut self.gzip else {
-            return self.wide.push(&bytes, is_last, next);
+            return self.letters.push(bytes, is_last, next);
         };
 
         let damaged = |error| {
@@ -82,82 +124,125 @@ impl Text {
                 );
                 return Err(LogError::new(codes::RECORD_TOO_LARGE, message));
             }
-            self.wide.push(&take(gzip.get_mut()), false, next)?;
+            self.letters.push(&take(gzip.get_mut()), false, next)?;
         }
 
         if is_last {
             gzip.try_finish().map_err(damaged)?;
-            self.wide.push(gzip.get_ref(), true, next)?;
+            self.letters.push(gzip.get_ref(), true, next)?;
         }
         Ok(())
     }
 }
 
-#[derive(Default)]
-struct Wide {
-    start: Start,
-    decoder: Option<encoding_rs::Decoder>,
+struct Letters {
+    decoder: Decoder,
+    buffer: Vec<u8>,
+    /// The last bytes that the decoder has read, because a bad sequence can start in an earlier chunk.
+    recent: Vec<u8>,
+    /// The line at which the next chunk starts.
+    line: usize,
+    bad_byte: Option<BadByte>,
 }
 
-impl Wide {
-    fn push(&mut self, bytes: &[u8], is_last: bool, next: Next<'_>) -> Result {
-        let (bytes, is_start) = self.start.pass(bytes, is_last);
-        if is_start {
-            self.decoder = match *bytes {
-                [0xff, 0xfe, ..] | [b'\t'..=b'~', 0, ..] => Some(UTF_16LE.new_decoder()),
-                [0xfe, 0xff, ..] | [0, b'\t'..=b'~', ..] => Some(UTF_16BE.new_decoder()),
-                _ => None,
-            };
+impl Letters {
+    fn push(&mut self, mut input: &[u8], is_last: bool, next: Next<'_>) -> Result {
+        let mut length = 0;
+        loop {
+            let room = length + input.len() + 8 * LOOKBACK_BYTES;
+            self.buffer.resize(room.max(self.buffer.len()), 0);
+            let free = &mut self.buffer[length..];
+            let (result, read, written) = self
+                .decoder
+                .decode_to_utf8_without_replacement(input, free, is_last);
+            self.line += memchr::memchr_iter(b'\n', &free[..written]).count();
+            length += written;
+
+            self.recent
+                .drain(..self.recent.len().saturating_sub(LOOKBACK_BYTES));
+            self.recent
+                .extend_from_slice(&input[read.saturating_sub(LOOKBACK_BYTES)..read]);
+            input = &input[read..];
+
+            match result {
+                DecoderResult::InputEmpty => break,
+                DecoderResult::OutputFull => {}
+                DecoderResult::Malformed(count, after) => {
+                    self.bad_byte.get_or_insert(BadByte {
+                        line: self.line,
+                        encoding: self.decoder.encoding(),
+                    });
+                    let end = self.recent.len().saturating_sub(after.into());
+                    let bad = &self.recent[end.saturating_sub(count.into())..end];
+                    let stand_ins = String::from_iter(bad.iter().copied().map(stand_in));
+                    let filled = length + stand_ins.len();
+                    self.buffer.resize(filled.max(self.buffer.len()), 0);
+                    self.buffer[length..filled].copy_from_slice(stand_ins.as_bytes());
+                    length = filled;
+                }
+            }
         }
-        let Some(decoder) = &mut self.decoder else {
-            return next(&bytes);
+
+        let found = Found {
+            encoding: self.decoder.encoding(),
+            bad_byte: self.bad_byte,
         };
-        let mut text = String::with_capacity(bytes.len() * 3 + 16);
-        let (_, _, is_malformed) = decoder.decode_to_string(&bytes, &mut text, is_last);
-        if is_malformed {
-            return Err(LogError::unreadable(
-                "the input starts as UTF-16 but is not valid UTF-16; save it again as UTF-8",
-            ));
+        next(&self.buffer[..length], found)
+    }
+}
+
+fn stand_in(byte: u8) -> char {
+    // Half of a bad UTF-16 unit may be ASCII, and must not come back as a quote or a line break.
+    let byte = if byte.is_ascii() { 0xff } else { byte };
+    char::from_u32(STAND_INS + u32::from(byte)).unwrap_or(char::REPLACEMENT_CHARACTER)
+}
+
+/// Puts back the bytes that could not be decoded.
+pub(crate) fn restore_bad_bytes(text: &[u8]) -> Cow<'_, [u8]> {
+    if text.is_ascii() {
+        return Cow::Borrowed(text);
+    }
+    let mut bytes = Vec::with_capacity(text.len());
+    for letter in String::from_utf8_lossy(text).chars() {
+        match u32::from(letter).checked_sub(STAND_INS).map(u8::try_from) {
+            Some(Ok(byte @ 0x80..)) => bytes.push(byte),
+            _ => bytes.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes()),
         }
-        next(text.as_bytes())
     }
+    Cow::Owned(bytes)
 }
 
-/// Decodes UTF-8, reading any invalid bytes as Windows-1252. The result is owned only if there were invalid bytes.
-pub(crate) fn repair(bytes: &[u8]) -> Cow<'_, str> {
-    str::from_utf8(bytes)
-        .map(Cow::Borrowed)
-        .unwrap_or_else(|_| {
-            let parts = bytes.utf8_chunks().flat_map(|chunk| {
-                [
-                    chunk.valid().into(),
-                    WINDOWS_1252.decode_without_bom_handling(chunk.invalid()).0,
-                ]
-            });
-            Cow::Owned(parts.collect::<String>())
-        })
+/// Trims white space, including the no-break space of a code page, on which a saved position must not depend.
+pub(crate) fn trim(text: &str) -> &str {
+    text.trim_matches(|letter: char| letter.is_whitespace() || letter == stand_in(0xa0))
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark as PowerShell saves it, and drops the mark.
-///
-/// # Errors
-/// If the bytes are not valid in that encoding.
-pub fn unicode_text(bytes: &[u8]) -> io::Result<String> {
-    match encoding_rs::UTF_8.decode(bytes) {
-        (text, _, false) => Ok(text.into_owned()),
-        _ => Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the text is not valid UTF-8; save it again as UTF-8",
-        )),
+/// Views a part of the decoded text as a string. The parsers split it only at ASCII, so this does not fail.
+pub(crate) fn as_str(text: &[u8]) -> Result<&str> {
+    str::from_utf8(text).map_err(LogError::unreadable)
+}
+
+/// Drops the byte order mark that `cat a.csv b.csv` leaves in the middle of the text.
+pub(crate) fn without_joined_mark(line: &[u8]) -> &[u8] {
+    line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line)
+}
+
+/// Rejects UTF-16 without a byte order mark. Its zero bytes are valid UTF-8, so the decoder lets it through.
+pub(crate) fn refuse_unmarked(start: &[u8]) -> Result {
+    if !matches!(start, [b'\t'..=b'~', 0, ..] | [0, b'\t'..=b'~', ..]) {
+        return Ok(());
     }
-}
-
-pub(crate) fn without_bom(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
+    Err(LogError::new(
+        codes::RECORD_ENCODING,
+        "line 1 has a zero byte, as in UTF-16 without a byte order mark; save the file as UTF-8 (\"CSV UTF-8\" in \
+         Excel), or name a log's encoding, as in --encoding utf-16le",
+    ))
 }
 
 /// Rejects binary input with an error that says how to convert it.
-pub(crate) fn refuse_binary(start: &[u8]) -> Result {
+pub(crate) fn refuse_binary(text: &[u8]) -> Result {
+    refuse_unmarked(text)?;
+    let start = &*restore_bad_bytes(&text[..text.len().min(4_096)]);
     let is_control = |byte: &&u8| matches!(byte, 0..=6 | 14..=25);
     let head = &start[..start.len().min(1_024)];
     let is_binary =

@@ -7,11 +7,12 @@ use std::io::Cursor;
 
 use calamine::{DataRef, Dimensions, Reader as _, SheetType, SheetVisible, Xlsx};
 use csv_core::{ReadFieldResult, ReaderBuilder};
+use encoding_rs::UTF_8;
 
 use self::survey::Survey;
 use crate::body::append_limited;
 use crate::codes;
-use crate::text::{Text, refuse_binary, repair, without_bom};
+use crate::text::{Text, as_str, refuse_binary};
 use crate::{LogError, Result};
 
 /// A row's number and cells.
@@ -251,10 +252,17 @@ fn text_of(value: &DataRef<'_>) -> String {
 
 fn read_delimited(bytes: &[u8]) -> Result<Rows> {
     let mut text = Vec::new();
-    Text::default().push(bytes, true, &mut |more| append_limited(&mut text, more))?;
+    let mut bad_byte = None;
+    Text::new(UTF_8).push(bytes, true, &mut |more, found| {
+        bad_byte = found.bad_byte;
+        append_limited(&mut text, more)
+    })?;
     refuse_binary(&text)?;
+    if let Some(bad) = bad_byte {
+        return Err(bad.refusal("save the file again as \"CSV UTF-8\" or .xlsx"));
+    }
     text.push(b'\n');
-    let text = without_bom(&text);
+    let text = text.as_slice();
 
     // Choose the delimiter that splits most of the first 50 rows into the same number of cells. If none does, fall back
     // to a comma.
@@ -285,7 +293,7 @@ fn read_delimited(bytes: &[u8]) -> Result<Rows> {
 
     let (mut rows, mut budget) = (Vec::new(), Budget::default());
     split(text, *delimiter, &mut |place, cell, _| {
-        budget.put(&mut rows, place, &repair(cell))
+        budget.put(&mut rows, place, as_str(cell)?)
     })?;
     Ok(rows)
 }

@@ -83,12 +83,27 @@ impl<'a> CallReader<'a> {
     /// call counts as skipped.
     pub(crate) fn read<E>(
         &self,
-        line: &str,
+        line: Cow<'_, str>,
         report: &mut LogReport,
         mut see: impl FnMut(&mut Row<'_>, &mut LogReport) -> Result<bool, E>,
     ) -> Result<(), E> {
         report.rows += 1;
-        let Some(line) = self.options.row_of(line) else {
+        let has_bad_bytes = matches!(line, Cow::Owned(_));
+        if has_bad_bytes {
+            report.counts.latin1 += 1;
+            report.note(Problem::Encoding, "", || {
+                "this row has bytes that can't be decoded, which are replaced by U+FFFD; if the log is not UTF-8, \
+                 name its encoding with --encoding, or with `encoding` in a mapping".to_owned()
+            });
+        }
+        // A lost letter may be the very one that a pattern or a filter asks for, and a call must not be skipped for it.
+        let may_be_wanted = has_bad_bytes && !self.options.selects_by_ascii();
+
+        let mut row = self.options.row_of(&line);
+        if row.is_none() && may_be_wanted {
+            row = Some(Cow::Borrowed(&*line));
+        }
+        let Some(line) = row else {
             report.skipped += 1;
             report.unmatched += 1;
             report.note(Problem::Unmatched, "", || {
@@ -137,7 +152,8 @@ impl<'a> CallReader<'a> {
                 self.options.mapping.is_some()
                     && has_wrong_shape(fields, path, &|found| is_serialized(found.text))
             };
-            let is_wanted = rules.filter.may_all_hold(text, fields, is_unreadable)
+            let is_wanted = (may_be_wanted
+                || rules.filter.may_all_hold(text, fields, is_unreadable))
                 && !rules.skip.any_holds(text, fields);
             if !is_wanted && !is_cut_off {
                 return Ok(());

@@ -27,6 +27,8 @@ pub(crate) struct Layout {
     pub(super) rules: Rules,
     /// `Preset::None` for the default names and for a mapping file.
     pub(crate) preset: Preset,
+    /// The paths of the person, the input and the dropped fields are ASCII, so they are found in any code page.
+    pub(super) hides_by_ascii: bool,
     /// The paths that options name.
     named: Vec<String>,
     kind: RecordKind,
@@ -105,8 +107,13 @@ impl Layout {
         };
         let roles = options.members.iter();
         let named = roles.filter(|(role, _)| **role != LogMember::Input);
+        let rules = base.with(&options.flags);
+        let hidden = [&rules.person, &rules.input, &rules.drop];
         Self {
-            rules: base.with(&options.flags),
+            hides_by_ascii: hidden
+                .iter()
+                .all(|paths| paths.iter().all(|path| path.is_ascii())),
+            rules,
             preset,
             kind: options.kind,
             named: named.map(|(_, path)| path.clone()).collect(),

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 use crate::values::digest::Digest;
 
 /// The non-empty lines of a log, without surrounding white space or a byte order mark. Bytes that are not UTF-8 are
-/// read as Latin-1; only a line with such bytes is `Cow::Owned`.
+/// replaced by U+FFFD; only a line with such bytes is `Cow::Owned`.
 pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     let mut start = 0;
     let ends = memchr::memchr_iter(b'\n', log).chain([log.len()]);
@@ -21,15 +21,11 @@ pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
             .unwrap_or(line)
             .trim_ascii();
 
-        let latin1 = |_| {
-            let chunks = line
-                .utf8_chunks()
-                .map(|it| (it.valid().chars(), it.invalid().iter()));
-            chunks
-                .flat_map(|(valid, other)| valid.chain(other.copied().map(char::from)))
-                .collect()
-        };
-        (!line.is_empty()).then(|| str::from_utf8(line).map_or_else(latin1, Cow::Borrowed))
+        match str::from_utf8(line) {
+            Ok("") => None,
+            Ok(line) => Some(Cow::Borrowed(line)),
+            Err(_) => Some(String::from_utf8_lossy(line)),
+        }
     })
 }
 

@@ -367,8 +367,7 @@ impl<'a> LogReader<'a> {
 
         let calls = CallReader::new(options, now);
         let read = lines_of(log).try_for_each(|line| {
-            report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
-            calls.read(&line, &mut report, |row, report| {
+            calls.read(line, &mut report, |row, report| {
                 self.add(row, &mut submission, repeats.as_deref_mut(), report)
             })?;
             if self.drafts.bytes() - bytes > MAX_SUBMISSION_BYTES {

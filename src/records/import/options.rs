@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
+use encoding_rs::{Encoding, UTF_8};
 use toml::Spanned;
 
 use super::calls::CallReader;
@@ -24,7 +25,7 @@ use crate::authorization::Authorizer;
 use crate::ledger::Ledger;
 use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::book::RecordBook;
-use crate::records::{LogReport, Mapping, Preset, RecordKind, RecordsError};
+use crate::records::{LogEncoding, LogReport, Mapping, Preset, RecordKind, RecordsError};
 use crate::rules::state::State;
 use crate::values::id::Subject;
 use crate::values::scope::{Context, ScopeKey};
@@ -209,6 +210,14 @@ impl LogOptions {
         self
     }
 
+    /// Names the encoding of a log without a byte order mark, for `althing_logs`. [`Records`](crate::Records) itself
+    /// takes only UTF-8.
+    #[must_use]
+    pub const fn encoding(mut self, encoding: LogEncoding) -> Self {
+        self.flags.encoding = Some(encoding);
+        self
+    }
+
     /// Sets the time format: `day-first`, `month-first` or a `strftime` pattern.
     #[must_use]
     pub fn time_format(mut self, format: impl Into<String>) -> Self {
@@ -298,6 +307,15 @@ impl LogOptions {
         }
     }
 
+    /// Returns whether the pattern and the filters are ASCII, so that they select the same rows in any code page.
+    pub(crate) fn selects_by_ascii(&self) -> bool {
+        let pattern = self
+            .mapping
+            .as_ref()
+            .and_then(|file| file.rules.pattern.as_ref());
+        self.selection().is_ascii() && pattern.is_none_or(|pattern| pattern.get_ref().is_ascii())
+    }
+
     pub(crate) fn is_erasable(&self) -> bool {
         self.flags.erasable
             || self
@@ -380,7 +398,7 @@ impl LogOptions {
     ) -> LogReport {
         let (calls, mut report) = (CallReader::new(self, now), LogReport::default());
         for line in lines_of(lines) {
-            let Ok(()) = calls.read::<Infallible>(&line, &mut report, |row, report| {
+            let Ok(()) = calls.read::<Infallible>(line, &mut report, |row, report| {
                 Ok(see(row, report).is_some())
             });
         }
@@ -425,6 +443,16 @@ impl LogOptions {
     pub const fn exported(mut self) -> Self {
         self.is_export = true;
         self
+    }
+
+    /// Returns the encoding that an option or the mapping names, or else UTF-8.
+    #[must_use]
+    pub fn text_encoding(&self) -> &'static Encoding {
+        let of_mapping = self.mapping.as_ref().and_then(|file| file.rules.encoding);
+        self.flags
+            .encoding
+            .or(of_mapping)
+            .map_or(UTF_8, |named| named.0)
     }
 
     #[must_use]

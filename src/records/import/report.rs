@@ -17,6 +17,8 @@ const MAX_WARNINGS: usize = 64;
 pub(crate) enum Problem {
     Malformed,
     TooDeep,
+    /// A row or a name has bytes that could not be decoded. A file with them is refused before its rows are read.
+    Encoding,
     /// A mapped path leads into a value that it can't enter.
     Shape,
     MissingField,
@@ -65,6 +67,7 @@ impl Problem {
     const fn code(self) -> &'static str {
         match self {
             Self::Malformed | Self::Shape => "record.malformed",
+            Self::Encoding => codes::RECORD_ENCODING,
             Self::TooDeep => "record.too-deep",
             Self::MissingField | Self::UnusedOption | Self::AbsentAmount => "record.missing-field",
             Self::Stray => "record.stray-row",
@@ -313,6 +316,7 @@ impl LogReport {
             }
             Problem::AbsentAmount => is_complete,
             Problem::Readable
+            | Problem::Encoding
             | Problem::HashedOutput
             | Problem::CoarseTime
             | Problem::AssumedZone

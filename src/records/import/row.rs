@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use super::calls::{Call, RowType};
 use super::hashed_text::{line_without_text, without_echoes, without_text};
 use super::layout::{Hit, Shape};
-use super::log_line::{LoggedField, is_nested_deeper};
+use super::log_line::{LoggedField, is_nested_deeper, unquoted};
 use super::mapping::rules::Rules;
 use super::obstacles::{Text, has_wrong_shape, is_damaged, is_serialized};
 use super::paths::{self, Filter, first, is_named, list_of, select, write_object};
@@ -92,7 +92,7 @@ impl Doubt {
 
 /// One call. Its values are JSON.
 pub(crate) struct Row<'a> {
-    options: &'a LogOptions,
+    pub(super) options: &'a LogOptions,
     row_type: &'a RowType<'a>,
     pub(crate) call: &'a Call,
     pub(crate) text: &'a str,
@@ -230,6 +230,7 @@ impl<'a> Row<'a> {
             .keep
             .extend(self.rules().keep.iter().map(String::as_str));
 
+        self.withhold_if_garbled(report);
         self.take_answer(report);
         self.hashed = self.fields_to_hash();
         self.check_options(report);
@@ -302,6 +303,23 @@ impl<'a> Row<'a> {
         if self.is_malformed {
             self.is_withheld = true;
             self.values[Input as usize] = Some(self.text.into());
+        }
+    }
+
+    /// Stores a row as its hash if its person has lost a letter, because Müller and Möller would share a pseudonym. The
+    /// same goes for a row in which a field that must be hidden may have lost a letter of its name.
+    fn withhold_if_garbled(&mut self, report: &mut LogReport) {
+        let is_garbled = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
+        let person = self.get(Person).or(self.hidden_person.as_deref());
+        let has_garbled_person = person.is_some_and(|person| is_garbled(&unquoted(person)));
+        let may_miss_field = !self.row_type.layout.hides_by_ascii && is_garbled(self.text);
+        if has_garbled_person || may_miss_field {
+            self.values[Person as usize] = None;
+            self.values[Input as usize] = Some(self.text.into());
+            self.is_withheld = true;
+            report.note(Problem::Encoding, "person", || {
+                "a name in this row has U+FFFD in place of a letter, so the row gets no pseudonym, and only its hash is stored".to_owned()
+            });
         }
     }
 

@@ -580,7 +580,8 @@ fn as_written(bytes: &[u8]) -> Option<String> {
     if bytes.len() > MAX_RECEIPT_BYTES {
         return None;
     }
-    let value: Value = serde_json::from_str(&althing_logs::unicode_text(bytes).ok()?).ok()?;
+    let value: Value =
+        serde_json::from_str(&althing::values::encoding::decode(bytes).ok()?).ok()?;
     Some(format!("{}\n", canonicalize(&value).ok()?))
 }
 

@@ -115,7 +115,7 @@ impl CommandReport for ImportReport {
             ("without a request", counts.without_request),
             ("without a person", counts.without_person),
             ("too long, only hashed", counts.cut),
-            ("converted to UTF-8", counts.latin1),
+            ("with invalid bytes", counts.latin1),
         ] {
             if count > 0 {
                 lines.push((name, count.to_string()));

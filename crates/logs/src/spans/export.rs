@@ -75,8 +75,7 @@ impl Export {
         match (byte, self.list) {
             (b'}', None) if self.within_resource == Some(self.depth + 1) => {
                 self.held.push(byte);
-                let resource =
-                    serde_json::from_str(&output.repair(&self.held)).map_err(|_| malformed())?;
+                let resource = serde_json::from_slice(&self.held).map_err(|_| malformed())?;
                 self.resource = origin_in(&resource).map(|origin| (origin, self.depth));
                 self.within_resource = None;
             }
@@ -96,7 +95,7 @@ impl Export {
                 self.held.push(byte);
                 LogError::check_value_count(&self.held)?;
                 let mut span: Map<String, Value> =
-                    serde_json::from_str(&output.repair(&self.held)).map_err(|_| malformed())?;
+                    serde_json::from_slice(&self.held).map_err(|_| malformed())?;
                 if let Some((resource, _)) = &self.resource {
                     span.entry("resource").or_insert_with(|| resource.clone());
                 }

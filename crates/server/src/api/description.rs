@@ -41,7 +41,7 @@ const ZEROS: &str = "00000000000000000000000000000000000000000000000000000000000
 const MEMBER_ID: (&str, &str, &str) = ("id", "clinic", "The member's name or id");
 
 /// The name, an example and the description of each parameter. A name means the same on every route.
-const PARAMETERS: [(&str, &str, &str); 55] = [
+const PARAMETERS: [(&str, &str, &str); 56] = [
     (
         "about",
         "about",
@@ -118,6 +118,11 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
         "preset",
         "auto",
         "The platform that wrote the log, `auto` or `none`",
+    ),
+    (
+        "encoding",
+        "windows-1252",
+        "The encoding of a log that is not UTF-8 and has no byte order mark",
     ),
     (
         "timezone",

@@ -48,7 +48,7 @@ fn questions() -> Vec<Endpoint> {
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
             .takes("what mapping subject subjects* context* about input* model model_version person request time tool drop* keep* \
-                    context_field* where* format preset timezone time_format erasable lenient")
+                    context_field* where* format encoding preset timezone time_format erasable lenient")
             .accepts(records::log_schema),
         records::traces::endpoint(),
         get("explainAuthorization", "/v1/why", group::why, Read)

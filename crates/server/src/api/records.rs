@@ -28,7 +28,7 @@ use althing::records::{
 use althing::storage::files;
 use althing::values::slug::Slug;
 use althing::{GrantKind, SubjectName};
-use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
+use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping};
 
 /// The route of records.
 pub(crate) const ROUTE: &str = "/v1/records/{what}";
@@ -139,7 +139,7 @@ pub(crate) async fn record(
     let is_small =
         bytes.len() <= INLINE_BYTES && bytes.starts_with(b"{\"") && format != Format::Csv;
     let inline = is_small
-        .then(|| Rows::decode(&bytes, format, &options))
+        .then(|| decode_rows(&bytes, format, &options, is_lenient))
         .transpose()?;
     let has_subject = options.subject().is_some() || !options.kind().is_judged();
     let (mut rows, permit) = match inline.filter(|rows| rows.is_live() && has_subject) {
@@ -148,7 +148,7 @@ pub(crate) async fn record(
             let (options, view) = (Arc::clone(&options), asker.service.view().await?);
             let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
             let decode = move || {
-                let rows = Rows::decode(&bytes, format, &options)?;
+                let rows = decode_rows(&bytes, format, &options, is_lenient)?;
                 if !has_subject {
                     rows.check_subject(&options, &view.state, view.time())?;
                 }
@@ -175,6 +175,19 @@ pub(crate) async fn record(
         report.require_calls()?;
     }
     Ok(Json(report))
+}
+
+fn decode_rows(
+    bytes: &[u8],
+    format: Format,
+    options: &Arc<LogOptions>,
+    is_lenient: bool,
+) -> Result<Rows, LogError> {
+    let rows = Rows::decode(bytes, format, options)?;
+    if !is_lenient {
+        rows.check_encoding()?;
+    }
+    Ok(rows)
 }
 
 /// Marks the rows as exported unless they are live. A table or a document is an exported log, not a program's report of
@@ -224,6 +237,9 @@ async fn options(
     if let Some(format) = parameters.take::<String>("time_format")? {
         options = options.time_format(format);
     }
+    if let Some(encoding) = parameters.take("encoding")? {
+        options = options.encoding(encoding);
+    }
     if let Some(zone) = parameters.take::<Zone>("timezone")? {
         options = zone.apply_to(options);
     }
@@ -252,7 +268,7 @@ fn load_mapping(ledger: &std::path::Path, name: &Slug) -> Result<Mapping, HttpEr
     let opened = files::open(&files::resolve(&ledger.join(&file)));
     let read = opened.and_then(|opened| opened.take(MAX_MAPPING_BYTES).read_to_end(&mut bytes));
     let text = read
-        .and_then(|_| unicode_text(&bytes))
+        .and_then(|_| Ok(althing::values::encoding::decode(&bytes)?))
         .map_err(|error| invalid(&error.kind()))?;
     read_mapping(&text).map_err(|error| invalid(&error))
 }

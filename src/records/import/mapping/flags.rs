@@ -61,6 +61,7 @@ impl Rules {
         rules.default_agent = flags.default_agent.clone().or(rules.default_agent);
         rules.time_format = flags.time_format.clone().or(rules.time_format);
         rules.timezone = flags.timezone.clone().or(rules.timezone);
+        rules.encoding = flags.encoding.or(rules.encoding);
         rules.erasable |= flags.erasable;
         rules.drop = rules.drop.and(&flags.drop);
         rules.filter.extend_with_literals(&flags.filter);

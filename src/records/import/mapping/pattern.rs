@@ -51,9 +51,14 @@ impl Pattern {
             text = unquoted(output.value);
         }
 
-        let groups = self.0.captures(&text)?;
+        // `\w` must not stop at a letter that could not be decoded. The stand-in is a letter of the same length.
+        let has_lost_letters = text.contains(char::REPLACEMENT_CHARACTER);
+        let letters =
+            has_lost_letters.then(|| text.replace(char::REPLACEMENT_CHARACTER, "\u{1e9e}"));
+        let groups = self.0.captures(letters.as_deref().unwrap_or(&text))?;
         for name in self.0.capture_names().flatten() {
-            let value = match groups.name(name).map(|group| group.as_str().trim()) {
+            let found = groups.name(name).and_then(|group| text.get(group.range()));
+            let value = match found.map(str::trim) {
                 Some(object) if fields_of(object).is_some() => object.to_owned(),
                 other => Value::from(other).to_string(),
             };

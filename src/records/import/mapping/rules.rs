@@ -9,8 +9,8 @@ use toml::Spanned;
 
 use super::values::{Conditions, Constant, List, Target};
 use crate::names::SubjectName;
-use crate::records::RecordKind;
 use crate::records::import::subjects::subject_of;
+use crate::records::{LogEncoding, RecordKind};
 use crate::values::id::Subject;
 use crate::values::scope::ScopeKey;
 
@@ -42,6 +42,7 @@ pub(in crate::records) struct Rules {
     #[serde(deserialize_with = "time_format")]
     pub time_format: Option<String>,
     pub timezone: Option<Spanned<String>>,
+    pub encoding: Option<LogEncoding>,
     pub erasable: bool,
     #[serde(rename = "where")]
     pub filter: Conditions,
@@ -143,13 +144,14 @@ impl Rules {
     }
 
     /// Returns every entry that is one string, with its key.
-    pub fn settings(&self) -> [(&'static str, Option<String>); 4] {
+    pub fn settings(&self) -> [(&'static str, Option<String>); 5] {
         let text = |name: &Option<SubjectName>| name.as_ref().map(ToString::to_string);
         [
             ("default_model", text(&self.default_model)),
             ("default_agent", text(&self.default_agent)),
             ("time_format", self.time_format.clone()),
             ("timezone", self.timezone.clone().map(Spanned::into_inner)),
+            ("encoding", self.encoding.as_ref().map(ToString::to_string)),
         ]
     }
 

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::records::LogMember::Person;
+use crate::records::import::encoding::as_first_recorded;
 use crate::records::import::log_line::unquoted;
 use crate::records::import::row::Row;
 use crate::records::import::subject_keys::{INVALID, RowValues};
@@ -73,8 +74,14 @@ impl RowPerson {
         let Some(person) = row.get(Person).map(unquoted) else {
             return Ok(None);
         };
+        let mut pseudonyms = keys.pseudonyms(&person)?;
+        // An earlier release may have recorded this person under a misread name.
+        let (saved, ..) = row.options.text_encoding().encode(&person);
+        if *saved != *person.as_bytes() {
+            pseudonyms.extend(keys.pseudonyms(&as_first_recorded(&saved))?);
+        }
         Ok(Some(Self {
-            pseudonyms: keys.pseudonyms(&person)?.iter().map(start_of).collect(),
+            pseudonyms: pseudonyms.iter().map(start_of).collect(),
             was_ever_forgotten: keys.is_forgotten_since(&person, Timestamp::EARLIEST),
             is_erased: keys.is_forgotten_since(&person, row.time.unwrap_or(Timestamp::EARLIEST)),
         }))

@@ -8,7 +8,7 @@ use clap::Args;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::statement_file::read_text;
-use althing::records::{LogMember, LogOptions, Preset, RecordKind};
+use althing::records::{LogEncoding, LogMember, LogOptions, Preset, RecordKind};
 use althing::values::scope::ScopeKey;
 use althing::{GrantKind, SubjectName};
 use althing_logs::{Format, LogError, Zone, read_draft};
@@ -41,6 +41,9 @@ pub struct RowArgs {
     /// auto, jsonl, json, csv, tsv, or lines to take every line literally.
     #[arg(long, default_value = "auto")]
     pub format: Format,
+    /// The encoding of a log without a byte order mark, such as windows-1252. [default: UTF-8]
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<LogEncoding>,
     /// The platform that wrote the log: otel, litellm, mlflow, openai-batch, anthropic-batch,
     /// bedrock, sagemaker, langfuse or none. [default: detected]
     #[arg(long, value_name = "NAME")]
@@ -149,6 +152,9 @@ impl RowArgs {
         }
         if let Some(format) = &self.time_format {
             options = options.time_format(format);
+        }
+        if let Some(encoding) = self.encoding {
+            options = options.encoding(encoding);
         }
         if let Some(zone) = self.timezone.clone() {
             options = zone.apply_to(options);
