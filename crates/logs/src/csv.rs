@@ -12,6 +12,7 @@ use crate::{LogError, Result};
 
 /// The number of rows that are examined to find the delimiter and the header.
 const SAMPLE_ROWS: usize = 50;
+pub(crate) const MAX_SAMPLE_BYTES: usize = 1 << 20;
 const MAX_COLUMNS: usize = 16_384;
 
 type Cells<'a> = &'a mut dyn FnMut(u64, &[&[u8]]) -> Result;
@@ -130,17 +131,36 @@ pub(crate) struct Dialect {
     pub(crate) known: usize,
     /// The rows below the header look like a table's rather than like prose with commas.
     pub(crate) is_regular: bool,
+    /// The header consists of names, rather than of values.
+    is_named: bool,
+    /// Most rows have more than one cell.
+    is_split: bool,
     fitting_rows: usize,
+}
+
+/// Guesses the delimiter of a table in which the caller finds the header. The text must end with a line break.
+pub(crate) fn delimiter_of(text: &[u8]) -> u8 {
+    let sample = &text[..text.len().min(MAX_SAMPLE_BYTES)];
+    let best = Dialect::best(sample, &|_| false, |dialect| dialect.is_split);
+    best.map_or(b',', |dialect| dialect.delimiter)
 }
 
 impl Dialect {
     /// Guesses the dialect of a sample, which must end with a line break.
     pub(crate) fn guess(sample: &[u8], is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
+        Self::best(sample, is_known, |dialect| dialect.is_named)
+    }
+
+    fn best(
+        sample: &[u8],
+        is_known: &dyn Fn(&str) -> bool,
+        is_usable: fn(&Self) -> bool,
+    ) -> Option<Self> {
         let delimiters = b"|,;\t"
             .iter()
             .filter(|delimiter| **delimiter == b',' || sample.contains(delimiter));
         let dialects = delimiters.filter_map(|delimiter| Self::with(*delimiter, sample, is_known));
-        dialects.max_by_key(|dialect| {
+        dialects.filter(is_usable).max_by_key(|dialect| {
             (
                 dialect.known,
                 dialect.header.len() > 1,
@@ -189,9 +209,6 @@ impl Dialect {
         let (known, data) = (count_known(header), &rows[titles + 1..]);
         let is_number = |cell: &String| cell.starts_with(|first: char| first.is_ascii_digit());
         let is_label = |cell: &String| !is_number(cell) && !cell.contains(['{', '"', '=']);
-        if known < 2 && !header.iter().all(is_label) {
-            return None;
-        }
 
         let fitting_rows = data.iter().filter(|row| row.len() == header.len()).count();
         let is_spaced = sample
@@ -214,6 +231,8 @@ impl Dialect {
             header: header.clone(),
             known,
             is_regular,
+            is_named: known > 1 || header.iter().all(is_label),
+            is_split: rows.iter().filter(|row| row.len() > 1).count() * 2 > rows.len(),
             fitting_rows,
         })
     }

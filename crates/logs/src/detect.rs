@@ -7,7 +7,7 @@ use althing::records::Preset;
 use serde::de::IgnoredAny;
 
 use crate::codes;
-use crate::csv::Dialect;
+use crate::csv::{Dialect, MAX_SAMPLE_BYTES};
 use crate::documents::{Frame, Object};
 use crate::lines::Piece;
 use crate::spans::export::is_export;
@@ -213,7 +213,7 @@ impl Sample<'_> {
 
     fn table(&self, is_forced: bool) -> Result<Option<Shape>> {
         let is_final = self.flow == Flow::End || self.is_full();
-        let mut sample = self.bytes[..self.bytes.len().min(16 * SAMPLE_BYTES)].to_vec();
+        let mut sample = self.bytes[..self.bytes.len().min(MAX_SAMPLE_BYTES)].to_vec();
         sample.extend((self.flow == Flow::End).then_some(b'\n'));
 
         // A service often prints a banner before its first JSON line.

@@ -2,7 +2,6 @@
 
 mod survey;
 
-use std::collections::BTreeMap;
 use std::io::Cursor;
 
 use calamine::{DataRef, Dimensions, Reader as _, SheetType, SheetVisible, Xlsx};
@@ -12,6 +11,7 @@ use encoding_rs::UTF_8;
 use self::survey::Survey;
 use crate::body::append_limited;
 use crate::codes;
+use crate::csv::delimiter_of;
 use crate::text::{Text, as_str, refuse_binary};
 use crate::{LogError, Result};
 
@@ -262,47 +262,14 @@ fn read_delimited(bytes: &[u8]) -> Result<Rows> {
         return Err(bad.refusal("save the file again as \"CSV UTF-8\" or .xlsx"));
     }
     text.push(b'\n');
-    let text = text.as_slice();
-
-    // Choose the delimiter that splits most of the first 50 rows into the same number of cells. If none does, fall back
-    // to a comma.
-    let fit = |delimiter: &u8| {
-        let (mut widths, mut rows) = (BTreeMap::<usize, usize>::new(), 0);
-        let _ = split(text, *delimiter, &mut |(_, column), _, is_last| {
-            if is_last {
-                *widths.entry(column).or_default() += 1;
-                rows += 1;
-            }
-            if rows < 50 {
-                Ok(())
-            } else {
-                Err(too_large(""))
-            }
-        });
-        widths
-            .into_iter()
-            .filter(|(last, count)| *last > 0 && count * 2 > rows)
-            .map(|(last, count)| (count, last))
-            .max()
-    };
-
-    let delimiter = b"|;\t,"
-        .iter()
-        .max_by_key(|delimiter| fit(delimiter))
-        .unwrap_or(&b',');
-
-    let (mut rows, mut budget) = (Vec::new(), Budget::default());
-    split(text, *delimiter, &mut |place, cell, _| {
-        budget.put(&mut rows, place, as_str(cell)?)
-    })?;
-    Ok(rows)
+    split(&text, delimiter_of(&text))
 }
 
-type Visit<'a> = &'a mut dyn FnMut((u64, usize), &[u8], bool) -> Result;
-
-/// Visits each cell with its row and column, and whether it ends the row. The text ends with a line break.
-fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
+/// Splits a text that ends with a line break into rows.
+fn split(mut text: &[u8], delimiter: u8) -> Result<Rows> {
     let mut reader = ReaderBuilder::new().delimiter(delimiter).build();
+    let mut rows = Vec::new();
+    let mut budget = Budget::default();
     let (mut cell, mut row, mut column) = (vec![0; text.len()], 1, 0);
     loop {
         if column == 0 {
@@ -315,7 +282,7 @@ fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
             }
         }
         if text.is_empty() {
-            return Ok(());
+            return Ok(rows);
         }
 
         let (result, read, written) = reader.read_field(text, &mut cell);
@@ -325,7 +292,7 @@ fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
                 format!("row {row}: a quoted cell is never closed"),
             ));
         };
-        visit((row, column), &cell[..written], record_end)?;
+        budget.put(&mut rows, (row, column), as_str(&cell[..written])?)?;
 
         let is_crlf = text[..read].ends_with(b"\r") && text[read..].starts_with(b"\n");
         text = &text[read + usize::from(is_crlf)..];
