@@ -111,6 +111,62 @@ pub(crate) enum Shape {
     Table(Dialect),
 }
 
+/// JSON with other text around it, as it is copied from a notebook or a chat. If it is a document with many rows, then
+/// reading its lines as plain text would judge every call as one of the default subject.
+struct Quoted {
+    json: String,
+    /// The number of the first line of that other text.
+    line: usize,
+}
+
+impl Quoted {
+    /// Finds JSON among comments and Markdown fences. In `is_plain_text`, a frame may also be below any other text.
+    fn find(text: &str, is_plain_text: bool) -> Option<Self> {
+        let lines = Vec::from_iter(text.split_inclusive('\n'));
+        let is_filled = |line: &&str| !line.trim().is_empty();
+        let is_json = |line: &&str| {
+            let line = line.trim_start();
+            line.starts_with('{') || opens_list(line.as_bytes())
+        };
+        let (above, rest) = lines.split_at(lines.iter().position(is_json)?);
+        let length = rest.iter().position(|line| is_remark(line));
+        let json = rest[..length.unwrap_or(rest.len())].concat();
+
+        // A service may print indented JSON among its messages, and a cell of a table may hold some.
+        let is_frame = is_plain_text && json.contains("\"columns\"");
+        let has_prose = above.iter().any(|line| is_filled(line) && !is_remark(line));
+        if has_prose && !is_frame {
+            return None;
+        }
+        let line = match above.iter().position(is_filled) {
+            Some(index) => index + 1,
+            None => above.len() + length? + 1,
+        };
+        Some(Self { json, line })
+    }
+
+    fn refusal(&self) -> LogError {
+        let message = format!(
+            "line {} is not part of the JSON document beside it; remove any comments and Markdown fences, or pass \
+             --format jsonl if each line is one call",
+            self.line
+        );
+        LogError::new(codes::RECORD_JSON, message)
+    }
+}
+
+/// Returns whether a line is a comment or a Markdown fence.
+fn is_remark(line: &str) -> bool {
+    let marks = ["#", "//", "/*", "--", "<!--", "```", "~~~"];
+    marks.iter().any(|mark| line.trim_start().starts_with(mark))
+}
+
+/// Returns whether text starts like a list of rows, unlike `[INFO]`.
+fn opens_list(text: &[u8]) -> bool {
+    text.strip_prefix(b"[")
+        .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b'[' | b']', ..]))
+}
+
 pub(crate) struct Sample<'a> {
     pub(crate) bytes: &'a [u8],
     pub(crate) flow: Flow,
@@ -127,13 +183,31 @@ impl Sample<'_> {
         }
         refuse_binary(self.bytes)?;
 
+        let shape = self.plain_shape(format)?;
+        if format != Format::Auto || matches!(shape, Some(Shape::Documents)) {
+            return Ok(shape);
+        }
+        let Some(quoted) = Quoted::find(as_str(self.bytes)?, matches!(shape, Some(Shape::Lines)))
+        else {
+            return Ok(shape);
+        };
+        let inner = Sample {
+            bytes: quoted.json.as_bytes(),
+            ..*self
+        };
+        match inner.plain_shape(format)? {
+            None => Ok(None),
+            Some(Shape::Documents) => Err(quoted.refusal()),
+            Some(_) => Ok(shape),
+        }
+    }
+
+    fn plain_shape(&self, format: Format) -> Result<Option<Shape>> {
         let text = self.bytes.trim_ascii_start();
         let (line, rest) = text.split_at(memchr::memchr(b'\n', text).unwrap_or(text.len()));
         let is_whole = !rest.is_empty() || self.flow == Flow::End;
         let is_alone = rest.trim_ascii().is_empty();
-        let opens_list = text
-            .strip_prefix(b"[")
-            .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b'[' | b']', ..]));
+        let opens_list = opens_list(text);
 
         Ok(match format {
             _ if text.is_empty() => (self.flow == Flow::End).then_some(Shape::Lines),
