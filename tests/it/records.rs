@@ -317,14 +317,28 @@ fn a_person_is_found_however_the_log_was_saved() {
         ("\u{feff}{\"patient\":\"Müller\"}\r\n".as_bytes(), 0),
         (br#"{"patient": "M\u00fcller"}"#, 0),
         (r#"{"user":"a doctor","patient":"Müller"}"#.as_bytes(), 0),
-        (b"{\"patient\":\"M\xfcller\"}", 1),
         (b"{\"patient\":\"M\xc3\xbcller\",\"cut\":\"\xc3\"}", 1),
         (r#"{"patient":"","patient_id":"Müller"}"#.as_bytes(), 0),
     ] {
         assert_eq!(machine.records.append(form(), line).unwrap().latin1, latin1);
     }
     let expected = json!(pseudonym(machine.path(), "Müller").unwrap().unwrap());
-    assert_eq!(machine.column("person"), vec![expected; 6]);
+    assert_eq!(machine.column("person"), vec![expected; 5]);
+}
+
+#[test]
+fn a_name_with_a_bad_byte_gets_no_pseudonym_and_its_row_is_hashed() {
+    let machine = Machine::new();
+    for line in [
+        &b"{\"patient\":\"M\xfcller\",\"output\":1}"[..],
+        br#"{"patient":"M\ufffdller","output":1}"#,
+    ] {
+        machine.records.append(form(), line).unwrap();
+        let hash = Digest::of(String::from_utf8_lossy(line).as_bytes());
+        assert_eq!(machine.column("input").pop(), Some(json!(hash)));
+        assert_eq!(machine.column("person").pop(), Some(Value::Null));
+        assert_eq!(machine.column("output").pop(), Some(json!("null")));
+    }
 }
 
 /// Each byte of a record's data is dropped, doubled and replaced, and the line hashed again.

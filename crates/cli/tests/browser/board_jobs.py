@@ -159,7 +159,7 @@ def upload(site, page, rows):
     sheet = "Name;Owner;Purpose;Risk class;Kind;Review date\r\n" + "".join(row + "\r\n" for row in rows)
     with page.expect_navigation():
         page.set_input_files(
-            ".upload [type=file]", {"name": "systems.csv", "mimeType": "text/csv", "buffer": sheet.encode("cp1252")}
+            ".upload [type=file]", {"name": "systems.csv", "mimeType": "text/csv", "buffer": sheet.encode("utf-8-sig")}
         )
     page.fill("[name=scope]", "everywhere")
     with page.expect_navigation():

@@ -18,6 +18,7 @@ mod curl;
 mod daily;
 #[cfg(target_os = "linux")]
 mod demo_board;
+mod encodings;
 mod enforcement;
 mod explain;
 mod first_release;

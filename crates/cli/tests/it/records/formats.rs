@@ -100,17 +100,16 @@ fn resaved_and_wrapped_logs_are_read_alike() {
         |tag: &str, piece: &[u8]| [format!("{time} {tag} ").as_bytes(), piece, b"\n"].concat();
     let (start, end) = TWO.as_bytes().split_at(TWO.find('ö').unwrap() + 1);
     let pretty = |text: &str| format!("{:#}\n", text.parse::<Value>().unwrap());
-    let logs: [Vec<u8>; 10] = [
+    let logs: [Vec<u8>; 9] = [
         format!("\u{feff}{ONE}\r\n{TWO}\r\n")
             .encode_utf16()
             .flat_map(u16::to_le_bytes)
             .collect(),
-        EXCEL
+        format!("\u{feff}{EXCEL}")
             .replace(';', "\t")
             .encode_utf16()
             .flat_map(u16::to_be_bytes)
             .collect(),
-        EXCEL.chars().map(|letter| letter as u8).collect(),
         format!("\u{feff}sep=;\n{EXCEL}").into(),
         format!("{ONE}\r{TWO}\r").into(),
         pretty(&format!("[{ONE},{TWO}]")).into(),
@@ -133,6 +132,42 @@ fn resaved_and_wrapped_logs_are_read_alike() {
     for log in logs {
         assert_read(&place, &log, "{\"risk\":0.93}", &[]);
     }
+}
+
+#[test]
+fn a_frame_among_comments_or_fences_is_refused_with_the_line() {
+    let place = Place::founded();
+    let frame = String::from_utf8(sample("pandas-split.json")).unwrap();
+    let frame = frame.trim();
+    let indented = format!("{:#}", frame.parse::<Value>().unwrap());
+    let rows = vec![r#"["other","Mira"]"#; 30_000].join(",");
+    let large = format!(r#"{{"columns":["model","user"],"data":[{rows}]}}"#);
+    for (log, line) in [
+        (format!("# exported\n{frame}\n"), 1),
+        (format!("\n// exported\n{indented}"), 2),
+        (format!("```json\n{frame}\n```\n"), 1),
+        (format!("```json\n{indented}\n```\n"), 1),
+        (
+            format!("Here it is:\n\n```\n{frame}\n```\nAnything else?"),
+            1,
+        ),
+        (format!("Calls in March\n{indented}\n"), 1),
+        (format!("{frame}\n\n# exported\n"), 3),
+        (format!("# exported\n{large}\n"), 1),
+        (format!("```json\n[\n{ONE},\n{TWO}\n]\n```\n"), 1),
+    ] {
+        place.file("log", &log);
+        for input in ["log", "log --lenient", "-"] {
+            let ran = place.run_with(&format!("{RECORD} {input} --json"), log.as_bytes());
+            let shown = format!("{:?}", ran.exits(1));
+            assert!(shown.contains("record.json"), "{shown}");
+            assert!(
+                shown.contains(&format!("line {line} is not part")),
+                "{shown}"
+            );
+        }
+    }
+    assert_eq!(found(&place, "").len(), 0);
 }
 
 #[test]
@@ -228,11 +263,12 @@ fn an_unreadable_time_does_not_yield_to_a_lesser_field() {
 #[test]
 fn live_output_is_marked_and_text_stays_text() {
     let place = Place::founded();
-    let log = b"{\"ts\":\"03/04/2026\",\"answer\":\"20 \x80\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
+    let log =
+        "{\"ts\":\"03/04/2026\",\"answer\":\"20 €\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
     let told = place
         .run_with(
             &format!("{RECORD} --person who --timezone Europe/Berlin"),
-            log,
+            log.as_bytes(),
         )
         .exits(0);
     for warning in ["ambiguous", "no field \"who\""] {
