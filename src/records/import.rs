@@ -15,11 +15,11 @@
 pub(crate) mod amounts;
 pub(crate) mod call_amounts;
 pub(crate) mod calls;
+pub(crate) mod encoding;
 pub(crate) mod governance_export;
 pub(crate) mod hashed_text;
 pub(crate) mod intervals;
 pub(crate) mod layout;
-pub(crate) mod log_form;
 pub(crate) mod log_line;
 pub(crate) mod log_reader;
 pub(crate) mod mapping;

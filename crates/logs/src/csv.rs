@@ -7,11 +7,12 @@ use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
 use crate::codes;
 use crate::decoder::Tolerance;
-use crate::text::repair;
+use crate::text::{trim, without_joined_mark};
 use crate::{LogError, Result};
 
 /// The number of rows that are examined to find the delimiter and the header.
 const SAMPLE_ROWS: usize = 50;
+pub(crate) const MAX_SAMPLE_BYTES: usize = 1 << 20;
 const MAX_COLUMNS: usize = 16_384;
 
 type Cells<'a> = &'a mut dyn FnMut(u64, &[&[u8]]) -> Result;
@@ -130,17 +131,36 @@ pub(crate) struct Dialect {
     pub(crate) known: usize,
     /// The rows below the header look like a table's rather than like prose with commas.
     pub(crate) is_regular: bool,
+    /// The header consists of names, rather than of values.
+    is_named: bool,
+    /// Most rows have more than one cell.
+    is_split: bool,
     fitting_rows: usize,
+}
+
+/// Guesses the delimiter of a table in which the caller finds the header. The text must end with a line break.
+pub(crate) fn delimiter_of(text: &[u8]) -> u8 {
+    let sample = &text[..text.len().min(MAX_SAMPLE_BYTES)];
+    let best = Dialect::best(sample, &|_| false, |dialect| dialect.is_split);
+    best.map_or(b',', |dialect| dialect.delimiter)
 }
 
 impl Dialect {
     /// Guesses the dialect of a sample, which must end with a line break.
     pub(crate) fn guess(sample: &[u8], is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
+        Self::best(sample, is_known, |dialect| dialect.is_named)
+    }
+
+    fn best(
+        sample: &[u8],
+        is_known: &dyn Fn(&str) -> bool,
+        is_usable: fn(&Self) -> bool,
+    ) -> Option<Self> {
         let delimiters = b"|,;\t"
             .iter()
             .filter(|delimiter| **delimiter == b',' || sample.contains(delimiter));
         let dialects = delimiters.filter_map(|delimiter| Self::with(*delimiter, sample, is_known));
-        dialects.max_by_key(|dialect| {
+        dialects.filter(is_usable).max_by_key(|dialect| {
             (
                 dialect.known,
                 dialect.header.len() > 1,
@@ -157,7 +177,9 @@ impl Dialect {
                 rows.push(
                     cells
                         .iter()
-                        .map(|cell| repair(cell).trim_start_matches('#').trim().to_owned())
+                        .map(|cell| {
+                            trim(String::from_utf8_lossy(cell).trim_start_matches('#')).to_owned()
+                        })
                         .collect(),
                 );
             }
@@ -187,9 +209,6 @@ impl Dialect {
         let (known, data) = (count_known(header), &rows[titles + 1..]);
         let is_number = |cell: &String| cell.starts_with(|first: char| first.is_ascii_digit());
         let is_label = |cell: &String| !is_number(cell) && !cell.contains(['{', '"', '=']);
-        if known < 2 && !header.iter().all(is_label) {
-            return None;
-        }
 
         let fitting_rows = data.iter().filter(|row| row.len() == header.len()).count();
         let is_spaced = sample
@@ -212,6 +231,8 @@ impl Dialect {
             header: header.clone(),
             known,
             is_regular,
+            is_named: known > 1 || header.iter().all(is_label),
+            is_split: rows.iter().filter(|row| row.len() > 1).count() * 2 > rows.len(),
             fitting_rows,
         })
     }
@@ -274,7 +295,7 @@ impl CsvReader {
             let filled = || {
                 cells
                     .iter()
-                    .map(|cell| crate::text::without_bom(cell))
+                    .map(|cell| without_joined_mark(cell))
                     .filter(|cell| !cell.is_empty())
             };
             let is_name = |cell: &&[u8]| {
@@ -290,12 +311,7 @@ impl CsvReader {
             let (cells, extra) = cells.split_at(cells.len().min(self.header.len()));
             let has_extra = extra.iter().any(|cell| !cell.is_empty());
             let names = self.header.iter().map(String::as_bytes);
-            if !has_extra
-                && cells
-                    .iter()
-                    .map(|cell| crate::text::without_bom(cell))
-                    .eq(names)
-            {
+            if !has_extra && cells.iter().map(|cell| without_joined_mark(cell)).eq(names) {
                 // Concatenated files repeat their header.
                 Ok(())
             } else if named > 1 && named * 2 > filled().count() {
@@ -366,7 +382,7 @@ impl JsonRows {
         })
     }
 
-    /// Returns a row as a JSON object. Cells keep their original encoding.
+    /// Returns a row as a JSON object.
     pub(crate) fn write(&mut self, line: u64, cells: &[&[u8]]) -> Result<&[u8]> {
         let is_total = ["total", "totals", "sum", "grand total"]
             .iter()

@@ -18,7 +18,6 @@ use crate::decoder::{Notes, Tolerance};
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
 use crate::source::{Role, Sources, changed};
-use crate::spans::traces::own_part;
 use crate::{Format, LogError, Result};
 
 const MAX_WARNINGS: usize = 64;
@@ -78,7 +77,6 @@ pub struct ImportReport {
 impl ImportReport {
     pub(crate) fn add(&mut self, recorded: &LogReport, notes: Notes, already_recorded: u64) {
         self.counts.add(recorded.counts());
-        self.counts.latin1 += notes.windows_1252.min(recorded.counts().recorded);
         let skipped = notes.spans + notes.unreadable + recorded.skipped();
         self.has_skipped |= skipped > 0;
         self.ignored += notes.titles + skipped;
@@ -359,9 +357,11 @@ impl Importer {
         let file = &File::open(path)?;
         let log = LogFile::whole(file, path)?;
         let mut reader = FileReader::new(log, self);
-        while reader
-            .advance(&mut |_, row| checker.as_mut().map_or(Ok(()), |checker| checker.push(row)))?
-        {
+        while reader.advance(&mut |row| {
+            checker
+                .as_mut()
+                .map_or(Ok(()), |checker| checker.push(row.bytes))
+        })? {
             self.show_progress("checking", &reader);
         }
         let report = checker
@@ -385,7 +385,7 @@ impl Importer {
 
         let Some(source) = sources.resolve(log, Role::Import)? else {
             let mut reader = FileReader::new(log, self);
-            while reader.advance(&mut |_, _| Ok(()))? {}
+            while reader.advance(&mut |_| Ok(()))? {}
             self.count_skipped(reader.decoder.notes())?;
             report.add(&LogReport::default(), reader.decoder.notes(), 0);
             (self.warn)(&format!("{} has no rows to record", log.path.display()));
@@ -403,8 +403,8 @@ impl Importer {
             skipped == 0 && source.is_distinctive && !is_identified && !self.is_repeated
         }) {
             let mut reader = FileReader::new(log, self);
-            while reader.advance(&mut |_, row| {
-                if edges.contains(&Digest::of(own_part(row))) {
+            while reader.advance(&mut |row| {
+                if edges.contains(&Digest::of(&row.hashed_part())) {
                     Err(changed())
                 } else {
                     Ok(())
@@ -418,9 +418,9 @@ impl Importer {
             Vec::new(),
         );
         let mut read_all = || {
-            while reader.advance(&mut |_, row| {
-                own_part(row).clone_into(&mut last);
-                queue.push(row)
+            while reader.advance(&mut |row| {
+                (*row.hashed_part()).clone_into(&mut last);
+                queue.push_new(row)
             })? {
                 self.show_progress("recording", &reader);
             }
@@ -435,7 +435,7 @@ impl Importer {
         report.ignored += left_out.rows;
 
         if left_out.has_other_kind {
-            (self.warn)(match self.options.form().kind {
+            (self.warn)(match self.options.kind() {
                 RecordKind::Action => {
                     "an earlier import skipped model calls, and this one does not read them again; to judge them, run `althing record prediction` on this log"
                 }

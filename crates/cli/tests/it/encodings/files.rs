@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use super::Saved;
 use crate::harness::{Place, Ran, Says as _, TRIAGE, ran};
 use crate::server::Server;
 
@@ -11,23 +12,17 @@ const SECRET: &str = "0123456789abcdef0123456789abcdef\n";
 /// A clean file's text, and the command line that reads it from `FILE`. `N` stands for a new number.
 type Entrance = (String, String);
 
-fn readable_forms(text: &str) -> [(&'static str, Vec<u8>); 4] {
-    let marked = format!("\u{feff}{text}");
-    let wide = |order: fn(u16) -> [u8; 2]| Vec::from_iter(marked.encode_utf16().flat_map(order));
-    [
-        ("UTF-8", text.into()),
-        ("UTF-8 with a mark", marked.clone().into()),
-        ("UTF-16LE", wide(u16::to_le_bytes)),
-        ("UTF-16BE", wide(u16::to_be_bytes)),
-    ]
-}
+const READABLE: [Saved; 4] = [
+    Saved::Utf8,
+    Saved::Utf8WithMark,
+    Saved::Utf16LittleEndian,
+    Saved::Utf16BigEndian,
+];
 
-fn unreadable_forms(text: &str) -> [(&'static str, Vec<u8>); 2] {
-    let unmarked = text.encode_utf16().flat_map(u16::to_le_bytes);
-    [
-        ("a code page", [b"\xaf", text.as_bytes()].concat()),
-        ("UTF-16 without a mark", unmarked.collect()),
-    ]
+/// These files are ASCII, so a letter is added that tells a code page from UTF-8.
+fn unreadable_forms(text: &str) -> [(Saved, Vec<u8>); 2] {
+    let text = format!("Ż{text}");
+    [Saved::Windows1250, Saved::Utf16WithoutMark].map(|form| (form, form.bytes(&text)))
 }
 
 fn assert_names_the_way_out(refused: &Ran, case: &str) {
@@ -113,12 +108,12 @@ fn every_command_reads_unicode_and_refuses_other_bytes() {
     };
 
     for (text, line) in entrances(&place, &server) {
-        for (form, content) in readable_forms(&text) {
-            let ran = run(&line, &content);
-            assert_eq!(ran.code, 0, "{line} in {form}: {}", ran.stderr);
+        for form in READABLE {
+            let ran = run(&line, &form.bytes(&text));
+            assert_eq!(ran.code, 0, "{line} in {form:?}: {}", ran.stderr);
         }
         for (form, content) in unreadable_forms(&text) {
-            assert_names_the_way_out(&run(&line, &content), &format!("{line} in {form}"));
+            assert_names_the_way_out(&run(&line, &content), &format!("{line} in {form:?}"));
         }
     }
 }
@@ -140,14 +135,14 @@ fn certificates_and_a_servers_secrets_are_read_in_the_same_way() {
         ran(&line, output.unwrap())
     };
 
-    for form in 0..readable_forms("").len() {
+    for form in READABLE {
         for (name, text) in &files {
-            place.file(name, &readable_forms(text)[form].1);
+            place.file(name, form.bytes(text));
         }
         Server::spawn(&mut place.command(&format!("{serve} --proxy-secret-file secret")))
             .shut_down();
         let server = Server::spawn(&mut place.command(&format!("{serve} --access open")));
-        join(&server, &format!("replica-{form}")).exits(0);
+        join(&server, &format!("replica-{form:?}")).exits(0);
     }
 
     for (name, text) in &files {
@@ -159,7 +154,7 @@ fn certificates_and_a_servers_secrets_are_read_in_the_same_way() {
             } else {
                 place.run(&format!("{serve} --proxy-secret-file secret"))
             };
-            assert_names_the_way_out(&refused, &format!("{name} in {form}"));
+            assert_names_the_way_out(&refused, &format!("{name} in {form:?}"));
         }
         place.file(name, text);
     }
