@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::io::Write as _;
 use std::mem::take;
 
-use encoding_rs::{Decoder, DecoderResult, Encoding};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use flate2::write::MultiGzDecoder;
 
 use crate::codes;
@@ -146,7 +146,28 @@ struct Letters {
 }
 
 impl Letters {
-    fn push(&mut self, mut input: &[u8], is_last: bool, next: Next<'_>) -> Result {
+    fn push(&mut self, input: &[u8], is_last: bool, next: Next<'_>) -> Result {
+        // Valid UTF-8 needs no copy, unless the decoder holds the start of a character or of a byte order mark.
+        let is_between_letters = self.decoder.latin1_byte_compatible_up_to(&[]).is_some();
+        let text = if self.decoder.encoding() == UTF_8
+            && is_between_letters
+            && str::from_utf8(input).is_ok()
+        {
+            self.line += memchr::memchr_iter(b'\n', input).count();
+            input
+        } else {
+            let length = self.decode(input, is_last);
+            &self.buffer[..length]
+        };
+        let found = Found {
+            encoding: self.decoder.encoding(),
+            bad_byte: self.bad_byte,
+        };
+        next(text, found)
+    }
+
+    /// Decodes into the buffer, and returns the length of the text.
+    fn decode(&mut self, mut input: &[u8], is_last: bool) -> usize {
         let mut length = 0;
         loop {
             let room = length + input.len() + 8 * LOOKBACK_BYTES;
@@ -165,7 +186,7 @@ impl Letters {
             input = &input[read..];
 
             match result {
-                DecoderResult::InputEmpty => break,
+                DecoderResult::InputEmpty => return length,
                 DecoderResult::OutputFull => {}
                 DecoderResult::Malformed(count, after) => {
                     self.bad_byte.get_or_insert(BadByte {
@@ -182,12 +203,6 @@ impl Letters {
                 }
             }
         }
-
-        let found = Found {
-            encoding: self.decoder.encoding(),
-            bad_byte: self.bad_byte,
-        };
-        next(&self.buffer[..length], found)
     }
 }
 
