@@ -158,11 +158,13 @@ fn read_at_most(path: &Path, limit: usize) -> Result<Zeroizing<String>, CliError
     } else {
         fs::File::open(path).and_then(|file| encoding::read(file, limit))
     };
-    text.map_err(|error| match error.kind() {
-        ErrorKind::FileTooLarge => {
-            CliError::usage("file.too-large", format!("{}: {error}", path.display()))
+    text.map_err(|error| {
+        let message = format!("{}: {error}", path.display());
+        match error.kind() {
+            ErrorKind::FileTooLarge => CliError::usage("file.too-large", message),
+            ErrorKind::InvalidData => CliError::usage("file.encoding", message),
+            _ => CliError::file(path, &error),
         }
-        _ => CliError::file(path, &error),
     })
 }
 
