@@ -25,7 +25,7 @@ pub struct WiderVote {
     pub is_rejected_by_member: bool,
 }
 
-/// The open votes that would allow more than `action`, oldest first.
+/// The open votes that would allow more than `action`, oldest first. Those that the group has voted down are left out.
 #[must_use]
 pub fn wider_votes(
     state: &State,
@@ -44,9 +44,8 @@ pub fn wider_votes(
             continue;
         };
         // Votes on staging and on production are both meant, unless a proposer says otherwise.
-        let may_be_mistake =
-            other.scope.overlaps(&own.scope) || (is_disowned(vote) && !is_defeated(state, vote));
-        if !may_be_mistake || !allows_more(other, own, now) {
+        let may_be_mistake = other.scope.overlaps(&own.scope) || is_disowned(vote);
+        if !may_be_mistake || is_defeated(state, vote) || !allows_more(other, own, now) {
             continue;
         }
 

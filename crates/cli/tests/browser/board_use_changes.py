@@ -63,6 +63,7 @@ def reject_and_propose_again(board: Board) -> Page:
 
     visit(board, f"/proposals/{request}").click("text=Change it and propose it again")
     preview(board.page, scope="ward=icu")
+    expect(board.page.locator("main")).not_to_contain_text("would allow more than this")
     sign_and_pass(board)
     expect(visit(board, f"/proposals/{request}").locator("main")).not_to_contain_text("propose it again")
     expect(visit(board, "/authorizations?subject=scribe").locator("main")).not_to_contain_text("Go to the open vote")

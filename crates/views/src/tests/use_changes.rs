@@ -10,6 +10,7 @@ use crate::model::review::Conclusion;
 use crate::pages;
 use crate::text::date;
 use crate::wording::names::Names;
+use crate::wording::warnings::Warnings;
 
 /// The form as a browser posts it after these fields were typed over.
 fn edited(form: &ProposalForm, typed: &[(&str, &str)]) -> ProposalForm {
@@ -121,6 +122,13 @@ fn the_maximum_age_of_a_check_is_kept_and_dropped_like_the_other_limits() {
     let without = draft(
         &group,
         &edited(&renewal(&group, id), &[("fresh_within", "none")]),
+    );
+    let warnings = Warnings::of_draft(&settled(&group), &Names::of(&group.state), &without);
+    assert!(
+        warnings
+            .texts()
+            .concat()
+            .contains("limits the age of a check to 1 hour")
     );
     let lapsed = open(&mut group, without);
     group.wait_days(8);

@@ -15,6 +15,7 @@ use althing::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
+use althing::values::time::format::duration;
 use althing::{Action, GrantId, GrantTerms, Policy, ProposalId, Scope, State, Timestamp};
 
 pub(crate) use list::ProposedTerms;
@@ -35,6 +36,7 @@ fn reach(state: &State, names: &Names<'_>, action: &Action, at: Timestamp) -> Ve
             escaped_revocation(state, names, terms),
             widened(state, names, action),
             dropped_end(state, names, terms),
+            dropped_freshness(state, names, terms),
         ];
         return found.into_iter().flatten().collect();
     }
@@ -179,6 +181,21 @@ fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<S
         names.grant_noun(),
         names.moment(end),
         renew_instead(names, id, terms)
+    ))
+}
+
+/// Warns if a grant replaces one that required more recent checks.
+fn dropped_freshness(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
+    let replaced = terms.replaces.iter().filter(|id| state.grants.stands(**id));
+    let ages = replaced.filter_map(|id| state.grants.get(*id)?.terms.fresh_within);
+    let old = ages.min()?;
+    if terms.fresh_within.is_some_and(|new| new <= old) {
+        return None;
+    }
+    Some(format!(
+        "The {} that this replaces limits the age of a check to {}, and this does not.",
+        names.grant_noun(),
+        duration(old)
     ))
 }
 

@@ -2,7 +2,6 @@
 
 use super::{WordedPlan, introduction};
 use crate::layout;
-use crate::model::defeat::correction;
 use crate::model::voters::would_pass;
 use crate::wording::names::Names;
 use crate::wording::offers::deed;
@@ -168,14 +167,6 @@ impl WordedPlan {
         state: &State,
         names: &Names<'_>,
     ) -> Option<String> {
-        // A vote whose correction has passed can't be approved any more, so it threatens nothing.
-        if let Caution::Wider(wider) = caution
-            && wider.passes_at.is_none()
-            && correction(state, names, other).is_some()
-        {
-            return None;
-        }
-
         let id = other.id.short();
         // A terminal prints the warning under an open vote's id and effect.
         let has_entry = names.is_for_terminal() && other.ended.is_none();
