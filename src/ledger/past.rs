@@ -37,7 +37,44 @@ impl FromStr for HistoryPoint {
     }
 }
 
+/// Printed times are cut to the minute or the second, so an entry that is shown at 11:00:02 was made a little later.
+/// Such a time therefore stands for its last microsecond. RFC 3339 times, which programs write, are exact.
+fn last_instant(text: &str, start: Timestamp, now: Timestamp) -> Timestamp {
+    let is_clock = |word: &&str| {
+        word.contains(':')
+            && word
+                .bytes()
+                .all(|byte| byte == b':' || byte.is_ascii_digit())
+    };
+    let clock = text.split_whitespace().find(is_clock).unwrap_or_default();
+    let micros = match clock.matches(':').count() {
+        1 => 60_000_000,
+        2 => 1_000_000,
+        _ => return start,
+    };
+    let end = Timestamp::from_micros(start.as_micros() + micros - 1).unwrap_or(start);
+
+    // The rest of the current minute has not happened yet.
+    if (start..end).contains(&now) {
+        now
+    } else {
+        end
+    }
+}
+
 impl HistoryPoint {
+    /// Reads a point that a user has typed. A time as Althing prints it includes its whole minute or second.
+    ///
+    /// # Errors
+    /// If it is neither an entry's number nor a time.
+    #[doc(hidden)]
+    pub fn parse_typed(text: &str, now: Timestamp) -> Result<Self, String> {
+        Ok(match text.parse()? {
+            Self::Time(start) => Self::Time(last_instant(text, start, now)),
+            entry @ Self::Seq(_) => entry,
+        })
+    }
+
     pub(super) const fn time(self) -> Option<Timestamp> {
         match self {
             Self::Seq(_) => None,
@@ -184,6 +221,23 @@ mod tests {
         ] {
             let asked = AsOf::new(as_known_at, at).map(|asked| (asked.known, asked.judged));
             assert_eq!(asked, expected);
+        }
+    }
+
+    #[test]
+    fn a_printed_time_includes_its_whole_minute_or_second() {
+        let now = Timestamp::parse_typed("2027-03-10T12:00:20Z").unwrap();
+        for (text, expected) in [
+            ("2027-03-10 11:00 UTC", "2027-03-10T11:00:59.999999Z"),
+            ("10 Mar 2027, 9:00 UTC", "2027-03-10T09:00:59.999999Z"),
+            ("2027-03-10 11:00:02", "2027-03-10T11:00:02.999999Z"),
+            ("2027-03-10 12:00 UTC", "2027-03-10T12:00:20.000000Z"),
+            ("2027-03-10 11:00:02.5", "2027-03-10T11:00:02.500000Z"),
+            ("2027-03-10T11:00:02Z", "2027-03-10T11:00:02.000000Z"),
+            ("2027-03-10", "2027-03-10T00:00:00.000000Z"),
+        ] {
+            let start = Timestamp::parse_typed(text).unwrap();
+            assert_eq!(last_instant(text, start, now).to_string(), expected);
         }
     }
 }

@@ -63,6 +63,10 @@ fn a_server_takes_the_spellings_of_the_command_line() {
         let answer = server.check(&format!("triage&at={day}"));
         assert_eq!(answer["allowed"], is_allowed, "{answer}");
     }
+    let by_server = server.check("triage&at=2020-05-31+09:30+UTC");
+    let by_command = place.json("check triage --at '2020-05-31 09:30 UTC'");
+    assert_eq!(by_server["at"], "2020-05-31T09:30:59.999999Z");
+    assert_eq!(by_server["at"], by_command["at"]);
     for (path, status) in [
         ("/v1/check?subject=triage&at=01/06/2020", 400),
         ("/v1/log?since=01.05.2020&until=31.05.2020", 200),

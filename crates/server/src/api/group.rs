@@ -21,7 +21,7 @@ use crate::service::Asker;
 use althing::SubjectName;
 use althing::authorization::Question;
 use althing::ledger::Moment;
-use althing::ledger::past::{AsOf, NoSuchPoint};
+use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint};
 use althing::model_files::{ApprovedFiles, ProposedFiles};
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::{ProposalState, ProposalStatus};
@@ -80,8 +80,9 @@ async fn take_past(
     asker: &Asker,
     parameters: &mut Parameters,
 ) -> Result<Option<Moment>, HttpError> {
-    let asked = AsOf::new(parameters.number("as_known_at")?, parameters.take("at")?)?;
-    if asked.judged.is_none() && asked.known.is_none() {
+    let known = parameters.number("as_known_at")?;
+    let at = parameters.take::<String>("at")?;
+    if known.is_none() && at.is_none() {
         return Ok(None);
     }
 
@@ -93,6 +94,8 @@ async fn take_past(
     }
 
     let now = asker.service.view().await?.time();
+    let at = at.map(|text| HistoryPoint::parse_typed(&text, now));
+    let asked = AsOf::new(known, at.transpose().map_err(|error| bad("at", error))?)?;
     if let Some(at) = asked.judged.filter(|at| *at > now) {
         return Err(bad(
             "at",
