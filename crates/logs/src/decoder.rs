@@ -334,6 +334,7 @@ impl RowSplitter {
             bytes,
             flow,
             origin: self.origin,
+            is_followed: self.tolerance == Tolerance::Following,
             is_known,
         };
 

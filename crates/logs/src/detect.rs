@@ -171,6 +171,7 @@ pub(crate) struct Sample<'a> {
     pub(crate) bytes: &'a [u8],
     pub(crate) flow: Flow,
     pub(crate) origin: Origin,
+    pub(crate) is_followed: bool,
     pub(crate) is_known: &'a dyn Fn(&str) -> bool,
 }
 
@@ -181,7 +182,12 @@ impl Sample<'_> {
             refuse_unmarked(self.bytes)?;
             return Ok(Some(Shape::Lines));
         }
-        refuse_binary(self.bytes)?;
+        // A later line of a followed log may be anything, and must not keep its follower from starting again.
+        let first_line = self.bytes.split_inclusive(|byte| *byte == b'\n').next();
+        match first_line {
+            Some(line) if self.is_followed => refuse_binary(line)?,
+            _ => refuse_binary(self.bytes)?,
+        }
 
         let shape = self.plain_shape(format)?;
         if format != Format::Auto || matches!(shape, Some(Shape::Documents)) {

@@ -43,8 +43,8 @@ pub(crate) struct BadByte {
 impl BadByte {
     pub(crate) fn in_log(self) -> LogError {
         self.refusal(
-            "save the log as UTF-8 (\"CSV UTF-8\" in Excel), or name its encoding, as in --encoding windows-1252. \
-             If only a few bytes are damaged, --lenient replaces them",
+            "save the log as UTF-8 (\"CSV UTF-8\" in Excel), or name its encoding, such as --encoding windows-1252 \
+             in Western Europe or windows-1250 in Central Europe, and check the letters with --dry-run. If only a few bytes are damaged, --lenient replaces them",
         )
     }
 

@@ -376,6 +376,8 @@ impl From<LogError> for HttpError {
                 Self::new(StatusCode::PAYLOAD_TOO_LARGE, codes::BODY_TOO_LONG, error)
             }
             codes::RECORD_SUBJECT => bad("subject", error),
+            codes::RECORD_ENCODING => Self::bad_request(codes::BODY_MALFORMED, error)
+                .hint("name the encoding as a query parameter, such as encoding=windows-1252"),
             _ => Self::bad_request(codes::BODY_MALFORMED, error).hint(
                 "pass options as query parameters, such as time_format=day-first or lenient=true",
             ),

@@ -131,7 +131,8 @@ impl Asker {
         place.ok_or_else(|| {
             let seconds = patience.as_secs();
             let message = format!("the server is overloaded: the request waited {seconds} s");
-            HttpError::busy(codes::LIMIT_TURN, message).hint("retry with fewer concurrent requests")
+            HttpError::busy(codes::LIMIT_TURN, message)
+                .hint("try again later; requests of this kind take turns, among all clients")
         })
     }
 }

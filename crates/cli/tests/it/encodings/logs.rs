@@ -272,6 +272,19 @@ fn a_followed_log_goes_on_after_bad_lines_and_gives_their_persons_no_pseudonym()
 }
 
 #[test]
+fn a_follower_starts_on_a_log_to_which_powershell_has_appended() {
+    let place = Place::founded();
+    let appended = Saved::Utf16WithoutMark.bytes("{\"request\":\"2\"}\n");
+    let log = [
+        b"{\"request\":\"1\"}\n",
+        &*appended,
+        b"\n{\"request\":\"3\"}\n",
+    ];
+    follow(&place, "", &log.concat(), 3);
+    assert_eq!(records(&place)[0]["request"], "1");
+}
+
+#[test]
 fn a_lost_letter_neither_hides_a_call_from_a_mapping_nor_leaves_a_name_readable() {
     for (entries, log) in [
         (
