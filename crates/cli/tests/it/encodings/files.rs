@@ -7,6 +7,7 @@ use super::Saved;
 use crate::harness::{Place, Ran, Says as _, TRIAGE, ran};
 use crate::server::Server;
 
+const PROXY: &str = "--proxy-secret-file secret --proxy-allow group:board=read";
 const SECRET: &str = "0123456789abcdef0123456789abcdef\n";
 
 /// A clean file's text, and the command line that reads it from `FILE`. `N` stands for a new number.
@@ -19,9 +20,9 @@ const READABLE: [Saved; 4] = [
     Saved::Utf16BigEndian,
 ];
 
-/// These files are ASCII, so a letter is added that tells a code page from UTF-8.
+/// Most of these files are ASCII, so a letter is added that tells a code page from UTF-8.
 fn unreadable_forms(text: &str) -> [(Saved, Vec<u8>); 2] {
-    let text = format!("Ż{text}");
+    let text = format!("Ż{}", text.replace(|letter: char| !letter.is_ascii(), "?"));
     [Saved::Windows1250, Saved::Utf16WithoutMark].map(|form| (form, form.bytes(&text)))
 }
 
@@ -49,8 +50,8 @@ fn entrances(place: &Place, server: &Server) -> Vec<Entrance> {
     let token = place.json("token create reader --scope read")["secret"].clone();
     let receipt = printed(&format!("receipt create {grant} {signers} --out -"));
     place.file("receipt", &receipt);
-    place.file("log", "{\"n\":1}\n");
-    let record = format!("record prediction log --subject {TRIAGE} --dry-run");
+    place.file("log", "{\"model\":\"llm\"}\n");
+    let record = "record prediction log --dry-run";
 
     let mut entrances = Vec::new();
     let mut add = |text: String, line: &str| entrances.push((text, line.to_owned()));
@@ -83,9 +84,12 @@ fn entrances(place: &Place, server: &Server) -> Vec<Entrance> {
     add(receipt, &format!("receipt show FILE --group {ledger}"));
     add(
         "version = 1\n".to_owned(),
-        &format!("{record} --mapping FILE"),
+        &format!("{record} --subject {TRIAGE} --mapping FILE"),
     );
-    add("{}".to_owned(), &format!("{record} --subjects FILE"));
+    add(
+        format!(r#"{{"llm":"{TRIAGE}"}}"#),
+        &format!("{record} --subjects FILE"),
+    );
     add(
         token.as_str().unwrap().to_owned(),
         &format!(
@@ -128,19 +132,20 @@ fn certificates_and_a_servers_secrets_are_read_in_the_same_way() {
         ("secret", SECRET.to_owned()),
     ];
     let serve = "serve --listen 127.0.0.1:0 --tls-cert certificate --tls-key key";
+    let run = |line: &str| {
+        let output = place.command(line).env("ALTHING_CA_FILE", "ca").output();
+        ran(line, output.unwrap())
+    };
     let join = |server: &Server, dir: &str| {
         let address = server.address.replace("127.0.0.1", "localhost");
-        let line = format!("join https://{address} --ledger {dir}");
-        let output = place.command(&line).env("ALTHING_CA_FILE", "ca").output();
-        ran(&line, output.unwrap())
+        run(&format!("join https://{address} --ledger {dir}"))
     };
 
     for form in READABLE {
         for (name, text) in &files {
             place.file(name, form.bytes(text));
         }
-        Server::spawn(&mut place.command(&format!("{serve} --proxy-secret-file secret")))
-            .shut_down();
+        Server::spawn(&mut place.command(&format!("{serve} {PROXY}"))).shut_down();
         let server = Server::spawn(&mut place.command(&format!("{serve} --access open")));
         join(&server, &format!("replica-{form:?}")).exits(0);
     }
@@ -152,7 +157,7 @@ fn certificates_and_a_servers_secrets_are_read_in_the_same_way() {
                 let server = Server::spawn(&mut place.command(&format!("{serve} --access open")));
                 join(&server, "refused")
             } else {
-                place.run(&format!("{serve} --proxy-secret-file secret"))
+                run(&format!("{serve} {PROXY}"))
             };
             assert_names_the_way_out(&refused, &format!("{name} in {form:?}"));
         }
