@@ -8,8 +8,7 @@ use crate::start_up::installation;
 /// The records in one request.
 const BATCH: u64 = 1_000;
 
-/// Starts a server on a long history, has it record calls, and lets it finish its full replay. A second server is
-/// asked for the whole state.
+/// Starts a server on a long history, has it record calls, and lets it finish its full replay.
 pub fn measure() -> Outcome {
     for entries in [10_000, 100_000] {
         let records = 10 * entries;
@@ -27,14 +26,6 @@ pub fn measure() -> Outcome {
         for part in ["ledger", "state", "records"] {
             let used = mebibytes(&dir.join(part))?;
             println!("| disk space of `{part}` with {size} | | {used} MiB |");
-        }
-
-        let server = Server::serve(dir, "open", free_address(), None)?;
-        server.connect()?.ask("GET /v1/ledger")?;
-        server.wait_until_idle();
-        server.shut_down()?;
-        if let Some(memory) = peak_memory(dir) {
-            println!("| peak memory with `GET /v1/ledger` and {size} | | {memory} MiB |");
         }
     }
     Ok(())
