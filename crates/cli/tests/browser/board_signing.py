@@ -246,12 +246,13 @@ def everyone_lands_on_the_stop_that_passed(site):
         check(page.url == ben.url, f"{page.url} is not the freeze that passed")
         says(page, "Passed", "#effect")
     [duplicate] = site.run("proposal", "list", "--status", "open")["proposals"]
-    dora.goto(f"{site.url}/proposals/{duplicate['proposal_id']}")
+    # A stop's page reloads itself until all have confirmed, which would abort a navigation away from it.
+    dora = log_in(site, "dora", f"/proposals/{duplicate['proposal_id']}")
     dora.click("#passed-stop")
     dora.wait_for_url(ben.url)
 
     # A member who sees that it is frozen can still propose three more days.
-    dora.goto(f"{site.url}/stop?subject={subject}&freeze=on")
+    dora = log_in(site, "dora", f"/stop?subject={subject}&freeze=on")
     site.sign_with_file(dora, "dora")
     check(dora.url != ben.url and "dora" in decisions(site, dora.url.rsplit("/", 1)[1]), "the extension is signed")
 
