@@ -1,6 +1,6 @@
 //! Renders a ledger as HTML pages, which an auditor can read without a server, a script or a network.
 //!
-//! Every page is a pure function from views to markup. [`file()`] puts all of them into one file that can be archived
+//! Every page is a pure function from views to markup. [`write_file`] puts all of them into one file that can be archived
 //! as evidence: links are anchors, the style and script are inline, and its content security policy allows nothing
 //! else. With [`LinkStyle::Paths`] the same pages are served one by one, each in a [`PageShell`], and long lists are
 //! [paginated](lists).
