@@ -8,13 +8,13 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use crate::ledger_files::Pager;
 use crate::rules::Constitution;
 use crate::rules::event::Consensus;
 use crate::rules::evidence::Evidence;
 use crate::rules::state::{CastVote, ProposalState};
 use crate::values::slug::Slug;
 use crate::values::text::named_enum;
+use crate::view::Pager;
 use crate::{
     Action, Decision, Digest, Entry, Event, Head, Ledger, LedgerError, NodeId, ProposalId,
     ProposalKind, State, Timestamp, Weight,

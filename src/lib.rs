@@ -6,47 +6,26 @@
 #[cfg(not(unix))]
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
 
-// The state machine. It is deterministic: no clock, randomness, floats or unordered maps. Start with `rules`.
+// The state machine, without I/O. `README.md` has the order of the modules.
 pub mod chain;
-#[doc(hidden)]
-pub mod codes;
+pub mod receipts;
 pub mod replay;
 pub mod rules;
 pub mod values;
 
-// Founding a group, proposing and voting.
-mod builders;
-mod group;
-#[doc(hidden)]
-pub mod guards;
-pub mod keys;
-pub mod names;
-pub mod plan;
-
-// Keeping a ledger in files.
-pub mod ledger;
-mod ledger_files;
-#[doc(hidden)]
-pub mod side_files;
-pub mod storage;
-
-// Answering whether a model may run, and with which files.
-pub mod artifact;
+// One member's ledger.
+pub mod artifacts;
 pub mod authorization;
-pub mod model_files;
+pub mod keys;
+pub mod ledger;
+pub mod plan;
+pub mod storage;
+mod view;
 
-// Evidence for auditors: of the group's decisions, and of each member's use of its models.
-pub mod analysis;
+// What is built on a ledger.
 pub mod audit;
-mod denials;
-#[doc(hidden)]
-pub mod log_writer;
-pub mod receipts;
+mod group;
 pub mod records;
-
-// Fixtures and strategies for tests.
-#[cfg(test)]
-mod test_support;
 #[cfg(feature = "testing")]
 #[allow(
     clippy::unwrap_used,
@@ -58,14 +37,14 @@ pub mod testing;
 
 #[doc(inline)]
 pub use {
-    builders::{FounderBuilder, FoundingBuilder, ProposalBuilder, StatementFailure},
     chain::{entry::Entry, line::Head},
-    denials::DenialLog,
     group::Group,
     keys::KeyStore,
+    ledger::builders::{FounderBuilder, FoundingBuilder, ProposalBuilder, StatementFailure},
     ledger::{Ledger, LedgerError, Subscription},
     receipts::file::Receipt,
     records::Records,
+    records::denials::DenialLog,
     rules::kind::{Decision, GrantKind},
     rules::statements::{Founding, Proposal},
     rules::{Command, Refusal, action::Action, event::Event, grants::Verdict, state::State},
@@ -78,7 +57,7 @@ pub use {
 pub use {
     chain::checkpoint::Checkpoint,
     keys::{MlDsaVerifier, SigningKey},
-    names::SubjectName,
+    rules::names::SubjectName,
     rules::policy::{Policy, Requirement},
     rules::statement::{Signed, Statement},
     rules::statements::{Ballot, Founder, Genesis, Host},

@@ -5,6 +5,8 @@
     reason = "the caller names the files, and model caches consist of symlinks"
 )]
 
+pub mod model_files;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -12,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest;
 
-use crate::model_files::{FileList, ModelContents, ModelFiles};
+use crate::artifacts::model_files::{FileList, ModelContents, ModelFiles};
 use crate::values::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE};
 use crate::values::digest::Digest;
 use crate::values::scope::{Context, ParseScopeError, Scope};
@@ -36,7 +38,7 @@ const LOST_AND_FOUND: &str = "lost+found/";
 ///
 /// ```no_run
 /// use althing::Context;
-/// use althing::artifact::Artifact;
+/// use althing::artifacts::Artifact;
 ///
 /// let mut context = Context::default();
 /// Artifact::read("models/triage")?.add_to_context(&mut context)?;

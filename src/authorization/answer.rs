@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use serde::ser::{Serialize, SerializeStruct as _, Serializer};
 
-use crate::ledger_files::LedgerError;
 use crate::rules::grants::Verdict;
 use crate::rules::kind::GrantKind;
 use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
+use crate::view::LedgerError;
 
 /// May this subject act in this context?
 #[derive(Debug, Clone, Copy)]

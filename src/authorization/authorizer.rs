@@ -18,16 +18,16 @@ use super::{
     Answer, Block, CLOCK_TOLERANCE, DatabaseProblem, DroppedDecision, Fault, LocalDenial, Question,
     Role, Snapshot, Unavailable, before, elapsed,
 };
-use crate::codes;
-use crate::ledger_files::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;
 use crate::rules::revoked_agents::{RevokedAgents, lineage};
+use crate::values::codes;
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::format::duration;
 use crate::values::time::{self, Seconds, Timestamp};
+use crate::view::{LedgerError, LedgerView, reading_pages};
 
 pub(super) const ISOLATION_HINT: &str = "check the connections between the host and the members' servers; a member \
     whose server is gone for good runs `althing host withdraw-address`";

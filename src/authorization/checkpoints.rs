@@ -1,16 +1,16 @@
 //! Verifying a ledger against a checkpoint.
 
 use crate::chain::checkpoint::Checkpoint;
-use crate::codes;
 use crate::keys::MlDsaVerifier;
-use crate::ledger_files::LedgerView;
 use crate::rules::State;
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::storage::LedgerFiles;
 use crate::storage::backend::Storage;
+use crate::values::codes;
 use crate::values::id::LedgerId;
 use crate::values::key::SignatureVerifier;
 use crate::values::merkle::TreeRoot;
+use crate::view::LedgerView;
 
 /// A ledger doesn't contain a checkpoint's head or a pinned head, or that can't be determined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

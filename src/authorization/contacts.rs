@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CLOCK_TOLERANCE, Exchanges, Role};
 use crate::rules::State;
-use crate::side_files::CONTACTS;
+use crate::storage::side_files::CONTACTS;
 use crate::values::id::NodeId;
 use crate::values::time::{Seconds, Timestamp};
 

@@ -5,9 +5,9 @@
 //! a stop could not arrive.
 
 use super::{Fault, Unavailable};
-use crate::ledger_files::LedgerError;
 use crate::storage::closing::{CLOSED_HINT, is_closed};
 use crate::storage::{OpenError, UpstreamError};
+use crate::view::LedgerError;
 
 /// Why a cache is not being updated from its database.
 #[derive(Debug, Clone)]

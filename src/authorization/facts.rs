@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use super::markers::{self, Marker, Note};
 use super::{Contacts, Role};
-use crate::side_files;
+use crate::storage::side_files;
 
 /// The cache expires even if the directory looks unchanged, for file systems that don't maintain its times.
 const MAX_AGE: Duration = Duration::from_millis(250);

@@ -1,9 +1,9 @@
 //! Faults that keep an installation from following the group.
 
 use super::Unavailable;
-use crate::codes;
 use crate::rules::State;
 use crate::storage::stalls;
+use crate::values::codes;
 use crate::values::text::named_enum;
 
 named_enum! {

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::authorizer::ISOLATION_HINT;
 use super::authorizer::cut_off::to_the_minute;
 use super::{Authorizer, Fault, Role, Unavailable, elapsed};
-use crate::codes;
+use crate::values::codes;
 use crate::values::time::{self, Seconds, Timestamp};
 
 /// A healthy host signs at least once a minute. This leaves room for a long poll and for clock skew.

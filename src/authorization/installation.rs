@@ -9,16 +9,16 @@ use super::fault::ReportedFault;
 use super::markers::{self, Marker, Note};
 use super::{DroppedDecision, Fault, PendingDenial, dropped};
 use crate::keys::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
-use crate::ledger_files::clock::system_time;
 use crate::rules::State;
 use crate::rules::action::FreezeTarget;
 use crate::rules::tree_head::TreeHead;
-use crate::side_files;
+use crate::storage::side_files;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
+use crate::view::clock::system_time;
 
 /// Notes are cut to this many characters, so that they can always be read back.
 const MAX_TEXT: usize = 1_000;

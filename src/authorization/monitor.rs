@@ -20,16 +20,16 @@ use super::{
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::line::Head;
 use crate::chain::lines::LineReader;
-use crate::ledger_files::{LedgerError, LedgerView};
 use crate::rules::State;
 use crate::rules::revoked_agents::RevokedAgents;
 use crate::rules::tree_head::TreeHead;
-use crate::side_files;
 use crate::storage::backend::Storage;
+use crate::storage::side_files;
 use crate::storage::{LedgerFiles, files, stalls};
 use crate::values::digest::Digest;
 use crate::values::key::SignatureVerifier;
 use crate::values::time::{Seconds, Timestamp};
+use crate::view::{LedgerError, LedgerView};
 
 /// The verified local facts that apply to one head. They don't depend on the clock.
 #[derive(Debug)]

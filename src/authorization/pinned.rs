@@ -18,13 +18,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{HeadError, Installation};
 use crate::chain::line::{Head, Line};
-use crate::ledger_files::snapshot::SnapshotDir;
 use crate::storage::backend::Storage;
 use crate::storage::stalls::TimedWrite;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::id::LedgerId;
 use crate::values::time::Timestamp;
+use crate::view::snapshot::SnapshotDir;
 
 const MAX_BYTES: u64 = 4096;
 const VERSION: &str = env!("CARGO_PKG_VERSION");

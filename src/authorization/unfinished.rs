@@ -4,9 +4,9 @@ use std::io;
 
 use super::markers::{Marker, Note};
 use super::{Installation, Unavailable};
-use crate::codes;
 use crate::storage::backend::{Disk, create_dirs};
 use crate::storage::{LedgerFiles, LockTimeout, OpenError, Upstream};
+use crate::values::codes;
 
 impl Unavailable {
     /// The error of a directory that is [unfinished](Installation::mark_unfinished).

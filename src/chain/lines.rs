@@ -289,7 +289,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::test_support::config(256))]
+        #![proptest_config(crate::testing::regressions::config(256))]
 
         #[test]
         fn chunks_make_no_difference(

@@ -1,7 +1,7 @@
 //! Checking that lines form one chain.
 
 use crate::chain::line::{BatchPosition, Head, Line, LineError, stated_hash_differs};
-use crate::codes;
+use crate::values::codes;
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 

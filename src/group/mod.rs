@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use crate::audit::{AuditEntry, AuditLog};
 use crate::authorization::Question;
-use crate::builders::{invalid, parse};
 use crate::chain::line::Line;
+use crate::ledger::builders::{invalid, parse};
 use crate::ledger::signing::{SignError, claim};
 use crate::ledger::{LedgerWriter, WriteTime};
 use crate::rules::lint::stopped_by;

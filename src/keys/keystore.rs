@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
-use crate::codes;
 use crate::storage::files;
+use crate::values::codes;
 use crate::values::encoding::{self, MAX_SECRET_BYTES};
 use crate::values::key::{KeyAlgorithm, PublicKey};
 

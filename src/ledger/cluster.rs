@@ -11,10 +11,10 @@ use std::slice;
 
 use super::{Decisions, LedgerError, LedgerWriter};
 use crate::chain::line::Head;
-use crate::codes;
 use crate::rules::action::Action;
 use crate::rules::{Command, Refusal, State};
 use crate::storage::EntryStore;
+use crate::values::codes;
 use crate::values::id::LedgerId;
 use crate::values::time::{Seconds, Timestamp};
 

@@ -25,12 +25,12 @@ use super::trouble::WriteTrouble;
 use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter, reading_pages};
 use crate::authorization::Monitor;
 use crate::chain::line::Head;
-use crate::ledger_files::snapshot::measure;
 use crate::rules::State;
 use crate::storage::backend::Storage;
 use crate::storage::stalls::{self, Receiving};
 use crate::storage::{Bookmark, FileStore, LedgerFiles, LockTimeout, files};
 use crate::values::time::Timestamp;
+use crate::view::snapshot::measure;
 
 /// An error that several waiting callers can receive.
 type SharedError = Arc<LedgerError>;

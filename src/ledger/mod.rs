@@ -6,6 +6,7 @@
 //! can share a directory.
 
 mod authorize;
+pub(crate) mod builders;
 mod cache;
 #[doc(hidden)]
 pub mod cluster;
@@ -22,18 +23,16 @@ mod threads;
 mod time_control;
 mod trouble;
 
-pub use crate::ledger_files::dating::{
+pub use crate::view::dating::{
     ClockError, MAX_CLOCK_JUMP, MAX_CLOCK_LEAD, MAX_SILENCE, time_after,
 };
-pub use crate::ledger_files::history::replay_on_all_cores;
-pub use crate::ledger_files::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
+pub use crate::view::history::replay_on_all_cores;
+pub use crate::view::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
 #[doc(hidden)]
-pub use crate::ledger_files::{
+pub use crate::view::{
     Cancellation, OnProgress, Pager, Progress, REPLAY_WINDOW, ViewLoader, reading_pages,
 };
-pub use crate::ledger_files::{
-    LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs,
-};
+pub use crate::view::{LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs};
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

@@ -7,7 +7,6 @@ use serde_json::{Map, Value};
 
 use super::proofs::consistency;
 use crate::chain::checkpoint::CheckpointError;
-use crate::codes;
 use crate::keys::{JournalError, SigningJournal, SigningKey, SigningKeyError};
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
@@ -20,6 +19,7 @@ use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::rules::{Refusal, State};
 use crate::storage::LedgerFiles;
 use crate::values::artifact_scope::{CITATIONS, TOKEN_NAME};
+use crate::values::codes;
 use crate::values::id::{LedgerId, NodeId};
 use crate::values::key::{PublicKey, Signature};
 use crate::values::label::{Prose, Title};

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use parking_lot::Mutex;
 
 use super::Ledger;
-use crate::ledger_files::dating::ClockBaseline;
 use crate::storage::backend::Storage;
 use crate::values::time::Timestamp;
+use crate::view::dating::ClockBaseline;
 
 #[derive(Debug, Default)]
 pub(super) struct TimeControl {

@@ -5,7 +5,7 @@
 //! which means that they can't both pass, and no voting rule has to change.
 
 use crate::authorization::{RevokedAgents, kinds_of};
-use crate::guards::is_leftover;
+use crate::plan::guards::is_leftover;
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::grants::{CheckReason, Grant};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::ledger::signing::ProposalDraft;
-use crate::names::SubjectName;
 use crate::rules::State;
 use crate::rules::kind::{Decision, GrantKind};
+use crate::rules::names::SubjectName;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Seconds;

@@ -12,6 +12,8 @@ pub mod crossing;
 #[doc(hidden)]
 pub mod dormant;
 mod future;
+#[doc(hidden)]
+pub mod guards;
 mod intent;
 #[doc(hidden)]
 pub mod offers;
@@ -40,10 +42,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::Serialize;
 
+use crate::artifacts::model_files::ModelFiles;
 use crate::authorization::VoteBrief;
 use crate::ledger::cluster::ClusterRisk;
 use crate::ledger::signing::ProposalDraft;
-use crate::model_files::ModelFiles;
 use crate::rules::Command;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::dormant::is_lost;
-use crate::guards;
 use crate::ledger::signing::ProposalDraft;
+use crate::plan::guards;
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::kind::ProposalKind;

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::Future;
 use super::crossing::undone_by;
-use crate::guards::{Hazard, match_urn};
+use crate::plan::guards::{Hazard, match_urn};
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::tally::{OtherVotes, Shortfall};

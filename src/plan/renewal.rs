@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::ADDED_TERM;
 use super::repeat::{due_grant, still_allows};
 use super::restoration::{restored_as, revoking_vote};
-use crate::model_files::{ModelContents, ProposedFiles};
+use crate::artifacts::model_files::{ModelContents, ProposedFiles};
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::ended_grant::EndedGrant;

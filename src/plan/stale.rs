@@ -7,7 +7,7 @@
 //! asking for the votes that are left over, and signs one only for a member who names its id.
 
 use crate::authorization::overtakes;
-use crate::guards::is_leftover;
+use crate::plan::guards::is_leftover;
 use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::{GrantKind, ProposalKind};

@@ -5,7 +5,7 @@
 
 use serde::Serialize;
 
-use crate::guards::is_defeated;
+use crate::plan::guards::is_defeated;
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};

@@ -3,12 +3,12 @@
 use super::file::{Receipt, ReceiptEntry, ReceiptGrant};
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::lines::{LineEnding, ReadLineError};
-use crate::codes;
 use crate::replay::{ReplayError, ReplaySource};
 use crate::rules::record::HeldGrant;
 use crate::rules::revoked_agents::RevokedAgents;
 use crate::rules::statements::RecordsAnchor;
 use crate::rules::{Event, State};
+use crate::values::codes;
 use crate::values::id::GrantId;
 use crate::values::key::SignatureVerifier;
 use crate::values::merkle::{LeafHash, WholeTree};

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use crate::chain::line::EncodeError;
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::VerifyError;
-use crate::codes;
 use crate::keys::secret::SecretError;
 use crate::ledger::LedgerError;
 use crate::storage::{AppendError, OpenError};
+use crate::values::codes;
 
 /// Why records can't be written, found or verified.
 #[derive(Debug, thiserror::Error)]

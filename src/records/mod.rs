@@ -16,11 +16,12 @@
 //!
 //! They write one chain, and can be mixed. [`RecordLog`] searches and verifies it.
 
+pub(crate) mod denials;
 mod error;
 mod import;
+mod log;
 mod predictions;
 mod privacy;
-mod store;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -48,33 +49,33 @@ pub use import::repeats::Route;
 pub use import::report::{CallGroup, LogReport, LogWarning};
 #[doc(hidden)]
 pub use import::times::Offsets;
+pub use log::completeness::Completeness;
+#[doc(hidden)]
+pub use log::coverage::{LogIdentity, LogRow};
+pub use log::deletion::RecordDeletion;
+#[doc(hidden)]
+pub use log::export::export_chain;
+#[doc(hidden)]
+pub use log::findings::{Finding, FoundCalls};
+pub use log::marks::RecordMark;
+pub use log::proof::prove;
+pub use log::record_log::{RecordLog, VerifyLogError};
+pub use log::restores::RecordRestore;
+#[doc(hidden)]
+pub use log::retraction::Retracted;
+pub use log::retraction::{Retraction, RetractionError};
+pub use log::search::RecordQuery;
+#[doc(hidden)]
+pub use log::spool::{spooled_leases, spooled_requests};
+pub use log::stored::StoredRecord;
+#[doc(hidden)]
+pub use log::verifying::ReviewOptions;
+pub use log::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
+pub use log::writer::{RecordResult, Records};
 pub use predictions::log::{PredictionLog, RecordedPrediction};
 pub use predictions::{AnswerMismatch, Prediction};
 pub use privacy::persons::pseudonym;
 pub use privacy::sealing::{OpenedRecord, RecordKey};
-pub use store::completeness::Completeness;
-#[doc(hidden)]
-pub use store::coverage::{LogIdentity, LogRow};
-pub use store::deletion::RecordDeletion;
-#[doc(hidden)]
-pub use store::export::export_chain;
-#[doc(hidden)]
-pub use store::findings::{Finding, FoundCalls};
-pub use store::log::{RecordLog, VerifyLogError};
-pub use store::marks::RecordMark;
-pub use store::proof::prove;
-pub use store::restores::RecordRestore;
-#[doc(hidden)]
-pub use store::retraction::Retracted;
-pub use store::retraction::{Retraction, RetractionError};
-pub use store::search::RecordQuery;
-#[doc(hidden)]
-pub use store::spool::{spooled_leases, spooled_requests};
-pub use store::stored::StoredRecord;
-#[doc(hidden)]
-pub use store::verifying::ReviewOptions;
-pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
-pub use store::writer::{RecordResult, Records};
 #[doc(hidden)]
 pub use usage::assessment::lifetime::Overrun;
 pub use usage::assessment::{Assessed, Assessment, Assessor};

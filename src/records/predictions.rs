@@ -8,8 +8,8 @@ mod retries;
 
 use crate::authorization::{Answer, Authorizer};
 use crate::records::import::row::Doubt;
-use crate::records::store::marks::{self, Marks};
-use crate::records::store::restores::RestoreGap;
+use crate::records::log::marks::{self, Marks};
+use crate::records::log::restores::RestoreGap;
 use crate::records::usage::judgement::{Judgement, Ruling, is_beyond_knowledge, question};
 use crate::records::usage::obeyed::{self, Yes};
 use crate::records::{RecordKind, RecordMark};

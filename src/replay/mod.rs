@@ -4,6 +4,7 @@
 //! and requires the log to contain exactly those, in order. Every other event is decided again from its command,
 //! including the signature checks (REPLAY-1).
 
+pub mod analysis;
 mod error;
 mod source;
 mod state_records;

@@ -20,7 +20,7 @@ use super::statements::{
     hash_of, id_of,
 };
 use super::tally::Shortfall;
-use crate::codes;
+use crate::values::codes;
 use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
 use crate::values::slug::Slug;
 use crate::values::time::Timestamp;

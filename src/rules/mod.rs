@@ -56,6 +56,7 @@ pub mod grants;
 pub mod kind;
 mod machine;
 pub mod members;
+pub mod names;
 pub(crate) mod paging;
 pub mod policy;
 mod proposals;

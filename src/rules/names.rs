@@ -3,11 +3,11 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::codes;
 use crate::rules::action::FreezeTarget;
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
+use crate::values::codes;
 use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::text::serde_as_text;
@@ -32,7 +32,7 @@ const PROVIDERS: &str = "ai21 anthropic azure azure_ai azure_text baseten bedroc
 ///
 /// let name: SubjectName = "qwen3:14b".parse()?;
 /// assert_eq!(name.subject(GrantKind::Model).as_str(), "urn:model:qwen3:14b");
-/// # Ok::<(), althing::names::NameError>(())
+/// # Ok::<(), althing::rules::names::NameError>(())
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubjectName {

@@ -1,7 +1,7 @@
 //! Errors for commands that the rules refuse.
 
 use super::policy::PolicyFault;
-use crate::codes;
+use crate::values::codes;
 use crate::values::id::NodeId;
 use crate::values::time::Timestamp;
 

@@ -19,7 +19,7 @@ use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, rena
 use super::hard_links::open_unshared;
 use super::ownership;
 use super::stalls::TimedWrite;
-use crate::codes;
+use crate::values::codes;
 
 /// The maximum number of entries in a directory that [`list`] accepts.
 pub const MAX_NAMES: usize = 100_000;

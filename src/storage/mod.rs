@@ -35,6 +35,8 @@ pub mod filling;
 pub(crate) mod hard_links;
 mod layout;
 pub mod lock;
+#[doc(hidden)]
+pub mod log_writer;
 pub(crate) mod memory;
 mod open;
 pub(crate) mod ownership;
@@ -47,6 +49,8 @@ mod seals;
 mod settling;
 #[doc(hidden)]
 pub mod shared_volume;
+#[doc(hidden)]
+pub mod side_files;
 #[doc(hidden)]
 pub mod stalls;
 pub(crate) mod stamps;
@@ -67,7 +71,7 @@ use std::io::{self, Read};
 
 use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::verify::DatedHead;
-use crate::codes;
+use crate::values::codes;
 use crate::values::time::Timestamp;
 
 pub use bookmark::{AppendedBatches, Bookmark};

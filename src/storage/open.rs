@@ -18,7 +18,7 @@ use super::upstream::UpstreamError;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::place::CheckedPrefix;
 use crate::chain::verify::DatedHead;
-use crate::codes;
+use crate::values::codes;
 use crate::values::digest::Digest;
 
 /// Why a ledger can't be opened or made.

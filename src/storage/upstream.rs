@@ -22,7 +22,7 @@ use crate::chain::batches::BatchAssembler;
 use crate::chain::line::{EncodedBatch, Head, Line};
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
 use crate::chain::verify::{DatedHead, VerifyError};
-use crate::codes;
+use crate::values::codes;
 use crate::values::digest::Digest;
 
 /// A shared store that several machines append to.

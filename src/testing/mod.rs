@@ -36,6 +36,8 @@ mod group;
 mod history;
 mod install;
 mod ports;
+#[cfg(test)]
+pub(crate) mod regressions;
 mod resign;
 pub mod stores;
 mod story;

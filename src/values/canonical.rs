@@ -485,7 +485,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::test_support::config(256))]
+        #![proptest_config(crate::testing::regressions::config(256))]
 
         /// The independent canonicalizer's output passes, and serde's output passes only if it is the same.
         #[test]

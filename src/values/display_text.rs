@@ -97,7 +97,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::test_support::config(2_000))]
+        #![proptest_config(crate::testing::regressions::config(2_000))]
 
         /// The regular expression engine has its own Unicode tables.
         #[test]

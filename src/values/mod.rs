@@ -5,6 +5,8 @@
 pub(crate) mod artifact_scope;
 pub(crate) mod base64;
 pub mod canonical;
+#[doc(hidden)]
+pub mod codes;
 mod decimal;
 pub mod digest;
 pub mod display_text;

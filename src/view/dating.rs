@@ -5,9 +5,9 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::codes;
-use crate::ledger_files::clock::running_time;
+use crate::values::codes;
 use crate::values::time::{Seconds, Timestamp};
+use crate::view::clock::running_time;
 
 /// How far a ledger's head may be ahead of the writer's clock.
 pub const MAX_CLOCK_LEAD: Seconds = Seconds::FIVE_MINUTES;

@@ -9,7 +9,6 @@ use super::progress::{Watched, Watcher};
 use super::{LedgerError, LedgerWriter, SharedVerifier};
 use crate::chain::line::Head;
 use crate::chain::verify::DatedHead;
-use crate::ledger_files::clock::system_time;
 use crate::replay::{Replay, ReplayResult};
 use crate::rules::State;
 use crate::rules::tree_head::{LedgerOrigin, TreeHead};
@@ -21,6 +20,7 @@ use crate::storage::{
 use crate::values::key::SignatureVerifier;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
+use crate::view::clock::system_time;
 
 /// A ledger at one point in time. Clones share the state, so they are cheap.
 #[derive(Debug, Clone)]

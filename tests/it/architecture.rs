@@ -4,79 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Each part of the library with the parts that it may name.
-const PARTS: &[(&str, &[&str])] = &[
-    ("values", &[]),
-    ("rules", &["values"]),
-    ("chain", &["rules", "values"]),
-    ("replay", &["chain", "rules", "values"]),
-    ("receipts", &["chain", "replay", "rules", "values"]),
-    ("analysis", &["chain", "replay", "rules", "values"]),
-    ("guards", &["rules", "values"]),
-    ("model_files", &["rules", "values"]),
-    (
-        "plan",
-        &[
-            "authorization",
-            "builders",
-            "guards",
-            "ledger",
-            "model_files",
-            "names",
-            "replay",
-            "rules",
-            "values",
-        ],
-    ),
-    ("storage", &["chain", "values"]),
-    ("keys", &["rules", "storage", "values"]),
-    (
-        "records",
-        &[
-            "authorization",
-            "chain",
-            "keys",
-            "ledger",
-            "ledger_files",
-            "names",
-            "receipts",
-            "rules",
-            "side_files",
-            "storage",
-            "values",
-        ],
-    ),
-    (
-        "ledger",
-        &[
-            "authorization",
-            "chain",
-            "keys",
-            "ledger_files",
-            "replay",
-            "rules",
-            "storage",
-            "values",
-        ],
-    ),
-    (
-        "authorization",
-        &[
-            "chain",
-            "keys",
-            "ledger_files",
-            "rules",
-            "side_files",
-            "storage",
-            "values",
-        ],
-    ),
-    (
-        "ledger_files",
-        &["chain", "keys", "replay", "rules", "storage", "values"],
-    ),
-];
-
 /// What gives another answer on another machine or at another time.
 const IMPURE: &[&str] = &[
     "std::fs",
@@ -103,9 +30,7 @@ const PURE: &[&str] = &[
     "chain",
     "replay",
     "receipts",
-    "analysis",
-    "guards",
-    "model_files",
+    "artifacts/model_files",
     "plan",
 ];
 
@@ -164,18 +89,46 @@ fn names(line: &str, function: &str) -> bool {
         .any(|(at, _)| !line[..at].ends_with(|c: char| c.is_alphanumeric()))
 }
 
+/// The library's modules, in the order of the table in its README.
+fn modules_in_order() -> Vec<&'static str> {
+    let rows = include_str!("../../src/README.md").lines();
+    let names = rows.filter_map(|row| row.strip_prefix("| [`")?.split(['/', '.']).next());
+    names.collect()
+}
+
 #[test]
-fn each_part_names_only_those_below_it() {
-    for (part, below) in PARTS {
-        for (place, line) in code_below(&format!("src/{part}")) {
+fn the_readme_lists_every_module() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let mut found = BTreeSet::new();
+    for file in sources(&src) {
+        let top = file.strip_prefix(&src).unwrap().iter().next().unwrap();
+        found.insert(top.to_str().unwrap().trim_end_matches(".rs").to_owned());
+    }
+    found.remove("lib");
+    let listed = modules_in_order().into_iter().map(str::to_owned);
+    assert_eq!(found, BTreeSet::from_iter(listed));
+}
+
+#[test]
+fn a_module_uses_only_those_above_it_in_the_readme() {
+    let modules = modules_in_order();
+    let top_layer = modules.iter().position(|name| *name == "records").unwrap();
+    let code = code_below("src");
+    for (index, module) in modules.iter().enumerate() {
+        let own = [format!("/src/{module}/"), format!("/src/{module}.rs")];
+        for (place, line) in &code {
+            if !own.iter().any(|path| place.contains(path)) {
+                continue;
+            }
             for after in line.split("crate::").skip(1) {
-                let name = after
-                    .split(|c: char| !c.is_alphanumeric() && c != '_')
-                    .next();
-                let name = name.unwrap_or_default();
-                // Every part has errors, and `codes` holds only constants.
-                let is_allowed = name == *part || name == "codes" || below.contains(&name);
-                assert!(is_allowed, "{place}: {part} must not name {name:?}");
+                let mut words = after.split(|c: char| !c.is_alphanumeric() && c != '_');
+                let name = words.next().unwrap_or_default();
+                let is_allowed = match modules.iter().position(|other| *other == name) {
+                    Some(used) => used <= index,
+                    // The root's names hide the module that they come from, so only the top layer may use them.
+                    None => index > top_layer,
+                };
+                assert!(is_allowed, "{place}: {module} must not use {name:?}");
             }
         }
     }
@@ -444,8 +397,8 @@ fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
     let others = [
         "storage/faulty.rs",
         "server/src/http/tls.rs",
-        "src/artifact.rs",
-        "records/store/spool.rs",
+        "src/artifacts/mod.rs",
+        "records/log/spool.rs",
     ];
     for dir in ["src", "crates/app/src", "crates/server/src"] {
         for (place, line) in code_below(dir) {

@@ -1,6 +1,6 @@
 //! Replaying a history with an entry or a member's statements left out.
 
-use althing::analysis::counterfactual::{Counterfactual, OmittedCause, counterfactual};
+use althing::replay::analysis::counterfactual::{Counterfactual, OmittedCause, counterfactual};
 use althing::rules::kind::Decision::{Abstain, Approve, Reject};
 use althing::testing::{StandInVerifier, TestGroup, actions};
 

@@ -1,7 +1,7 @@
 //! Finding where two histories fork, checked against a plain comparison of their lines.
 
-use althing::analysis::divergence::{HistoryRelation, compare};
-use althing::analysis::state_differences::{state_at, state_differences};
+use althing::replay::analysis::divergence::{HistoryRelation, compare};
+use althing::replay::analysis::state_differences::{state_at, state_differences};
 use althing::rules::kind::Decision;
 use althing::testing::{
     ByteTampering, GeneratedHistory, HistoryStep, ProposedMatter, StandInVerifier, strategies,

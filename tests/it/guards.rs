@@ -1,7 +1,9 @@
 //! What the guards refuse, each next to the closest case that they let through.
 
 use althing::Decision::{Approve, Reject};
-use althing::guards::{Hazard, has_own_server, is_leftover, overtaken_revocations, same_again};
+use althing::plan::guards::{
+    Hazard, has_own_server, is_leftover, overtaken_revocations, same_again,
+};
 use althing::rules::Constitution;
 use althing::rules::action::RevocationTerms;
 use althing::testing::{SeededKey, SignatureMode, TestGroup, actions, genesis};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use althing::Decision::{self, Approve, Reject};
-use althing::guards::same_again;
+use althing::plan::guards::same_again;
 use althing::plan::outcome::ProposalOutcome;
 use althing::plan::renewal::RenewalError;
 use althing::plan::request::{GrantRequest, RequestError, Requester, Resolution};

@@ -414,7 +414,7 @@ fn the_encoding_changes_only_together_with_its_version() {
             Some("3"),
             Some("35b9445867af412cefee7a94ab41c6ad5e9dba8d55506de498131227eb937d48")
         ),
-        "raise VERSION in src/ledger_files/snapshot.rs, and update both values here"
+        "raise VERSION in src/view/snapshot.rs, and update both values here"
     );
 }
 

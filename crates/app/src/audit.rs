@@ -8,7 +8,7 @@ use althing::authorization::Authorizer;
 use althing::ledger::{Cancellation, OnProgress};
 use althing::receipts::confirmation::Outcome;
 use althing::records::Finding;
-use althing::side_files::CONFIRMATIONS;
+use althing::storage::side_files::CONFIRMATIONS;
 use althing::{State, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::{

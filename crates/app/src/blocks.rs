@@ -7,10 +7,10 @@ use serde::Serialize;
 
 use crate::Access;
 use althing::authorization::{Authorizer, Block, Installation};
-use althing::names::NameError;
 use althing::records::{EventKind, RecordEvent, RecordsError};
-use althing::side_files::{LEASES, TOKENS};
+use althing::rules::names::NameError;
 use althing::storage::LockTimeout;
+use althing::storage::side_files::{LEASES, TOKENS};
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_views::model::standing::has_block;
 use althing_views::{View, layout};
@@ -67,7 +67,7 @@ impl BlockChange {
         );
         if self.subject.as_str().contains('*') {
             warning += "; the * is not a wildcard, so block each model or agent by its name";
-        } else if let Some(near) = althing::names::suggestion(state, &self.subject) {
+        } else if let Some(near) = althing::rules::names::suggestion(state, &self.subject) {
             warning += &format!("; did you mean {}?", layout::name(state, near));
         }
         self.warnings.push(warning);

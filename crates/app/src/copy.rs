@@ -5,7 +5,7 @@ use std::path::Path;
 
 use althing::authorization::Installation;
 use althing::records::RecordLog;
-use althing::side_files::{CHECKPOINT, CONFIRMATIONS};
+use althing::storage::side_files::{CHECKPOINT, CONFIRMATIONS};
 use althing::{Checkpoint, LedgerId, State};
 use althing_hosting::internal::confirmation_files;
 

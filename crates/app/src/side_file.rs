@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use althing::side_files;
 use althing::storage::files;
+use althing::storage::side_files;
 
 #[derive(Debug)]
 pub struct SideFile {

@@ -17,7 +17,7 @@ use crate::status::LocalWork;
 use althing::authorization::Authorizer;
 use althing::ledger::Moment;
 use althing::records::UseCounts;
-use althing::side_files::CONFIRMATIONS;
+use althing::storage::side_files::CONFIRMATIONS;
 use althing::{NodeId, State, Subject};
 use althing_hosting::Node;
 use althing_hosting::internal::{CopiedConfirmations, GroupUse, UseLists, ledger_dir};

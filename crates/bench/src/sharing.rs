@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use althing::ledger::clock::system_time;
-use althing::side_files::USE_LISTS;
+use althing::storage::side_files::USE_LISTS;
 use althing::testing::{TestGroup, actions};
 use althing::{Decision, GrantId};
 use serde_json::{Value, json};

@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use althing::artifact::Artifact;
+use althing::artifacts::Artifact;
 use althing::values::digest::Digest;
 
 pub use denial::FilesDenial;

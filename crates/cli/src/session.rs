@@ -33,7 +33,7 @@ use althing::keys::{KeyStore, KeyStoreError, PublicKeyExport};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::records::RecordLog;
-use althing::side_files::HOST;
+use althing::storage::side_files::HOST;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;

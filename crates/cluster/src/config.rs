@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::ClusterError;
 use super::store::put;
-use althing::side_files::CLUSTER;
+use althing::storage::side_files::CLUSTER;
 use althing::values::encoding;
 use althing::values::id::NodeId;
 

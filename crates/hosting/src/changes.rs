@@ -71,7 +71,7 @@ mod kernel {
     use rustix::fs::inotify::{self, CreateFlags, Reader, WatchFlags};
 
     use super::FileChange;
-    use althing::side_files::ATTENDANT;
+    use althing::storage::side_files::ATTENDANT;
 
     pub(super) fn open() -> Option<OwnedFd> {
         inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok()

@@ -13,8 +13,8 @@ use crate::history::contains;
 use crate::machine_key::MachineKey;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::side_files::DISCARDED;
 use althing::storage::LedgerFiles;
+use althing::storage::side_files::DISCARDED;
 use althing::values::merkle::TreeRoot;
 use althing::{Digest, KeyStore};
 

@@ -14,8 +14,8 @@ use althing::ledger::signing::{JournaledKey, SignError};
 use althing::replay::UncheckedSignatures;
 use althing::rules::record::HeadSigner;
 use althing::rules::tree_head::{Cosignature, TreeHead};
-use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
+use althing::storage::side_files::CHECKPOINT;
 use althing::{Checkpoint, Digest, NodeId, State, Timestamp};
 
 /// How long after a write a server collects further signatures in memory.

@@ -157,7 +157,7 @@ use crate::store::place::followed_host;
 use crate::transport::breaker::Breaker;
 use althing::authorization::{HeadError, Installation, PinnedHeads, Role};
 use althing::ledger::LedgerView;
-use althing::side_files::CLUSTER;
+use althing::storage::side_files::CLUSTER;
 use althing::storage::stalls;
 use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 

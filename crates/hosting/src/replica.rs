@@ -31,8 +31,8 @@ use crate::transport::connection::{Connection, Connector, HostConnection, HostEr
 use crate::transport::http::HttpHost;
 use althing::authorization::{Fault, Role};
 use althing::ledger::ViewLoader;
-use althing::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
+use althing::storage::side_files::{ELECTION, HOST_TOKEN};
 use althing::{KeyStore, MlDsaVerifier, Timestamp};
 
 /// A read token with the address of the server that issued it. The token is sent to no other server.

@@ -10,9 +10,9 @@ use crate::wording::answers;
 use crate::wording::vocabulary::Vocabulary;
 use crate::{SettledState, View};
 use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
-use althing::names::is_stopped_without_grant;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
+use althing::rules::names::is_stopped_without_grant;
 use althing::values::time::{Seconds, Timestamp};
 use althing::{Digest, GrantKind};
 

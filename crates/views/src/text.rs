@@ -9,10 +9,10 @@ use chrono::{DateTime, Utc};
 
 pub use spreadsheet::csv_line;
 
-use althing::codes;
 use althing::records::day_before;
 use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
+use althing::values::codes;
 use althing::values::display_text;
 use althing::values::time::Seconds;
 use althing::values::time::format::{duration, time_between};

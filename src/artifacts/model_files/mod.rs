@@ -4,7 +4,7 @@
 //! proposer can write anything there. A list therefore counts only for a scope whose values it reproduces. That makes
 //! its origin irrelevant: a renewal carries no list, and uses that of the first proposal.
 //!
-//! This module is pure, and no authorization depends on it. [`Artifact`](crate::artifact::Artifact) reads the files.
+//! This module is pure, and no authorization depends on it. [`Artifact`](crate::artifacts::Artifact) reads the files.
 
 mod list;
 mod mismatch;

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 
 use super::{Authorizer, ISOLATION_HINT};
 use crate::authorization::{Role, Unavailable};
-use crate::codes;
+use crate::values::codes;
 use crate::values::time::format::duration;
 use crate::values::time::{Seconds, Timestamp};
 

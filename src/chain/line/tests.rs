@@ -269,7 +269,7 @@ fn a_truncated_position_is_distinguished_from_a_malformed_one() {
 }
 
 proptest! {
-    #![proptest_config(crate::test_support::config(512))]
+    #![proptest_config(crate::testing::regressions::config(512))]
 
     #[test]
     fn no_bytes_make_the_decoder_panic(bytes in prop::collection::vec(any::<u8>(), 0..600)) {

@@ -3,11 +3,11 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::codes;
 use crate::keys::private_files::PrivateFileError;
 use crate::keys::{SignerError, SigningKeyError};
 use crate::rules::statement::StatementError;
 use crate::storage::files;
+use crate::values::codes;
 use crate::values::merkle::TreeRoot;
 
 /// Why nothing was signed.

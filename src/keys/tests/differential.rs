@@ -78,7 +78,7 @@ fn check<P: MlDsaParams>(
 }
 
 proptest! {
-    #![proptest_config(crate::test_support::config(16))]
+    #![proptest_config(crate::testing::regressions::config(16))]
 
     #[test]
     fn both_implementations_agree(

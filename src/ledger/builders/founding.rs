@@ -1,12 +1,14 @@
 //! Builds and signs the founding statement.
 
 use super::{StatementFailure, invalid, parse};
-use crate::keys::PublicKeyExport;
+use crate::keys::{MlDsaVerifier, PublicKeyExport};
 use crate::ledger::clock::system_time;
 use crate::ledger::signing::{JournaledKey, SignError};
-use crate::{
-    Founder, Founding, Genesis, Host, MlDsaVerifier, Policy, Statement, Timestamp, Weight,
-};
+use crate::rules::Policy;
+use crate::rules::statement::Statement;
+use crate::rules::statements::{Founder, Founding, Genesis, Host};
+use crate::values::time::Timestamp;
+use crate::values::weight::Weight;
 
 /// Builds a [`Founding`]. The first founder is the host.
 #[derive(Debug, Clone)]
@@ -43,7 +45,7 @@ impl Founding {
 }
 
 impl Founder {
-    /// Starts a founder from its name and public keys, as [`KeyStore::public`](crate::KeyStore::public) returns them.
+    /// Starts a founder from its name and public keys, as [`KeyStore::public`](crate::keys::KeyStore::public) returns them.
     pub fn builder(key: PublicKeyExport) -> FounderBuilder {
         FounderBuilder {
             key,

@@ -7,13 +7,16 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use crate::keys::KeyStoreError;
+use crate::keys::{KeyStore, KeyStoreError};
 use crate::ledger::signing::{JournaledKey, SignError};
+use crate::ledger::{Ledger, LedgerError};
+use crate::rules::kind::Decision;
+use crate::rules::state::ProposalStatus;
 use crate::rules::statements::{hash_of, id_of};
-use crate::{
-    Command, Decision, KeyAlgorithm, KeyStore, Ledger, LedgerError, ProposalId, ProposalStatus,
-    Refusal, State, Timestamp,
-};
+use crate::rules::{Command, Refusal, State};
+use crate::values::id::ProposalId;
+use crate::values::key::KeyAlgorithm;
+use crate::values::time::Timestamp;
 pub use founding::{FounderBuilder, FoundingBuilder};
 pub use proposal::ProposalBuilder;
 

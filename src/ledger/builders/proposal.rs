@@ -6,15 +6,15 @@ use serde_json::Map;
 
 use super::{StatementFailure, invalid, parse};
 use crate::ledger::signing::ProposalDraft;
-use crate::names::NameError;
-use crate::rules::action::{NewMember, RevocationTerms};
-use crate::rules::statements::MemberKeys;
+use crate::rules::State;
+use crate::rules::action::{Action, GrantTerms, NewMember, RevocationTerms};
+use crate::rules::kind::GrantKind;
+use crate::rules::names::{NameError, SubjectName};
+use crate::rules::statements::{MemberKeys, Proposal};
+use crate::values::id::{GrantId, NodeId, Subject};
 use crate::values::label::{Prose, Title};
-use crate::values::time::Seconds;
-use crate::{
-    Action, GrantId, GrantKind, GrantTerms, NodeId, Proposal, State, Subject, SubjectName,
-    Timestamp, Weight,
-};
+use crate::values::time::{Seconds, Timestamp};
+use crate::values::weight::Weight;
 
 /// Builds a proposal for [`Group::propose`](crate::Group::propose) or `Node::propose`. The first invalid value is
 /// reported there, or by [`build`](Self::build).

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::Planner;
-use crate::guards::revokes_replaced_grant;
 use crate::plan::dormant::{is_dormant, is_lost, is_moot_stop};
+use crate::plan::guards::revokes_replaced_grant;
 use crate::plan::offers::{SHORTEST_FREEZE, could_freeze, is_worth_approving};
 use crate::plan::reversal::{contemporaries, undoes};
 use crate::plan::{

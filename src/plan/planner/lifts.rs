@@ -1,8 +1,8 @@
 //! What a plan says about the stops that are open across a lift. Only people can tell whether those are still wanted.
 
 use super::Planner;
-use crate::guards::revokes_replaced_grant;
 use crate::plan::dormant::is_lost;
+use crate::plan::guards::revokes_replaced_grant;
 use crate::plan::stale::{
     is_answered_by_lift, is_left_by_lift, lift_since, opposing_vote, overlap, stop_target,
 };

@@ -2,9 +2,9 @@
 
 use super::Planner;
 use crate::authorization::Standings;
-use crate::guards::is_outgrown;
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::{is_abandoned, is_lost};
+use crate::plan::guards::is_outgrown;
 use crate::plan::outgrown::has_other_members;
 use crate::plan::renewal::last_renewal;
 use crate::plan::repeat::{

@@ -2,9 +2,9 @@
 
 use super::{PlanError, Planner, apply, imagined};
 use crate::authorization::{Authorizer, VoteBrief};
-use crate::guards::{Hazard, keep_rejection, match_urn};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_dormant;
+use crate::plan::guards::{Hazard, keep_rejection, match_urn};
 use crate::plan::prospect::check_approval;
 use crate::plan::renewal::standing_renewal;
 use crate::plan::wider::is_disowned;

@@ -2,10 +2,10 @@
 
 use super::{PlanError, Planner};
 use crate::ledger::signing::ProposalDraft;
-use crate::names::SubjectName;
 use crate::plan::stale::{AFTER_RELEASE, has_grant_since};
 use crate::plan::{Plan, Prospect, StopMode};
 use crate::rules::action::Action;
+use crate::rules::names::SubjectName;
 use crate::rules::statements::Proposal;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::label::Prose;

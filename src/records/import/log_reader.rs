@@ -16,13 +16,13 @@ use super::row_context::{CallQuestion, ContextReader};
 use super::subject_keys::RowValues;
 use crate::authorization::{Authorizer, Fault, Unavailable};
 use crate::records::LogMember::{About, Input, Model, Person, Request, Tool, Version};
+use crate::records::log::draft::{RecordDraft, RecordDrafts, SharedFields};
+use crate::records::log::marks::Marks;
+use crate::records::log::restores::RestoreGap;
+use crate::records::log::settings::Settings;
 use crate::records::privacy::follow_ups::RequestIndex;
 use crate::records::privacy::persons::{PersonKey, PersonKeys};
 use crate::records::privacy::sealing::Sealer;
-use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
-use crate::records::store::marks::Marks;
-use crate::records::store::restores::RestoreGap;
-use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::{
     self, Judgement, RecentAnswers, Ruling, is_beyond_knowledge,
 };

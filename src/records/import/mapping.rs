@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use super::times::Offsets;
 use crate::records::RecordsError;
-use crate::records::store::book::records_dir;
-use crate::records::store::disk;
+use crate::records::log::book::records_dir;
+use crate::records::log::disk;
 use crate::storage::files;
 use crate::values::digest::Digest;
 use pattern::Pattern;

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use super::governance_export;
 use super::log_line::{LoggedField, fields_of, lines_of, unquoted};
 use super::paths::children;
-use crate::records::store::book::RecordBook;
+use crate::records::log::book::RecordBook;
 use crate::records::{RecordKind, RecordsError};
 use crate::storage::LockTimeout;
 use crate::values::digest::Digest;

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::chain::line::Head;
-use crate::records::store::book::{RecordBook, records_dir};
-use crate::records::store::disk::{self, PrivateDisk, failed};
+use crate::records::log::book::{RecordBook, records_dir};
+use crate::records::log::disk::{self, PrivateDisk, failed};
 use crate::records::{RecordsError, StoredRecord};
 use crate::storage::backend::Storage as _;
 use crate::storage::{LedgerFiles, LockTimeout, files};

@@ -6,9 +6,9 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::chain::line::Head;
-use crate::codes;
 use crate::records::usage::obeyed::{self, Disregarded};
 use crate::records::{RecordKind, RecordedLog};
+use crate::values::codes;
 
 /// Names come from the log, so the number of warnings of one kind must be bounded.
 const MAX_WARNINGS: usize = 64;

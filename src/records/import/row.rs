@@ -16,7 +16,7 @@ use super::presets::{ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
 use super::times::Precision;
 use crate::records::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
-use crate::records::store::marks::Marks;
+use crate::records::log::marks::Marks;
 use crate::records::usage::obeyed::{self, Disregarded, Yes};
 use crate::records::{LogOptions, LogReport, Preset, RecordEvent, RecordKind, RecordMark};
 use crate::rules::grants::CheckReason;

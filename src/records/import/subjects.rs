@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 
 use super::mapping::rules::Rules;
 use super::mapping::values::Target;
-use crate::names::{SubjectName, logged_model};
 use crate::records::RecordKind;
 use crate::records::usage::judgement::grant_kinds;
 use crate::rules::kind::GrantKind;
+use crate::rules::names::{SubjectName, logged_model};
 use crate::rules::state::State;
 use crate::values::id::Subject;
 

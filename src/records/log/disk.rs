@@ -9,9 +9,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::records::RecordsError;
-use crate::side_files::{self, Versioning};
 use crate::storage::backend::{Disk, Storage};
 use crate::storage::lock::LockError;
+use crate::storage::side_files::{self, Versioning};
 use crate::storage::{AppendError, LockTimeout, files};
 
 pub(crate) const FILE_MODE: u32 = 0o640;

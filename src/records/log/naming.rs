@@ -10,8 +10,8 @@ use uuid::Uuid;
 use super::book::records_dir;
 use super::settings::Settings;
 use crate::records::{RecordLog, RecordsError};
-use crate::side_files::{FORMER_ANCHORS, RECORD_LOG};
 use crate::storage::AppendError;
+use crate::storage::side_files::{FORMER_ANCHORS, RECORD_LOG};
 use crate::values::slug::Slug;
 
 /// A generated name is this prefix and random hexadecimal digits.

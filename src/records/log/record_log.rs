@@ -9,7 +9,6 @@ use super::naming;
 use super::restores::Restores;
 use super::settings::Settings;
 use super::verifying::{ReviewOptions, verify_chain};
-use crate::codes;
 use crate::records::import::spelling;
 use crate::records::privacy::erasures;
 use crate::records::privacy::persons::PersonKeys;
@@ -20,8 +19,9 @@ use crate::records::{
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
-use crate::side_files::{FORMER_ANCHORS, RECORD_LOG};
+use crate::storage::side_files::{FORMER_ANCHORS, RECORD_LOG};
 use crate::storage::{AppendError, LockTimeout};
+use crate::values::codes;
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
 use crate::values::slug::Slug;

@@ -13,7 +13,7 @@ use super::search::reader;
 use crate::chain::lines::ReadLineError;
 use crate::records::usage::event::MAX_DETAIL_CHARS;
 use crate::records::{EventKind, RecordEvent, RecordLog, RecordsError, StoredRecord};
-use crate::side_files::RESTORE;
+use crate::storage::side_files::RESTORE;
 use crate::storage::{LedgerFiles, LockTimeout};
 use crate::values::time::Timestamp;
 

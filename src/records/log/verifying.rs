@@ -25,7 +25,6 @@ use super::search::reader;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
-use crate::ledger_files::progress::{Cancellation, OnProgress, Progress, Watched};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::processes::{ProcessTally, VersionProcesses};
 use crate::records::usage::tally::Tally;
@@ -41,6 +40,7 @@ use crate::storage::OpenError;
 use crate::values::id::{GrantId, NodeId};
 use crate::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
 use crate::values::time::Timestamp;
+use crate::view::progress::{Cancellation, OnProgress, Progress, Watched};
 
 /// The result of verifying all records.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 
 use super::{Prediction, VERSION};
+use crate::records::log::book::records_dir;
+use crate::records::log::marks;
 use crate::records::privacy::persons::PersonKeys;
-use crate::records::store::book::records_dir;
-use crate::records::store::marks;
 use crate::records::{OpenedRecord, RecordKind, RecordsError, StoredRecord};
 use crate::storage::{AppendError, LedgerFiles};
 

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use super::persons::{PersonKey, PersonKeys};
 use super::tombstones::Tombstone;
-use crate::records::store::book::RecordBook;
-use crate::records::store::search::{has_any, reader, scan};
-use crate::records::store::settings::Settings;
+use crate::records::log::book::RecordBook;
+use crate::records::log::search::{has_any, reader, scan};
+use crate::records::log::settings::Settings;
 use crate::records::{EventKind, RecordEvent, RecordsError, StoredRecord};
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;

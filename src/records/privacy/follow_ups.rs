@@ -13,7 +13,7 @@ use super::persons::PersonKey;
 use super::sealing::slot_of;
 use crate::chain::lines::ReadLineError;
 use crate::records::import::log_line::unquoted;
-use crate::records::store::book::records_dir;
+use crate::records::log::book::records_dir;
 use crate::records::{RecordsError, StoredRecord};
 use crate::storage::LedgerFiles;
 

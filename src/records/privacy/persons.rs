@@ -13,7 +13,7 @@ use super::recent_keys::RecentKeys;
 use super::tombstones::{Tag, Tombstone, Tombstones};
 use crate::keys::secret::SecretError;
 use crate::records::import::spelling;
-use crate::records::store::book::records_dir;
+use crate::records::log::book::records_dir;
 use crate::records::{RecordQuery, RecordsError};
 use crate::storage::files;
 use crate::values::digest::Digest;

@@ -19,7 +19,7 @@ use super::persons::{PersonKey, PersonKeys};
 use crate::keys::secret::{self, SecretBytes};
 use crate::records::import::hashed_text::hash_in;
 use crate::records::import::paths::children;
-use crate::records::store::draft::RecordDraft;
+use crate::records::log::draft::RecordDraft;
 use crate::records::{RecordMark, RecordsError, StoredRecord};
 use crate::storage::AppendError;
 use crate::values::digest::Digest;

@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 
 use crate::keys::private_files::FILE_MODE;
 use crate::records::RecordsError;
-use crate::records::store::book::records_dir;
-use crate::records::store::disk::failed;
+use crate::records::log::book::records_dir;
+use crate::records::log::disk::failed;
 use crate::storage::files;
 use crate::values::time::Timestamp;
 

@@ -16,7 +16,7 @@ use super::judgement::{RecentAnswers, has_earlier_grant};
 use crate::authorization::history::entry_of;
 use crate::records::import::log_line::unquoted;
 use crate::records::import::subjects::known_subject;
-use crate::records::store::retraction::is_retracted;
+use crate::records::log::retraction::is_retracted;
 use crate::records::{
     EventKind, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord, is_late,
 };

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::refusals::DeniedRequest;
-use crate::records::store::book::RecordBook;
-use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
-use crate::records::store::marks::Marks;
+use crate::records::log::book::RecordBook;
+use crate::records::log::draft::{RecordDraft, RecordDrafts, SharedFields};
+use crate::records::log::marks::Marks;
 use crate::records::{RecordKind, RecordMark, RecordsError};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;

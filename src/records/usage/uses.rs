@@ -19,10 +19,9 @@ use serde::{Deserialize, Serialize};
 use super::processes::ProcessTally;
 use super::refusals::{DeniedAttempts, Refusals};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
-use crate::ledger_files::Cancellation;
 use crate::records::import::log_line::unquoted;
-use crate::records::store::book::records_dir;
-use crate::records::store::completeness::Omissions;
+use crate::records::log::book::records_dir;
+use crate::records::log::completeness::Omissions;
 use crate::records::{
     Enforcement, EventKind, Finding, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
 };
@@ -32,6 +31,7 @@ use crate::rules::state::State;
 use crate::storage::{LedgerFiles, SegmentInfo};
 use crate::values::id::{GrantId, Subject};
 use crate::values::time::{Seconds, Timestamp};
+use crate::view::Cancellation;
 use corrections::Corrections;
 
 /// The number of days that are counted, today included.
@@ -614,8 +614,8 @@ fn first_of(files: &LedgerFiles, segments: &[SegmentInfo], day: Timestamp) -> io
 #[allow(clippy::disallowed_methods, reason = "a test damages files")]
 mod tests {
     use super::*;
-    use crate::records::store::book::RecordBook;
-    use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
+    use crate::records::log::book::RecordBook;
+    use crate::records::log::draft::{RecordDraft, RecordDrafts, SharedFields};
     use crate::storage::LockTimeout;
 
     fn at(text: &str) -> Timestamp {

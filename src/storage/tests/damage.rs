@@ -194,7 +194,7 @@ fn opening_a_damaged_ledger_names_the_place_and_changes_nothing() {
 }
 
 proptest! {
-    #![proptest_config(crate::test_support::config(256))]
+    #![proptest_config(crate::testing::regressions::config(256))]
 
     /// Whatever bytes follow the acknowledged batches, nothing panics and those batches are kept.
     #[test]

@@ -15,17 +15,17 @@ use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
 
 use super::*;
-use crate::analysis::counterfactual::{OmittedCause, counterfactual};
 use crate::authorization::PinnedHeads;
-use crate::ledger_files::history::replay_with_pager;
-use crate::ledger_files::snapshot::{SnapshotDir, measure};
-use crate::ledger_files::{LedgerView, ViewLoader};
+use crate::replay::analysis::counterfactual::{OmittedCause, counterfactual};
 use crate::rules::{Command, Event, State};
 use crate::storage::LedgerFiles;
 use crate::testing::strategies::stories;
 use crate::testing::{StandInVerifier, TestGroup, actions};
 use crate::values::canonical::canonicalize;
 use crate::values::digest::Digest;
+use crate::view::history::replay_with_pager;
+use crate::view::snapshot::{SnapshotDir, measure};
+use crate::view::{LedgerView, ViewLoader};
 
 const SMALL_WINDOW: u64 = 8;
 

@@ -4,10 +4,10 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 
 use super::{DRAFT, Manifest, ORIGIN, PAGES, PageLog, SnapshotDir, place_of};
-use crate::ledger_files::LedgerView;
 use crate::storage::stalls::Receiving;
 use crate::storage::stamps::Stamps;
 use crate::storage::{LedgerFiles, files};
+use crate::view::LedgerView;
 
 /// The pages of a new snapshot, and the lock on its directory. Dropping a draft removes its file.
 pub(crate) struct Draft {

@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use crate::ledger_files::LedgerError;
+use crate::view::LedgerError;
 
 const PROBLEM: &str =
     "a part of the snapshot is damaged, and the ledger can't be read to restore it";

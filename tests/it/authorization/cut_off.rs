@@ -1,7 +1,7 @@
 //! Seven days out of touch, from the stored times alone.
 
 use althing::authorization::{Contacts, Exchanges, Question};
-use althing::side_files::CONTACTS;
+use althing::storage::side_files::CONTACTS;
 use althing::testing::{TestGroup, actions};
 use althing::{Context, GrantKind, Seconds, Timestamp};
 

@@ -1,6 +1,6 @@
 //! The indexes that the rules keep find what a search through all proposals would find.
 
-use althing::names::is_stopped_without_grant;
+use althing::rules::names::is_stopped_without_grant;
 use althing::rules::state::ProposalState;
 use althing::testing::{TestGroup, actions, strategies};
 use althing::{Command, ProposalId, ProposalStatus};

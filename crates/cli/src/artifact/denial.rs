@@ -4,8 +4,8 @@ use serde::Deserialize;
 
 use crate::enforcement::server::Server;
 use althing::Digest;
-use althing::artifact::Artifact;
-use althing::model_files::{ApprovedFiles, Mismatch};
+use althing::artifacts::Artifact;
+use althing::artifacts::model_files::{ApprovedFiles, Mismatch};
 use althing_views::layout::escaped;
 use althing_views::wording::model_files;
 

@@ -14,7 +14,7 @@ use crate::exit::ExitReason;
 use crate::output::CommandReport;
 use crate::session::CliSession;
 use althing::authorization::{Fault, Installation};
-use althing::side_files::RESTORED_FROM;
+use althing::storage::side_files::RESTORED_FROM;
 use althing::storage::{LedgerReader, files};
 use althing::{Digest, LedgerId, Timestamp};
 use althing_views::layout::{self, Text, escaped};

@@ -22,8 +22,8 @@ use super::archive::{Content, Item, changed, is_open_lease};
 use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use althing::KeyStore;
-use althing::side_files::{NODE_KEYS, PYTHON_YES, RESTORED_FROM};
 use althing::storage::lock::{HeldLock as _, LockError, WriterLock};
+use althing::storage::side_files::{NODE_KEYS, PYTHON_YES, RESTORED_FROM};
 use althing::storage::{LockTimeout, OpenError, files};
 
 /// A log up to this size is read into memory when the snapshot is taken.

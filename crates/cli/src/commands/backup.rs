@@ -17,7 +17,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::authorization::{Fault, Installation, Role};
 use althing::ledger::LedgerView;
-use althing::side_files::NODE_KEYS;
+use althing::storage::side_files::NODE_KEYS;
 use althing::storage::{Upstream, files};
 use althing::{KeyStore, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, mark_moved};

@@ -10,15 +10,15 @@ use serde_json::Value;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use althing::analysis::divergence::{
-    EntrySummary, HistoryComparison, HistoryRelation, HistorySide, LineDamage, compare,
-};
-use althing::analysis::state_differences::{
-    Difference, StateDifferences, state_at, state_differences,
-};
 use althing::chain::line::Head;
 use althing::keys::MlDsaVerifier;
 use althing::replay::ReplaySource;
+use althing::replay::analysis::divergence::{
+    EntrySummary, HistoryComparison, HistoryRelation, HistorySide, LineDamage, compare,
+};
+use althing::replay::analysis::state_differences::{
+    Difference, StateDifferences, state_at, state_differences,
+};
 use althing::rules::State;
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;

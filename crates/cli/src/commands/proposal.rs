@@ -11,7 +11,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::ProposalId;
-use althing::model_files::ProposedFiles;
+use althing::artifacts::model_files::ProposedFiles;
 use althing::plan::Consequences;
 use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::ProposalStatus;

@@ -23,7 +23,6 @@ use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::{write_private_text, write_text};
 use althing::Checkpoint;
-use althing::codes;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
 use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
@@ -39,6 +38,7 @@ use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::rules::statements::RecordsAnchor;
 use althing::values::canonical::canonicalize;
+use althing::values::codes;
 use althing::values::encoding;
 use althing::values::id::{GrantId, LedgerId};
 use althing::values::time::{Seconds, Timestamp};

@@ -13,11 +13,11 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use althing::analysis::counterfactual::{
-    Counterfactual, CounterfactualError, OmittedCause, counterfactual,
-};
 use althing::keys::MlDsaVerifier;
 use althing::replay::ReplaySource;
+use althing::replay::analysis::counterfactual::{
+    Counterfactual, CounterfactualError, OmittedCause, counterfactual,
+};
 use althing_views::View;
 use althing_views::layout::{Text, dim, escaped, fields};
 use althing_views::moment::MomentViews as _;

@@ -20,7 +20,7 @@ use crate::upstream::local_data;
 use althing::authorization::{Fault, Installation, PinnedHead, Role};
 use althing::ledger::LedgerView;
 use althing::records::RecordLog;
-use althing::side_files::RESTORED_FROM;
+use althing::storage::side_files::RESTORED_FROM;
 use althing::storage::{FileStore, LedgerFiles};
 use althing::{Digest, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{

@@ -18,7 +18,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file::read_secret;
 use althing::ledger::signing::JournaledKey;
-use althing::log_writer;
+use althing::storage::log_writer;
 use althing::values::time::Seconds;
 use althing_hosting::internal::{codes, local_addresses, owner_token};
 use althing_server::tokens::TokenFile;

@@ -28,7 +28,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
 use crate::verdict::Verdict;
-use althing::artifact::Artifact;
+use althing::artifacts::Artifact;
 use althing::{Context, GrantKind, SubjectName};
 use althing_hosting::internal::codes;
 use althing_hosting::internal::{Point, RENEWAL};

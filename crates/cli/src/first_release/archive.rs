@@ -79,7 +79,7 @@ pub(super) fn copy_predictions(old: &OldLedger, new: &CliSession) -> Result<(), 
 pub(super) fn copy_tokens(old: &OldLedger, to: &Path) -> Result<(), CliError> {
     let tokens = TokenFile::of_ledger(&old.local_dir).list()?;
     write(
-        &althing::side_files::TOKENS.path(to),
+        &althing::storage::side_files::TOKENS.path(to),
         0o600,
         &json!({"tokens": tokens}),
     )

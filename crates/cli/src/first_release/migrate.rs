@@ -32,7 +32,7 @@ use grants::GrantRow;
 
 const ARCHIVE: &str = "first-release";
 const FOUNDING: &str = "founding.json";
-const REPORT: &str = althing::side_files::MIGRATION.name();
+const REPORT: &str = althing::storage::side_files::MIGRATION.name();
 
 /// Arguments of `migrate`.
 #[derive(Debug, Args)]

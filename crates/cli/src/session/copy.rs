@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::upstream;
 use althing::authorization::Installation;
 use althing::chain::line::Head;
-use althing::side_files::HOST;
+use althing::storage::side_files::HOST;
 use althing::storage::upstream::compare;
 use althing::storage::{
     EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions, Upstream,

@@ -12,7 +12,7 @@ use althing::chain::lines::{LineEnding, LineReader};
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::rules::Event;
-use althing::side_files::PENDING_STOPS;
+use althing::storage::side_files::PENDING_STOPS;
 use althing::storage::{LedgerFiles, LedgerReader, OpenError, check_exists};
 use althing::values::id::LedgerId;
 use althing_hosting::internal::codes;

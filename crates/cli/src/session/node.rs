@@ -9,7 +9,7 @@ use althing::ledger::signing::JournaledKey;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::plan::Plan;
 use althing::replay::UncheckedSignatures;
-use althing::side_files::HOST_TOKEN;
+use althing::storage::side_files::HOST_TOKEN;
 use althing::{Command, Entry, LedgerError, Timestamp};
 use althing_hosting::internal::{
     EnforcementPoints, Plans, PythonHoldup, Replication, SyncOptions, ledger_dir,

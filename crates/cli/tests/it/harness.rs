@@ -242,7 +242,9 @@ pub fn words(line: &str) -> Vec<String> {
 /// Makes a directory follow a server without joining it, so that the server need not exist.
 pub fn follow_unchecked(dir: &Path, url: &str) {
     let host = serde_json::json!({"url": url});
-    althing::side_files::HOST.store(dir, &host).unwrap();
+    althing::storage::side_files::HOST
+        .store(dir, &host)
+        .unwrap();
 }
 
 /// Copies a directory with everything in it, as private as it is. A server may be writing there.

@@ -1,7 +1,7 @@
 //! The file list in a proposal: what voters see of it, and what a denial says with it.
 
 use crate::harness::Says as _;
-use althing::artifact::Artifact;
+use althing::artifacts::Artifact;
 use althing::ledger::clock::system_time;
 use althing::testing::{TestGroup, actions};
 use althing::{Action, Command, Digest, GrantTerms, Timestamp};

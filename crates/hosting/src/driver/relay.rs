@@ -19,7 +19,7 @@ use crate::store::queue;
 use crate::threads::{StopSignal, Threads};
 use crate::time::{self, Stamp};
 use crate::transport::connection::{Connection, HostError};
-use althing::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
+use althing::storage::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
 use althing::storage::stalls::Receiving;
 use althing::{Digest, Head, NodeId};
 

@@ -23,8 +23,8 @@ use crate::{history, threads};
 use althing::authorization::{Fault, Role};
 use althing::ledger::LedgerView;
 use althing::ledger::cluster::{ClusterRisk, changes_members};
-use althing::side_files::HOST;
 use althing::storage::files;
+use althing::storage::side_files::HOST;
 use althing::{Action, Command, Seconds, State};
 
 /// Each term has its own heights, so that a key never signs for one height in two clusters of the same ledger.

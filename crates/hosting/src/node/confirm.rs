@@ -35,7 +35,7 @@ use crate::threads;
 use crate::time::Stamp;
 use althing::authorization::{PinnedHeads, Role};
 use althing::receipts::confirmation::Confirmation;
-use althing::side_files::LEASES;
+use althing::storage::side_files::LEASES;
 use althing::{Digest, NodeId, ProposalId, PublicKey, Timestamp};
 pub(super) use database::enrolled_on_databases;
 pub use database::note_move_to_database;

@@ -17,7 +17,7 @@ use althing::authorization::{Fault, Role};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
-use althing::side_files::CHECKPOINT;
+use althing::storage::side_files::CHECKPOINT;
 use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State, Timestamp};
 
 /// How long the other members' servers get to cosign. One that is running needs a fraction of a second.

@@ -9,11 +9,11 @@ use crate::protocol::queue::GuardRefusal;
 use crate::protocol::role::Reason;
 use crate::transport::connection::HostError;
 use althing::authorization::{HeadError, Unavailable};
-use althing::guards::Hazard;
 use althing::ledger::past::NoSuchPoint;
 use althing::ledger::signing::SignError;
-use althing::names::NameError;
+use althing::plan::guards::Hazard;
 use althing::records::{RecordsError, VerifyLogError};
+use althing::rules::names::NameError;
 use althing::{LedgerError, StatementFailure, Timestamp};
 
 /// Why a [`Node`](crate::Node) could not do what it was asked to.

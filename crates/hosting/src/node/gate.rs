@@ -27,7 +27,7 @@ use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
 use althing::ledger::signing::SignError;
 use althing::ledger::{LedgerView, MAX_SILENCE};
-use althing::side_files::{HOSTING_LOCK, REPLICAS};
+use althing::storage::side_files::{HOSTING_LOCK, REPLICAS};
 use althing::{Command, LedgerError, NodeId, Seconds, State, Timestamp};
 
 #[derive(Default)]

@@ -32,7 +32,7 @@ use crate::{keyring, transport};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::statement::StatementContent;
-use althing::side_files::PEERS;
+use althing::storage::side_files::PEERS;
 use althing::{Digest, NodeId, Signed, SigningKey, State, Statement};
 
 /// The timeout for a peer while a user is waiting for the result.

@@ -15,7 +15,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::{Cosignature, TreeHead};
-use althing::side_files::CHECKPOINT;
+use althing::storage::side_files::CHECKPOINT;
 use althing::{Action, Checkpoint, Digest, MlDsaVerifier, NodeId, PublicKey, SigningKey, State};
 
 const INTERVAL: Duration = Duration::from_secs(2);

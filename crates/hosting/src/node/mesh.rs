@@ -17,7 +17,7 @@ use crate::protocol::exchange::Summary;
 use crate::store::queue;
 use crate::time::{self, Stamp};
 use althing::ledger::LedgerView;
-use althing::side_files::{CONFIRMATIONS, PEERS, PENDING_STOPS};
+use althing::storage::side_files::{CONFIRMATIONS, PEERS, PENDING_STOPS};
 use althing::{Digest, Head, NodeId};
 
 /// How often a node repeats what it has, in case a message was lost.

@@ -22,7 +22,7 @@ use althing::receipts::confirmation::{
 };
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::side_files::CONFIRMATIONS;
+use althing::storage::side_files::CONFIRMATIONS;
 use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Subject, Timestamp};
 
 /// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.

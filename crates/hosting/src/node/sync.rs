@@ -24,7 +24,7 @@ use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::side_files::ELECTION;
+use althing::storage::side_files::ELECTION;
 use althing::storage::stalls::Receiving;
 
 /// The timeout for auxiliary requests, which must not delay a step for long.

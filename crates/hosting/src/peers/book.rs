@@ -12,8 +12,8 @@ use crate::store::place::{Lock, is_same_url};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
-use althing::side_files::PEERS;
 use althing::storage::LedgerFiles;
+use althing::storage::side_files::PEERS;
 use althing::{Entry, Event, Host, NodeId, Signed, State};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -11,8 +11,8 @@ use crate::protocol::exchange::SharedStops;
 use crate::protocol::facts::Facts;
 use crate::store::queue;
 use althing::ledger::LedgerView;
-use althing::side_files::{PEERS, PENDING_STOPS};
 use althing::storage::files;
+use althing::storage::side_files::{PEERS, PENDING_STOPS};
 use althing::{Head, Timestamp};
 
 /// The version of a file that was last read. It is kept open, so that no later version can get the same inode.

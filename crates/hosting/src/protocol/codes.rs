@@ -1,6 +1,6 @@
-//! The library's [named error codes](althing::codes), and those of nodes and servers that their callers branch on.
+//! The library's [named error codes](althing::values::codes), and those of nodes and servers that their callers branch on.
 
-pub use althing::codes::*;
+pub use althing::values::codes::*;
 
 pub const ACCESS_SCOPE: &str = "access.scope";
 pub const ACCESS_TOKEN_INVALID: &str = "access.token-invalid";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::facts::Facts;
 use althing::authorization::overtakes;
-use althing::guards::Hazard;
+use althing::plan::guards::Hazard;
 use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};

@@ -21,7 +21,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::{Replay, UncheckedSignatures};
 use althing::rules::statements::{HostChange, HostElection};
-use althing::side_files::{ELECTION, SETTLED};
+use althing::storage::side_files::{ELECTION, SETTLED};
 use althing::values::merkle::TreeRoot;
 use althing::{Command, Head, LedgerError, Refusal, State, Timestamp};
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use althing::authorization::Contacts;
-use althing::side_files::CONTACTS;
+use althing::storage::side_files::CONTACTS;
 
 /// Applies `change`, and writes the file if the result differs.
 ///

@@ -13,8 +13,8 @@ use althing::ProposalKind::{AddNode, ChangeNode, RemoveNode, ReplaceKey};
 use althing::chain::note::MAX_NOTE_BYTES;
 use althing::receipts::changes_signers;
 use althing::replay::UncheckedSignatures;
-use althing::side_files::KEPT_CHECKPOINTS;
 use althing::storage::files;
+use althing::storage::side_files::KEPT_CHECKPOINTS;
 use althing::{Action, Checkpoint, NodeId, ProposalStatus, State, Timestamp};
 
 /// The last decision that changed who signs checkpoints.

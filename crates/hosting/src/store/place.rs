@@ -14,8 +14,10 @@ use serde::{Deserialize, Serialize};
 use crate::threads;
 use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
-use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile};
 use althing::storage::files;
+use althing::storage::side_files::{
+    self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile,
+};
 use althing::storage::stalls::TimedWrite;
 use althing::{Checkpoint, State, Timestamp};
 
@@ -234,7 +236,7 @@ impl Drop for Lock {
 
 #[cfg(test)]
 mod tests {
-    use althing::side_files::PEERS_LOCK;
+    use althing::storage::side_files::PEERS_LOCK;
 
     use super::*;
 

@@ -12,7 +12,7 @@ use crate::local_error::LocalError;
 use crate::transport::connection::ClusterStart;
 use althing::Command;
 use althing::ledger::cluster::{QuorumCount, RunningNodes};
-use althing::side_files::NODE_SOCKET;
+use althing::storage::side_files::NODE_SOCKET;
 
 /// The request to record the state. It is not a signed statement, so `Command` has no JSON for it.
 pub const RECORD_STATE: &str = "\"record-state\"";

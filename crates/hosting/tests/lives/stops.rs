@@ -1,6 +1,6 @@
 //! Stops without a host, and a host that comes back.
 
-use althing::side_files::{OUTBOX, PENDING_STOPS};
+use althing::storage::side_files::{OUTBOX, PENDING_STOPS};
 use althing::testing::actions::{authorize, freeze, revoke};
 use althing::{Action, Command, Decision, ProposalStatus};
 use althing_hosting::{Node, StopRequest, dropped_statements, sent};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use althing::side_files::USE_LISTS;
 use althing::storage::files;
+use althing::storage::side_files::USE_LISTS;
 use althing::testing::actions::revoke;
 use althing::{GrantId, LedgerId, Seconds, Statement};
 use althing_hosting::internal::{

@@ -27,7 +27,7 @@ pub(crate) struct Signature {
 }
 
 fn path(dir: &Path) -> PathBuf {
-    files::resolve(dir).join(althing::side_files::SIGNING_LOG.name())
+    files::resolve(dir).join(althing::storage::side_files::SIGNING_LOG.name())
 }
 
 /// Logs who requested a signature. This must succeed before the statement leaves the server, so that every signature

@@ -24,7 +24,7 @@ use crate::auth::access::TokenScope;
 use crate::auth::expiring::MONTHLY;
 use crate::codes::TOKEN_FULL;
 use althing::ledger::clock::system_time;
-use althing::side_files::{self, TOKENS};
+use althing::storage::side_files::{self, TOKENS};
 use althing::storage::{files, shared_volume};
 use althing::values::label::Label;
 use althing::{Digest, Seconds, Timestamp};

@@ -62,7 +62,7 @@ pub struct PendingGroup {
 }
 
 fn file(dir: &Path) -> SideFile {
-    SideFile::new(dir, althing::side_files::FOUNDERS)
+    SideFile::new(dir, althing::storage::side_files::FOUNDERS)
 }
 
 impl PendingGroup {

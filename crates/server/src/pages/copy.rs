@@ -13,8 +13,8 @@ use crate::error::HttpError;
 use crate::service::Asker;
 use althing::Checkpoint;
 use althing::ledger::past::{AsOf, HistoryPoint};
-use althing::side_files::CONFIRMATIONS;
 use althing::storage::LedgerFiles;
+use althing::storage::side_files::CONFIRMATIONS;
 use althing_app::copy::{self, DIR_MODE, FILE_MODE};
 
 /// The size limit for the download, because the archive is built in memory.

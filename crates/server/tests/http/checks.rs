@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use althing::ledger::LedgerOptions;
 use althing::ledger::clock::system_time;
-use althing::side_files::PYTHON_YES;
+use althing::storage::side_files::PYTHON_YES;
 use althing::testing::actions;
 use althing::{Ledger, Seconds, Timestamp};
 

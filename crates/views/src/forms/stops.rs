@@ -114,7 +114,7 @@ fn check_known(state: &State, subject: &Subject, typed: &FieldValue) -> Result<(
         return Ok(());
     }
 
-    let advice = match althing::names::suggestion(state, subject) {
+    let advice = match althing::rules::names::suggestion(state, subject) {
         Some(near) => format!("Did you mean {near}?"),
         None => "Choose it under Inventory.".to_owned(),
     };

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::text::shortened;
-use althing::guards::UseKey;
 pub use althing::plan::citations::Citation;
+use althing::plan::guards::UseKey;
 use althing::values::label::Name;
 
 pub const SYSTEM: &str = "system";

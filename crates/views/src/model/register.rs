@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::defeat::Settlement;
 use super::facts::{FactChange, SystemFacts};
 use super::system_uses::Uses;
-pub use althing::guards::same_again;
+pub use althing::plan::guards::same_again;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalId, State};
 

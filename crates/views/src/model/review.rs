@@ -122,7 +122,7 @@ pub(crate) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
 /// Whether the group has turned down a review. A few rejections don't count as that if most members did not vote.
 pub(crate) fn has_failed(state: &State, proposal: &ProposalState) -> bool {
     let is_turned_down = match &proposal.ended {
-        None => althing::guards::is_defeated(state, proposal),
+        None => althing::plan::guards::is_defeated(state, proposal),
         Some(end) => {
             Outcome::of(proposal) == Outcome::Rejected
                 && end.decision.as_ref().is_some_and(|count| {
@@ -211,7 +211,7 @@ pub(crate) fn rival(state: &State, grant: GrantId) -> Option<&ProposalState> {
     state.proposals.open().find(|vote| {
         let granted = vote.content.action.grants();
         granted.is_some_and(|(_, terms)| terms.replaces.contains(&grant))
-            && !althing::guards::gives_way(state, vote)
+            && !althing::plan::guards::gives_way(state, vote)
     })
 }
 

@@ -4,7 +4,7 @@ use super::system_uses::was_live;
 use althing::authorization::{
     Block, DenialCause, GrantStanding, LocalDenial, Permission, Question, Standings,
 };
-use althing::guards::gives_way;
+use althing::plan::guards::gives_way;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{

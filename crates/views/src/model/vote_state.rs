@@ -6,8 +6,8 @@
 use crate::SettledState;
 use althing::Refusal;
 use althing::authorization::Standings;
-use althing::guards::{Hazard, is_defeated};
 use althing::plan::dormant::{is_abandoned, is_dormant, is_moot_stop};
+use althing::plan::guards::{Hazard, is_defeated};
 use althing::plan::outgrown::is_outgrown;
 use althing::plan::stale::is_left_by_lift;
 use althing::plan::{Prospect, check_approval};

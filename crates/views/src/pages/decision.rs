@@ -15,7 +15,7 @@ use crate::proposals::{ProposalEnd, ProposalView};
 use crate::text::{escaped, escaped_lines};
 use crate::wording::names::with_token;
 use crate::wording::words;
-use althing::model_files::ProposedFiles;
+use althing::artifacts::model_files::ProposedFiles;
 use althing::rules::action::Matter;
 use althing::{Ballot, NodeId};
 

@@ -5,7 +5,7 @@ use crate::layout::{Text, escaped, plural, shell_word};
 use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES, changes, single_file};
 use crate::wording::names::Names;
 use crate::wording::words::shortened;
-use althing::model_files::{ModelContents, ModelFiles};
+use althing::artifacts::model_files::{ModelContents, ModelFiles};
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
 use althing::{Action, Scope};

@@ -8,7 +8,7 @@ use crate::model::outcome::Outcome;
 use crate::model::standing::votes_to_allow;
 use crate::{layout, text};
 use althing::authorization::{Answer, LocalDenial, Question};
-use althing::guards::gives_way;
+use althing::plan::guards::gives_way;
 use althing::rules::action::FreezeTarget;
 use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
@@ -262,7 +262,7 @@ fn ungranted(
     if !votes_to_allow(state, question, CheckReason::NoGrant).is_empty() {
         return None;
     }
-    Some(match althing::names::suggestion(state, subject) {
+    Some(match althing::rules::names::suggestion(state, subject) {
         Some(near) => format!("Did you mean {}?", vocabulary.system(near.as_str())),
         None => "A vote can allow it.".to_owned(),
     })

@@ -1,7 +1,7 @@
 //! The findings about a record log, in words. `records verify`, the exports, the status and the report share them.
 
 use althing::records::{Finding, FoundCalls, VerifyLogError};
-use althing::side_files::CONFIRMATIONS;
+use althing::storage::side_files::CONFIRMATIONS;
 use althing::values::time::format::rounded_up;
 use althing::{GrantKind, Timestamp};
 

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::names::Names;
 use super::words::shortened;
 use crate::text::plural;
-use althing::model_files::{
+use althing::artifacts::model_files::{
     Differences, FileList, Mismatch, ModelContents, ModelFiles, ProposedFiles,
 };
 use althing::rules::state::ProposalState;

@@ -26,7 +26,7 @@ use crate::model::timeline::system_of;
 use crate::model::versions::Version;
 use crate::text::plural;
 use althing::authorization::VoteBrief;
-use althing::guards::gives_way;
+use althing::plan::guards::gives_way;
 use althing::plan::renewal::last_renewal;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};

@@ -6,8 +6,8 @@ use serde_json::{Map, Value};
 
 use crate::model::standing::stood;
 use crate::model::versions::Version;
+use althing::artifacts::model_files::{ModelContents, ProposedFiles};
 use althing::authorization::VoteBrief;
-use althing::model_files::{ModelContents, ProposedFiles};
 use althing::plan::stale::lifted_at;
 use althing::rules::state::ProposalState;
 use althing::{Action, Digest, Grant, GrantId, GrantKind, GrantTerms, ProposalKind, State};

@@ -11,8 +11,8 @@ use super::reasons::in_quotes;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
 use crate::model::versions::Version;
-use althing::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
+use althing::plan::guards::{has_own_server, is_misfiled};
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
 use althing::values::time::format::duration;
@@ -127,7 +127,7 @@ pub(super) fn wider_vote(names: &Names<'_>, vote: &str, wider: &WiderVote) -> St
 /// Warns if a new name resembles a known one, because a misspelled name would create a separate system.
 pub(super) fn similar_name(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let subject = action.subject().and_then(|subject| subject.parse().ok());
-    let near = subject.and_then(|subject| althing::names::suggestion(state, &subject))?;
+    let near = subject.and_then(|subject| althing::rules::names::suggestion(state, &subject))?;
     Some(format!(
         "This name is new. The group already knows a similar one: {}",
         names.identifier(near.as_str())

@@ -8,9 +8,9 @@ use serde::de::{Deserializer, Error as _};
 use toml::Spanned;
 
 use super::values::{Conditions, Constant, List, Target};
-use crate::names::SubjectName;
 use crate::records::import::subjects::subject_of;
 use crate::records::{LogEncoding, RecordKind};
+use crate::rules::names::SubjectName;
 use crate::values::id::Subject;
 use crate::values::scope::ScopeKey;
 

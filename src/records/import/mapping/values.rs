@@ -8,9 +8,9 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, Error as _, SeqAccess};
 
-use crate::names::SubjectName;
 use crate::records::import::log_line::{LoggedField, unquoted};
 use crate::records::import::paths::select;
+use crate::rules::names::SubjectName;
 use crate::values::scope::Context;
 
 /// In `[names]`, this stands for a model or agent that the group has never approved.

@@ -8,7 +8,6 @@ use std::path::Path;
 use super::corrections::{Correction, Source};
 use super::violations::Violation;
 use super::{OTHER_NAMES, USED_DAYS, UseCounts, UsedName, bounded_entry, day_before};
-use crate::ledger_files::Cancellation;
 use crate::records::Finding;
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::Series;
@@ -16,6 +15,7 @@ use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::storage::LedgerFiles;
 use crate::values::time::Timestamp;
+use crate::view::Cancellation;
 
 impl UseCounts {
     /// Updates these counts, and returns a copy in which each call counts by its

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::corrections::Corrections;
 use super::{Backfill, DailyUses, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
-use crate::records::store::completeness::Omissions;
-use crate::records::store::disk;
+use crate::records::log::completeness::Omissions;
+use crate::records::log::disk;
 use crate::records::usage::processes::ProcessTally;
 use crate::records::usage::refusals::Refusals;
 use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
-use crate::side_files::REBUILT;
 use crate::storage::LedgerFiles;
+use crate::storage::side_files::REBUILT;
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, Subject};
 use crate::values::time::Timestamp;

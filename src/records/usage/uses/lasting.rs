@@ -3,7 +3,7 @@
 use std::io;
 
 use super::UseCounts;
-use crate::records::store::search::has_any;
+use crate::records::log::search::has_any;
 use crate::records::{EventKind, RecordEvent, RecordMark, StoredRecord};
 use crate::storage::{LedgerFiles, SegmentInfo};
 

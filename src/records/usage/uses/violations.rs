@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::assessed::subtract;
 use super::{Reasons, UseCounts, UsedName};
 use crate::authorization::kinds_of;
-use crate::records::store::marks;
+use crate::records::log::marks;
 use crate::records::usage::covering::CoveringGrant;
 use crate::records::usage::tally::Series;
 use crate::records::{RecordMark, StoredRecord};

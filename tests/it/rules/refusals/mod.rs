@@ -53,7 +53,7 @@ fn every_code_has_an_attempt() {
     let source = include_str!("../../../../src/rules/refusal.rs");
     let literals = source.split("=> \"").skip(1);
     let mut codes: BTreeSet<&str> = literals.filter_map(|rest| rest.split('"').next()).collect();
-    for constant in include_str!("../../../../src/codes.rs")
+    for constant in include_str!("../../../../src/values/codes.rs")
         .split("pub const ")
         .skip(1)
     {

@@ -12,7 +12,7 @@ use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::verdict::Verdict;
 use althing::Context;
-use althing::artifact::Artifact;
+use althing::artifacts::Artifact;
 use althing_hosting::internal::codes;
 use althing_views::View;
 use althing_views::authorizations::CheckView;

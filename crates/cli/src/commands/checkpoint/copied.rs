@@ -5,7 +5,7 @@ use crate::error::CliError;
 use crate::session::CliSession;
 use althing::ledger::LedgerView;
 use althing::records::Finding;
-use althing::side_files::CHECKPOINT;
+use althing::storage::side_files::CHECKPOINT;
 
 impl HeldCheckpoint {
     /// Verifies a copy against its own checkpoint, if it has one.

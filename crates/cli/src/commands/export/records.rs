@@ -17,7 +17,7 @@ use crate::session::CliSession;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::records::{Completeness, Finding, RecordAudit, RecordLog, export_chain};
-use althing::side_files::CHECKPOINT;
+use althing::storage::side_files::CHECKPOINT;
 use althing::values::slug::Slug;
 use althing::{Checkpoint, LedgerId, MlDsaVerifier, State};
 use althing_app::copy;

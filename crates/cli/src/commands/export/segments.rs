@@ -9,7 +9,7 @@ use crate::filling::{check_finished, entries_of, fill_directory};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::authorization::{Contacts, Installation};
-use althing::side_files::CONTACTS;
+use althing::storage::side_files::CONTACTS;
 
 pub(super) fn run(
     export: &ExportLedgerArgs,

@@ -1,7 +1,7 @@
 //! One proposal in full: its effect, its votes, the rules' arithmetic and its files.
 
+use althing::artifacts::model_files::ProposedFiles;
 use althing::authorization::VoteBrief;
-use althing::model_files::ProposedFiles;
 use althing::plan::Consequences;
 use althing::plan::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;

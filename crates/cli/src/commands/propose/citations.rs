@@ -6,8 +6,8 @@ use std::path::Path;
 use clap::Args;
 
 use crate::error::CliError;
-use althing::artifact::Artifact;
-use althing::model_files::ModelContents;
+use althing::artifacts::Artifact;
+use althing::artifacts::model_files::ModelContents;
 use althing::plan::citations::{self, Citation};
 
 /// The files that a proposal cites.

@@ -16,7 +16,8 @@ use althing::receipts::{
     VerifiedReceiptFile,
 };
 use althing::storage::files;
-use althing::{LedgerId, MlDsaVerifier, side_files};
+use althing::storage::side_files;
+use althing::{LedgerId, MlDsaVerifier};
 use althing_views::layout::{Text, dim, escaped};
 
 /// The size limit for a remembered group's file, enough for the keys of the largest group.

@@ -7,7 +7,7 @@ use super::obstacle::Obstacle;
 use crate::enforcement::authority::Decision;
 use crate::enforcement::warnings;
 use althing::SubjectName;
-use althing::artifact::Artifact;
+use althing::artifacts::Artifact;
 use althing::ledger::clock::system_time;
 use althing_views::layout;
 

@@ -8,7 +8,7 @@ use crate::enforcement::authority::Decision;
 use crate::error::{CliError, ErrorLayout};
 use crate::exit::ExitReason;
 use crate::verdict::{Verdict, hint_to_state};
-use althing::model_files::Mismatch;
+use althing::artifacts::model_files::Mismatch;
 use althing::rules::ended_grant::EndedGrant;
 use althing::{Digest, Seconds};
 use althing_views::layout::{self, escaped};

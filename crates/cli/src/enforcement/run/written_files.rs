@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use crate::enforcement::warnings;
-use althing::artifact::{Artifact, file_names};
+use althing::artifacts::{Artifact, file_names};
 use althing_views::layout::quoted;
 use althing_views::wording::words::listed;
 

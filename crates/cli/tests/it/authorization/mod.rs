@@ -20,8 +20,8 @@ use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::Cosignature;
-use althing::side_files::CONFIRMING;
 use althing::storage::files;
+use althing::storage::side_files::CONFIRMING;
 use althing::{Checkpoint, KeyStore};
 
 use crate::harness::follow_unchecked;

@@ -5,7 +5,7 @@ use std::io::Write as _;
 
 use althing::authorization::{Fault, Installation};
 use althing::ledger::clock::system_time;
-use althing::side_files::LEASES;
+use althing::storage::side_files::LEASES;
 use althing::{GrantKind, Seconds, SubjectName, Timestamp};
 
 use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};

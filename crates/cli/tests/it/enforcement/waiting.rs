@@ -35,7 +35,7 @@ fn a_wrapper_that_waits_for_the_approved_files_needs_attention_until_it_starts()
         assert_eq!(waiting()["outside"], json!(["artifact"]));
         assert!(is_shown("status") && is_shown("status ranker") && !is_shown("status other"));
         let [old, new] = ["weights", "next"].map(|file| {
-            let artifact = althing::artifact::Artifact::read(group.0.path(file)).unwrap();
+            let artifact = althing::artifacts::Artifact::read(group.0.path(file)).unwrap();
             artifact.model_files().digest.short()
         });
         let cause = format!("its files are {old} and the group now allows {new}");

@@ -3,8 +3,8 @@
 use super::Plans;
 use crate::node::Node;
 use crate::store::invitations::cancelled_keys;
-use althing::guards::Hazard;
 use althing::plan::Plan;
+use althing::plan::guards::Hazard;
 use althing::plan::outgrown::offered_key;
 use althing::{Action, Command, Decision, State};
 

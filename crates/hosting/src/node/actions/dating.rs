@@ -9,7 +9,7 @@ use crate::store::place;
 use crate::time::{age, from_seconds, seconds};
 use althing::authorization::Fault;
 use althing::plan::Intent;
-use althing::side_files::ATTENDANT;
+use althing::storage::side_files::ATTENDANT;
 use althing::{Seconds, Timestamp};
 
 impl Node {

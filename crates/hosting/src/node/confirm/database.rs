@@ -18,7 +18,7 @@ use crate::node::{EnforcementPoints, Node, NodeError, Replication};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use althing::authorization::Role;
 use althing::receipts::confirmation::Confirmation;
-use althing::side_files::CONFIRMING;
+use althing::storage::side_files::CONFIRMING;
 use althing::{LedgerId, NodeId, State};
 
 fn first_database_id(ledger: LedgerId) -> Uuid {

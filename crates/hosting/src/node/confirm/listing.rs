@@ -17,7 +17,7 @@ use crate::store::leases::create_dir;
 use althing::State;
 use althing::authorization::Role;
 use althing::receipts::confirmation::Confirmation;
-use althing::side_files::{HOST_TOKEN, LEASES};
+use althing::storage::side_files::{HOST_TOKEN, LEASES};
 
 const NO_CONTACT: Reason = Reason::Guarded {
     code: UNLISTED,

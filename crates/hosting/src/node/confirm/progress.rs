@@ -14,7 +14,7 @@ use crate::store::place::Lock;
 use crate::threads;
 use althing::authorization::Role;
 use althing::records::RecordEvent;
-use althing::side_files::{CONFIRMING, CONFIRMING_LOCK};
+use althing::storage::side_files::{CONFIRMING, CONFIRMING_LOCK};
 use althing::{Digest, NodeId, ProposalId, Timestamp};
 
 /// How long a command waits for another process's round.

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::node::Serving;
 use althing::ledger::LedgerOptions;
-use althing::side_files::PENDING_STOPS;
+use althing::storage::side_files::PENDING_STOPS;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Context, Decision, KeyAlgorithm, KeyStore, Policy, ProposalId};
 

@@ -9,7 +9,7 @@ use super::stored::{
 };
 use crate::protocol::facts::Facts;
 use althing::authorization::PendingDenial;
-use althing::guards::{Hazard, is_leftover};
+use althing::plan::guards::{Hazard, is_leftover};
 use althing::plan::stale::grants_since;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;

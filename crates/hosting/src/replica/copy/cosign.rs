@@ -19,7 +19,7 @@ use althing::authorization::{Contacts, host_signature};
 use althing::chain::line::Line;
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
-use althing::side_files::{CHECKPOINT, SETTLED};
+use althing::storage::side_files::{CHECKPOINT, SETTLED};
 use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
 /// The maximum age of a host signature that is still cosigned, in seconds.

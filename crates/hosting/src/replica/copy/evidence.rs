@@ -11,8 +11,8 @@ use althing::chain::line::Line;
 use althing::ledger::proofs::{consistency, root_at};
 use althing::rules::evidence::{ContradictingHeads, Evidence, SignedHead, TreeDivergence};
 use althing::rules::tree_head::LedgerOrigin;
-use althing::side_files::{CHECKPOINT, EVIDENCE};
 use althing::storage::LedgerFiles;
+use althing::storage::side_files::{CHECKPOINT, EVIDENCE};
 use althing::values::merkle::{ConsistencyProver, LeafHash, TreeRoot, WholeTree};
 use althing::{Checkpoint, Command, State};
 

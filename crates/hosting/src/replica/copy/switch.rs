@@ -21,7 +21,7 @@ use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::ledger::proofs::leaves;
-use althing::side_files::{CHECKPOINT, LAST_SHARED, OLD_HISTORY, SETTLED};
+use althing::storage::side_files::{CHECKPOINT, LAST_SHARED, OLD_HISTORY, SETTLED};
 use althing::storage::{FileStore, files};
 use althing::{Checkpoint, Command, Entry, LedgerError, MlDsaVerifier, Timestamp};
 

@@ -14,7 +14,7 @@ use crate::time::from_seconds;
 use althing::authorization::{Fault, Installation, host_signature};
 use althing::ledger::LedgerView;
 use althing::rules::tree_head::TreeHead;
-use althing::side_files::{HOST_CLOCK, REPLICAS};
+use althing::storage::side_files::{HOST_CLOCK, REPLICAS};
 use althing::{Command, KeyStore, MlDsaVerifier, NodeId, Seconds, State, Timestamp};
 
 #[derive(Clone, Copy, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ use crate::time::seconds;
 use althing::authorization::{Fault, Installation, PinnedHead, PinnedHeads, Role};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::side_files::{CONFIRMING_LOCK, RESTORED};
+use althing::storage::side_files::{CONFIRMING_LOCK, RESTORED};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{KeyStore, LedgerError, NodeId, State, Timestamp};
 

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
 use crate::http::tls::Validity;
-use althing::side_files::TOKEN_BINDINGS;
+use althing::storage::side_files::TOKEN_BINDINGS;
 use althing::{Digest, NodeId, Subject, Timestamp};
 
 const FILE: &str = TOKEN_BINDINGS.name();

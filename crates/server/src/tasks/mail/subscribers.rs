@@ -26,7 +26,10 @@ pub(crate) struct Subscribers(SideFile);
 
 impl Subscribers {
     pub(crate) fn at(dir: &Path) -> Self {
-        Self(SideFile::new(dir, althing::side_files::SUBSCRIBERS))
+        Self(SideFile::new(
+            dir,
+            althing::storage::side_files::SUBSCRIBERS,
+        ))
     }
 
     pub(crate) fn all(&self) -> io::Result<BTreeMap<NodeId, Subscriber>> {

@@ -7,8 +7,8 @@ use serde_json::Map;
 
 use crate::model::versions::Version;
 use althing::authorization::Standings;
-use althing::guards::{UseKey, gives_way, same_again, vote_on_same_use};
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::guards::{UseKey, gives_way, same_again, vote_on_same_use};
 use althing::plan::renewal::ends_at;
 use althing::plan::restoration::stopped_grants;
 use althing::rules::action::RevocationTerms;

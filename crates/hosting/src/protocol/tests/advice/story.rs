@@ -3,7 +3,7 @@
 use crate::StopRequest;
 use crate::protocol::facts::Facts;
 use crate::protocol::stops::{KnownStops, Pool};
-use althing::guards::Hazard;
+use althing::plan::guards::Hazard;
 use althing::plan::renewal::Renewal;
 use althing::plan::{Intent, Plan, PlanStep, Planner, StatementDraft, Wish};
 use althing::rules::action::{FreezeTarget, GrantTerms, MemberChange, RevocationTerms};
