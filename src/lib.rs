@@ -2,6 +2,7 @@
 //!
 // The tour uses crates that depend on this one, so `althing-simulator` runs its examples.
 #![cfg_attr(not(doctest), doc = include_str!("tour.md"))]
+#![warn(unreachable_pub)]
 
 #[cfg(not(unix))]
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
@@ -25,6 +26,8 @@ mod view;
 // What is built on a ledger.
 pub mod audit;
 mod group;
+#[doc(hidden)]
+pub mod internal;
 pub mod records;
 #[cfg(feature = "testing")]
 #[allow(

@@ -10,7 +10,6 @@ use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 
 /// As [`Action::overtakes`]. Revoking an agent as a whole also ends its delegations.
-#[doc(hidden)]
 #[must_use]
 pub fn overtakes(decision: &Action, older: &Action) -> bool {
     let ends_delegation = match (decision, older.grants()) {

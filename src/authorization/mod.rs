@@ -26,12 +26,12 @@
 
 mod answer;
 mod authorizer;
-mod checkpoints;
-mod contacts;
+pub(crate) mod checkpoints;
+pub(crate) mod contacts;
 mod database;
-mod delegations;
+pub(crate) mod delegations;
 mod dropped;
-mod exchanges;
+pub(crate) mod exchanges;
 mod facts;
 mod fault;
 mod health;
@@ -39,40 +39,35 @@ pub(crate) mod history;
 mod installation;
 mod markers;
 mod monitor;
-mod pending;
+pub(crate) mod pending;
 mod pinned;
-#[doc(hidden)]
-pub mod quorum;
-mod standing;
+pub(crate) mod quorum;
+pub(crate) mod standing;
 mod unfinished;
 
 use crate::values::time::{Seconds, Timestamp};
 
-#[doc(hidden)]
-pub use crate::rules::revoked_agents::RevokedAgents;
+pub(crate) use crate::rules::revoked_agents::RevokedAgents;
 pub use answer::{Answer, LocalDenial, Question, Unavailable};
 pub use authorizer::Authorizer;
-pub use checkpoints::{HeadError, host_signature, verify_tree_head};
-#[doc(hidden)]
-pub use contacts::Contacts;
+pub use checkpoints::HeadError;
+pub(crate) use checkpoints::verify_tree_head;
+pub(crate) use contacts::Contacts;
 pub(crate) use database::DatabaseProblem;
-#[doc(hidden)]
-pub use delegations::overtakes;
+pub(crate) use delegations::overtakes;
 pub use dropped::DroppedDecision;
-#[doc(hidden)]
-pub use exchanges::Exchanges;
+pub(crate) use exchanges::Exchanges;
 pub use fault::Fault;
 pub use health::Health;
 pub use installation::{Block, Installation, Role};
 pub(crate) use monitor::{Monitor, Snapshot, was_dropped};
-pub use pending::PendingDenial;
+pub(crate) use pending::PendingDenial;
 pub use pinned::{PinnedHead, PinnedHeads};
 pub use standing::{
     ActiveFreeze, DenialCause, GrantOutlook, GrantStanding, NextChange, Period, Permission,
     Standing, VoteBrief, VoterComment,
 };
-#[doc(hidden)]
-pub use standing::{Standings, kinds_of};
+pub(crate) use standing::{Standings, kinds_of};
 
 /// How far two clocks may differ before the time is in doubt.
 const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;

@@ -18,7 +18,6 @@ use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
 /// What a pending stop denies. Replication verifies and counts its ballots.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingDenial {
     marker: PendingMarker,

@@ -5,7 +5,7 @@
 //! so they can't contradict a check.
 
 mod grant;
-mod reader;
+pub(crate) mod reader;
 mod vote;
 
 use serde::Serialize;
@@ -20,7 +20,7 @@ use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
 pub use grant::{DenialCause, GrantStanding, Period, Permission};
-pub use reader::{Standings, kinds_of};
+pub(crate) use reader::{Standings, kinds_of};
 pub use vote::{VoteBrief, VoterComment};
 
 /// Everything that decides whether a model or agent may act.

@@ -102,21 +102,22 @@ impl<R: Read> LineReader<R> {
 
     /// Reads `bytes` at a time (at least one) instead of [`CHUNK_BYTES`].
     #[must_use]
-    pub fn with_chunk_bytes(mut self, bytes: usize) -> Self {
+    #[cfg(test)]
+    pub(crate) fn with_chunk_bytes(mut self, bytes: usize) -> Self {
         self.chunk = bytes.max(1);
         self
     }
 
     /// Starts counting offsets at `offset`, for a source that is not at its beginning.
     #[must_use]
-    pub fn starting_at(mut self, offset: u64) -> Self {
+    pub(crate) fn starting_at(mut self, offset: u64) -> Self {
         self.offset = offset;
         self
     }
 
     /// Treats a NUL byte as a line terminator, for examining damaged files.
     #[must_use]
-    pub fn stopping_at_nul(mut self) -> Self {
+    pub(crate) fn stopping_at_nul(mut self) -> Self {
         self.stop_at_nul = true;
         self
     }
@@ -152,7 +153,7 @@ impl<R: Read> LineReader<R> {
     ///
     /// # Errors
     /// If the source fails.
-    pub fn skip_nuls(&mut self) -> io::Result<()> {
+    pub(crate) fn skip_nuls(&mut self) -> io::Result<()> {
         loop {
             let next = self.buffer.get(self.start..).unwrap_or_default();
             let nuls = next.iter().take_while(|byte| **byte == 0).count();

@@ -7,7 +7,7 @@
 //! This module uses no clock, files or randomness. Hashes always cover the raw bytes; nothing is serialized again for
 //! verification (LINE-3).
 
-pub mod batches;
+pub(crate) mod batches;
 pub mod checkpoint;
 pub mod entry;
 pub mod line;

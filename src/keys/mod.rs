@@ -12,7 +12,7 @@
 
 mod export;
 mod first_release;
-mod journal;
+pub(crate) mod journal;
 mod keystore;
 mod pem;
 pub(crate) mod private_files;
@@ -27,9 +27,10 @@ mod verifier;
 mod tests;
 
 pub use export::{ExportError, PublicKeyExport};
-pub use journal::{ConsensusJournal, ConsensusRecord, ConsensusSlot, JournalError, SigningJournal};
+pub use journal::{JournalError, SigningJournal};
 pub use keystore::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
 pub use secret::SecretError;
 pub use signer::SignerError;
-pub use signing_key::{SEED_BYTES, SigningKey, SigningKeyError};
+pub(crate) use signing_key::SEED_BYTES;
+pub use signing_key::{SigningKey, SigningKeyError};
 pub use verifier::MlDsaVerifier;

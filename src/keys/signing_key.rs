@@ -16,7 +16,7 @@ use crate::values::id::NodeId;
 use crate::values::key::{KeyAlgorithm, ParseKeyError, PublicKey, Signature};
 
 /// The length of the seed that a key pair is derived from (FIPS 204, algorithm 6), in bytes.
-pub const SEED_BYTES: usize = 32;
+pub(crate) const SEED_BYTES: usize = 32;
 
 /// A public key and the means to sign for it: a secret, which is wiped when the value is dropped, or a
 /// [signer program](super::KeyStore::import_with_signer).

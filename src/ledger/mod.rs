@@ -8,14 +8,13 @@
 mod authorize;
 pub(crate) mod builders;
 mod cache;
-#[doc(hidden)]
-pub mod cluster;
+pub(crate) mod cluster;
 mod freshness;
 mod handle;
 mod live;
 mod moment;
 pub mod past;
-pub mod repair;
+pub(crate) mod repair;
 pub mod signing;
 mod subscription;
 mod thread;
@@ -23,16 +22,11 @@ mod threads;
 mod time_control;
 mod trouble;
 
-pub use crate::view::dating::{
-    ClockError, MAX_CLOCK_JUMP, MAX_CLOCK_LEAD, MAX_SILENCE, time_after,
-};
-pub use crate::view::history::replay_on_all_cores;
-pub use crate::view::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
-#[doc(hidden)]
-pub use crate::view::{
-    Cancellation, OnProgress, Pager, Progress, REPLAY_WINDOW, ViewLoader, reading_pages,
-};
-pub use crate::view::{LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs};
+pub use crate::view::Cancellation;
+pub use crate::view::dating::ClockError;
+pub(crate) use crate::view::reading_pages;
+pub use crate::view::writer::{Decisions, SubmitResult, WriteTime};
+pub use crate::view::{LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock};
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

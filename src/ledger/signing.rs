@@ -5,7 +5,6 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::proofs::consistency;
 use crate::chain::checkpoint::CheckpointError;
 use crate::keys::{JournalError, SigningJournal, SigningKey, SigningKeyError};
 use crate::rules::action::Action;
@@ -26,6 +25,7 @@ use crate::values::label::{Prose, Title};
 use crate::values::merkle::TreeRoot;
 use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
+use crate::view::proofs::consistency;
 
 /// A signing key with its signing journal.
 #[derive(Debug)]

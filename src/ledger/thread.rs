@@ -34,7 +34,7 @@ const FREE_SPACE_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_GROUP_COMMANDS: usize = 4_096;
 
 /// The entries that a command produced, shareable between threads.
-pub type SharedResult = Result<Vec<Entry>, Arc<LedgerError>>;
+pub(crate) type SharedResult = Result<Vec<Entry>, Arc<LedgerError>>;
 
 /// Commands that are answered together.
 pub(super) struct Job {

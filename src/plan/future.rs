@@ -8,7 +8,6 @@ use crate::values::id::ProposalId;
 use crate::values::time::Timestamp;
 
 /// A state with its open votes run to their ends. That takes time, so all the votes of a list share one.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Future {
     state: State,
@@ -16,6 +15,7 @@ pub struct Future {
     obstacles: BTreeMap<ProposalId, ProposalId>,
 }
 
+#[allow(missing_docs, reason = "internal")]
 impl Future {
     #[must_use]
     pub fn of(state: &State) -> Self {

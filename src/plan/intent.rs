@@ -33,8 +33,8 @@ pub struct Intent {
     pub is_for_file: bool,
 }
 
-#[doc(hidden)]
 #[derive(Debug, Clone)]
+#[allow(missing_docs, reason = "internal")]
 pub enum Wish {
     Propose {
         draft: ProposalDraft,
@@ -71,8 +71,8 @@ pub enum Wish {
 }
 
 /// What a member's stop of one subject signs.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs, reason = "internal")]
 pub enum StopMode {
     /// The revocation, and also the freeze unless this ballot decides the revocation. So a minority's stop lapses, and
     /// a majority's does not.

@@ -5,37 +5,26 @@
 //! `Node::prepare` in `althing-hosting` gathers its facts, and `Node::commit` carries a plan out.
 
 mod changes;
-#[doc(hidden)]
-pub mod citations;
-#[doc(hidden)]
-pub mod crossing;
-#[doc(hidden)]
-pub mod dormant;
-mod future;
-#[doc(hidden)]
-pub mod guards;
-mod intent;
-#[doc(hidden)]
-pub mod offers;
-#[doc(hidden)]
-pub mod outcome;
-#[doc(hidden)]
-pub mod outgrown;
-mod past;
-mod planner;
-mod prospect;
-mod releases;
-#[doc(hidden)]
-pub mod renewal;
+pub(crate) mod citations;
+pub(crate) mod crossing;
+pub(crate) mod dormant;
+pub(crate) mod future;
+pub(crate) mod guards;
+pub(crate) mod intent;
+pub(crate) mod offers;
+pub(crate) mod outcome;
+pub(crate) mod outgrown;
+pub(crate) mod past;
+pub(crate) mod planner;
+pub(crate) mod prospect;
+pub(crate) mod releases;
+pub(crate) mod renewal;
 mod repeat;
-#[doc(hidden)]
-pub mod request;
-#[doc(hidden)]
-pub mod restoration;
-mod reversal;
-#[doc(hidden)]
-pub mod stale;
-mod wider;
+pub(crate) mod request;
+pub(crate) mod restoration;
+pub(crate) mod reversal;
+pub(crate) mod stale;
+pub(crate) mod wider;
 
 use std::sync::Arc;
 
@@ -44,7 +33,6 @@ use serde::Serialize;
 
 use crate::artifacts::model_files::ModelFiles;
 use crate::authorization::VoteBrief;
-use crate::ledger::cluster::ClusterRisk;
 use crate::ledger::signing::ProposalDraft;
 use crate::rules::Command;
 use crate::rules::action::Action;
@@ -54,28 +42,16 @@ use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
-#[doc(hidden)]
-pub use crate::values::artifact_scope::TOKEN_NAME;
+pub use crate::ledger::cluster::{ClusterRisk, QuorumCount};
+pub(crate) use crate::values::artifact_scope::TOKEN_NAME;
 pub use changes::{Consequences, GrantChange, VoteForecast};
-#[doc(hidden)]
-pub use future::Future;
+pub(crate) use future::Future;
 pub use intent::Intent;
-#[doc(hidden)]
-pub use intent::{StopMode, Wish};
-#[doc(hidden)]
-pub use past::past_of;
-#[doc(hidden)]
-pub use planner::{PlanError, Planner, StopCounter, add_kept};
+pub(crate) use intent::{StopMode, Wish};
+pub(crate) use past::past_of;
 pub use prospect::Prospect;
-#[doc(hidden)]
-pub use prospect::check_approval;
-#[doc(hidden)]
-pub use releases::only_retires;
-#[doc(hidden)]
-pub use reversal::{outlasting_grants, reversals};
 pub use wider::WiderVote;
-#[doc(hidden)]
-pub use wider::wider_votes;
+pub(crate) use wider::wider_votes;
 
 /// The parameter with the time that a renewal adds to the old end. Its terms have only the new end.
 #[doc(hidden)]

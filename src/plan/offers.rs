@@ -24,6 +24,7 @@ pub(super) const SHORTEST_FREEZE: Seconds = Seconds::DAY;
 
 /// An open stop that a member could approve too.
 #[derive(Debug, Clone, Copy)]
+#[allow(missing_docs, reason = "internal")]
 pub struct Offer<'a> {
     pub vote: &'a ProposalState,
     /// True if the member's approval would pass it.

@@ -24,6 +24,7 @@ pub enum ProposalOutcome {
     Ended,
 }
 
+#[allow(missing_docs, reason = "internal")]
 impl ProposalOutcome {
     #[must_use]
     pub fn of(state: &State, vote: &ProposalState, now: Timestamp) -> Self {

@@ -33,8 +33,8 @@ use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
 /// Why an intent has no plan.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "internal")]
 pub enum PlanError {
     #[error(transparent)]
     Refused(#[from] Refusal),
@@ -49,7 +49,6 @@ pub enum PlanError {
 }
 
 /// What replication knows about stops, which count before the ledger has them.
-#[doc(hidden)]
 pub trait StopCounter {
     /// What is left to decide for a subject to be frozen or revoked.
     fn left_to_decide(&self, kind: GrantKind, subject: &Subject, revokes: bool) -> Vec<Action>;
@@ -68,7 +67,6 @@ pub trait StopCounter {
 }
 
 /// Plans one member's intents in order, each on top of the earlier ones.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct Planner<'a> {
     member: NodeId,

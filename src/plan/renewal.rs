@@ -44,6 +44,7 @@ pub struct Renewal<S = Subject> {
 }
 
 #[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "internal")]
 pub enum RenewalError {
     #[error("no such grant, or it was revoked or replaced")]
     NoGrant,

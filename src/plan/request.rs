@@ -1,5 +1,7 @@
 //! Decides what a server proposes when a pipeline asks for a grant. The pipeline has a token, but no vote.
 
+#![allow(missing_docs, reason = "internal")]
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};

@@ -17,7 +17,7 @@ use crate::values::time::{Seconds, Timestamp};
 
 /// The decision that revoked a grant or, for a delegation, a whole agent that it depends on.
 #[must_use]
-pub fn revoking_vote(state: &State, id: GrantId) -> Option<&ProposalState> {
+pub(crate) fn revoking_vote(state: &State, id: GrantId) -> Option<&ProposalState> {
     let grant = state.grants.get(id)?;
     if grant.ended.is_some() {
         return state.proposals.get(state.grants.revoked_by(id)?);

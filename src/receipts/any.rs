@@ -51,7 +51,6 @@ struct Text<'a> {
 
 /// The JSON Schemas of a grant's receipt, in each version of the format.
 #[cfg(feature = "schemars")]
-#[doc(hidden)]
 pub fn grant_receipt_schemas(generator: &mut schemars::SchemaGenerator) -> [schemars::Schema; 2] {
     use schemars::JsonSchema as _;
 

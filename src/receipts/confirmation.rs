@@ -436,7 +436,6 @@ impl GroupOutcome {
     }
 
     /// How many members have stopped, and how soon.
-    #[doc(hidden)]
     #[must_use]
     pub fn summary(&self) -> String {
         if self.is_unconfirmable() {
@@ -466,7 +465,6 @@ impl GroupOutcome {
     }
 
     /// The [summary](Self::summary) with its details, followed by one clause for each kind of exception.
-    #[doc(hidden)]
     #[must_use]
     pub fn clauses(&self) -> Vec<String> {
         let is_old = |it: &MemberOutcome| it.obstacle == Some(Obstacle::PredatesConfirmations);

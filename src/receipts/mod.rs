@@ -7,15 +7,13 @@
 //! Verify a file with [`ReceiptFile`], which follows changes of members and keys from a [`TrustAnchor`].
 
 mod anchoring;
-mod any;
-#[doc(hidden)]
-pub mod confirmation;
+pub(crate) mod any;
+pub(crate) mod confirmation;
 pub mod file;
 mod group;
-mod history;
+pub(crate) mod history;
 mod select;
-#[doc(hidden)]
-pub mod stop;
+pub(crate) mod stop;
 mod succession;
 mod trust;
 
@@ -39,14 +37,9 @@ use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
 
 pub use anchoring::{Caveat, Trust};
-#[cfg(feature = "schemars")]
-#[doc(hidden)]
-pub use any::grant_receipt_schemas;
 pub use any::{ReceiptFile, ReceiptFileError, VerifiedReceiptFile};
 use file::{Receipt, ReceiptEntry};
 pub use group::{KnownGroup, TrustAnchor};
-#[doc(hidden)]
-pub use history::changes_signers;
 pub use select::SelectError;
 pub use trust::{ReceiptTrust, TrustBasis, TrustedGroup};
 

@@ -18,11 +18,11 @@
 
 pub(crate) mod denials;
 mod error;
-mod import;
-mod log;
+pub(crate) mod import;
+pub(crate) mod log;
 mod predictions;
 mod privacy;
-mod usage;
+pub(crate) mod usage;
 
 use std::collections::BTreeMap;
 
@@ -33,67 +33,32 @@ use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
 pub use error::RecordsError;
-#[doc(hidden)]
-pub use import::encoding::as_first_recorded;
 pub use import::encoding::{LogEncoding, UnknownEncoding};
-pub use import::log_line::flat;
 pub use import::mapping::{Mapping, MappingError};
-pub use import::older_log::{OlderLog, OlderLogError};
 pub use import::options::{LogMember, LogOptions};
 pub use import::positions::{PositionLock, Positions};
 pub use import::presets::Preset;
-#[doc(hidden)]
-pub use import::preview::{MappingDraft, RecordSurvey, Survey};
-#[doc(hidden)]
-pub use import::repeats::Route;
 pub use import::report::{CallGroup, LogReport, LogWarning};
-#[doc(hidden)]
-pub use import::times::Offsets;
 pub use log::completeness::Completeness;
-#[doc(hidden)]
-pub use log::coverage::{LogIdentity, LogRow};
 pub use log::deletion::RecordDeletion;
-#[doc(hidden)]
-pub use log::export::export_chain;
-#[doc(hidden)]
-pub use log::findings::{Finding, FoundCalls};
+pub(crate) use log::findings::{Finding, FoundCalls};
 pub use log::marks::RecordMark;
-pub use log::proof::prove;
 pub use log::record_log::{RecordLog, VerifyLogError};
 pub use log::restores::RecordRestore;
-#[doc(hidden)]
-pub use log::retraction::Retracted;
 pub use log::retraction::{Retraction, RetractionError};
 pub use log::search::RecordQuery;
-#[doc(hidden)]
-pub use log::spool::{spooled_leases, spooled_requests};
 pub use log::stored::StoredRecord;
-#[doc(hidden)]
-pub use log::verifying::ReviewOptions;
 pub use log::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use log::writer::{RecordResult, Records};
 pub use predictions::log::{PredictionLog, RecordedPrediction};
 pub use predictions::{AnswerMismatch, Prediction};
 pub use privacy::persons::pseudonym;
 pub use privacy::sealing::{OpenedRecord, RecordKey};
-#[doc(hidden)]
-pub use usage::assessment::lifetime::Overrun;
 pub use usage::assessment::{Assessed, Assessment, Assessor};
-#[doc(hidden)]
-pub use usage::covering::CoveringGrant;
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
-#[doc(hidden)]
-pub use usage::processes::VersionProcesses;
-#[doc(hidden)]
-pub use usage::refusals::{DeniedAttempts, DeniedRequest, named_context};
+pub(crate) use usage::refusals::{DeniedRequest, named_context};
 pub use usage::tally::CallCounts;
-#[doc(hidden)]
-pub use usage::uses::violations::{OpenViolations, ViolationsByGrant};
-pub use usage::uses::{
-    DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
-};
-#[doc(hidden)]
-pub use usage::versions::{UsedVersion, VersionUse};
+pub use usage::uses::{DailyUses, RefusedBatches, SetAside, UseCounts, UsedName};
 
 /// The default name under which a member anchors its record log.
 pub const LOG: &str = "records";

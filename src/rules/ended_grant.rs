@@ -31,7 +31,6 @@ pub struct EndedGrant {
 
 impl EndedGrant {
     /// The first end, past or future, of a grant or of one that it is delegated from. A parent wins a tie.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(grants: &Grants, id: GrantId) -> Option<Self> {
         let grant = grants.get(id)?;

@@ -46,8 +46,7 @@ pub mod action;
 mod command_json;
 pub mod consensus;
 mod describe;
-#[doc(hidden)]
-pub mod ended_grant;
+pub(crate) mod ended_grant;
 pub mod event;
 pub mod evidence;
 mod forecast;

@@ -12,13 +12,12 @@ use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
 /// The entries, proposals and times at which agents were revoked as a whole.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
-pub struct RevokedAgents(BTreeMap<Subject, Vec<(u64, ProposalId, Timestamp)>>);
+pub(crate) struct RevokedAgents(BTreeMap<Subject, Vec<(u64, ProposalId, Timestamp)>>);
 
 impl RevokedAgents {
     #[must_use]
-    pub fn of(state: &State) -> Self {
+    pub(crate) fn of(state: &State) -> Self {
         let mut revoked = BTreeMap::<_, Vec<_>>::new();
         let mut votes = state.proposals.of_kinds(&[ProposalKind::RevokeAgent]);
         votes.retain(|vote| vote.status == ProposalStatus::Passed);
@@ -42,7 +41,7 @@ impl RevokedAgents {
     /// The first revocation of the agent that holds this delegation, or a delegation above it in the chain, after the
     /// vote on that delegation had opened. As between grants of one kind (CON-15), the later decision wins.
     #[must_use]
-    pub fn ending(&self, id: GrantId, state: &State) -> Option<(ProposalId, Timestamp)> {
+    pub(crate) fn ending(&self, id: GrantId, state: &State) -> Option<(ProposalId, Timestamp)> {
         let delegations =
             lineage(&state.grants, id).filter(|(_, grant)| grant.kind == GrantKind::Delegation);
         let endings = delegations.flat_map(|(id, grant)| {

@@ -12,7 +12,7 @@ use crate::storage::files;
 
 /// A part of a ledger that is to become a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SegmentPiece {
+pub(crate) struct SegmentPiece {
     /// The number of its first line.
     pub first_seq: u64,
     /// Its length.
@@ -25,7 +25,7 @@ pub struct SegmentPiece {
 ///
 /// # Errors
 /// [`OpenError`]; `Exists` if `dir` or an interrupted copy exists.
-pub fn make_copy<S: Storage + Clone>(
+pub(crate) fn make_copy<S: Storage + Clone>(
     storage: &S,
     dir: &Path,
     source: impl Read,

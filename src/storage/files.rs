@@ -22,7 +22,7 @@ use super::stalls::TimedWrite;
 use crate::values::codes;
 
 /// The maximum number of entries in a directory that [`list`] accepts.
-pub const MAX_NAMES: usize = 100_000;
+pub(crate) const MAX_NAMES: usize = 100_000;
 
 /// The maximum size of a file, 4 TiB. It ensures that the lengths of [`MAX_NAMES`] files add up without overflow.
 const MAX_BYTES: u64 = 1 << 42;
@@ -173,7 +173,7 @@ pub fn read_if_there(path: &Path, most: u64) -> io::Result<Option<String>> {
 }
 
 /// Opens an existing file for reading and appending.
-pub fn open_append(path: &Path) -> io::Result<File> {
+pub(crate) fn open_append(path: &Path) -> io::Result<File> {
     open_to_write(path, OFlags::APPEND, 0)
 }
 
@@ -313,14 +313,12 @@ pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 /// Makes a private directory, and those above it that are missing.
-#[doc(hidden)]
 pub fn create_private_dirs(path: &Path) -> io::Result<()> {
     create_missing(path, |dir| create_dir(dir, 0o700))
 }
 
 /// As [`create_private_dirs`], for files without secrets. A directory that root creates is given to the owner of its
 /// parent, who would otherwise be locked out of it.
-#[doc(hidden)]
 pub fn create_state_dirs(path: &Path) -> io::Result<()> {
     create_missing(path, |dir| {
         create_dir(dir, 0o700)?;
@@ -366,13 +364,11 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
 }
 
 /// As [`replace`], but the file's name is durable only once the caller has called [`sync_dir`].
-#[doc(hidden)]
 pub fn replace_in_batch(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     replace_with(path, mode, |file| file.write_all(content))
 }
 
 /// As [`replace`], for a file whose modification time has a meaning. No reader sees the content without that time.
-#[doc(hidden)]
 pub fn replace_dated(path: &Path, mode: u32, content: &[u8], time: SystemTime) -> io::Result<()> {
     let _timed = TimedWrite::if_receiving();
     replace_with(path, mode, |file| {

@@ -22,37 +22,30 @@
 pub mod backend;
 pub(crate) mod bookmark;
 mod cache;
-#[doc(hidden)]
-pub mod closing;
+pub(crate) mod closing;
 mod contents;
 pub(crate) mod copying;
 pub(crate) mod diagnosis;
 pub(crate) mod entries;
 pub(crate) mod file;
-pub mod files;
-#[doc(hidden)]
-pub mod filling;
+pub(crate) mod files;
+pub(crate) mod filling;
 pub(crate) mod hard_links;
 mod layout;
 pub mod lock;
-#[doc(hidden)]
-pub mod log_writer;
+pub(crate) mod log_writer;
 pub(crate) mod memory;
-mod open;
+pub(crate) mod open;
 pub(crate) mod ownership;
 mod prefix;
-#[doc(hidden)]
-pub mod program;
+pub(crate) mod program;
 pub(crate) mod reader;
 pub(crate) mod recovery;
 mod seals;
 mod settling;
-#[doc(hidden)]
-pub mod shared_volume;
-#[doc(hidden)]
-pub mod side_files;
-#[doc(hidden)]
-pub mod stalls;
+pub(crate) mod shared_volume;
+pub(crate) mod side_files;
+pub(crate) mod stalls;
 pub(crate) mod stamps;
 mod tail;
 pub mod upstream;
@@ -75,15 +68,13 @@ use crate::values::codes;
 use crate::values::time::Timestamp;
 
 pub use bookmark::{AppendedBatches, Bookmark};
-pub use diagnosis::{LedgerDamage, SegmentDiagnosis, SegmentStart, TornTail, diagnose};
+pub use diagnosis::LedgerDamage;
 pub use entries::{LedgerFiles, SegmentInfo};
 pub use file::{FileStore, KnownPart, OpenOptions};
 pub use lock::LockTimeout;
 pub use memory::MemoryStore;
-pub use open::{OpenError, check_exists};
-#[doc(hidden)]
-pub use ownership::forbid_writes;
-pub use reader::{LedgerReader, UnreadLedger};
+pub use open::OpenError;
+pub(crate) use reader::{LedgerReader, UnreadLedger};
 pub use upstream::{Upstream, UpstreamBatch, UpstreamError};
 
 /// A chain of batches that can be appended to and read from its first line.

@@ -25,7 +25,6 @@ const DEPTH: usize = 4;
 static PROTECTED: RwLock<Vec<PathBuf>> = RwLock::new(Vec::new());
 
 /// Keeps this process from changing anything below `dir`, caches and locks included.
-#[doc(hidden)]
 pub fn forbid_writes(dir: &Path) {
     let mut protected = PROTECTED.write();
     protected.push(super::files::without_links(dir));

@@ -14,7 +14,7 @@ use crate::chain::place::{CheckedPrefix, FilePosition};
 
 /// How a ledger differs from a prefix that it should contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PrefixMismatch {
+pub(crate) enum PrefixMismatch {
     /// It ends before the prefix does.
     Shorter,
     /// It has a different line at the end of the prefix.

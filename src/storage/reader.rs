@@ -43,7 +43,7 @@ impl LedgerReader {
     ///
     /// # Errors
     /// As [`open`](Self::open).
-    pub fn open_last_file(dir: &Path) -> Result<Self, OpenError> {
+    pub(crate) fn open_last_file(dir: &Path) -> Result<Self, OpenError> {
         Self::open_skipping(Disk, dir, KnownPart::OlderFiles)
     }
 
@@ -69,7 +69,7 @@ impl<S: Storage> LedgerReader<S> {
     ///
     /// # Errors
     /// As [`open`](LedgerReader::open).
-    pub fn open_on(storage: S, dir: &Path) -> Result<Self, OpenError> {
+    pub(crate) fn open_on(storage: S, dir: &Path) -> Result<Self, OpenError> {
         Self::open_skipping(storage, dir, KnownPart::Nothing)
     }
 
@@ -95,7 +95,8 @@ impl<S: Storage> LedgerReader<S> {
 
     /// The state in which the ledger was found.
     #[must_use]
-    pub const fn diagnosis(&self) -> &SegmentDiagnosis {
+    #[cfg(test)]
+    pub(crate) const fn diagnosis(&self) -> &SegmentDiagnosis {
         &self.diagnosis
     }
 
@@ -176,7 +177,7 @@ impl<S: Storage> LedgerReader<S> {
 
     /// Returns the offset of each segment in the bytes that [`reader`](Self::reader) yields.
     #[must_use]
-    pub fn segment_starts(&self) -> Vec<u64> {
+    pub(crate) fn segment_starts(&self) -> Vec<u64> {
         let starts = self.segments.iter().scan(0, |start, segment| {
             let this = *start;
             *start += segment.bytes;
@@ -192,7 +193,7 @@ impl<S: Storage> LedgerReader<S> {
 /// [`fits`](Self::fits) afterwards to check the file structure. If anything is wrong or the tail is torn, use
 /// [`LedgerReader`] for a diagnosis.
 #[derive(Debug)]
-pub struct UnreadLedger<S: Storage = Disk> {
+pub(crate) struct UnreadLedger<S: Storage = Disk> {
     storage: S,
     segments: Vec<SegmentFile>,
     seals: SegmentHashes,
@@ -201,7 +202,7 @@ pub struct UnreadLedger<S: Storage = Disk> {
 impl UnreadLedger {
     /// Lists the segments in `dir`; `None` if they or their seals can't be listed.
     #[must_use]
-    pub fn list(dir: &Path) -> Option<Self> {
+    pub(crate) fn list(dir: &Path) -> Option<Self> {
         Self::list_on(Disk, dir).ok()?
     }
 }
@@ -237,20 +238,20 @@ impl<S: Storage> UnreadLedger<S> {
 
     /// The raw bytes from the first line to the last byte.
     #[must_use]
-    pub fn reader(&self) -> SegmentReader<'_, S> {
+    pub(crate) fn reader(&self) -> SegmentReader<'_, S> {
         SegmentReader::skipping(&self.storage, self.segments.iter().collect(), 0)
     }
 
     /// Returns how many bytes [`reader`](Self::reader) yields.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.bytes).sum()
     }
 
     /// Returns whether the segments match a verified history that ends with line `last`: each starts with the batch in
     /// its name, and no sealed segment is missing. [`seals_hold`](Self::seals_hold) checks the seals' hashes.
     #[must_use]
-    pub fn fits(&self, last: u64) -> bool {
+    pub(crate) fn fits(&self, last: u64) -> bool {
         let all_start = self.segments.iter().enumerate().all(|(index, segment)| {
             if index == 0 {
                 segment.first_seq == 1
@@ -270,7 +271,7 @@ impl<S: Storage> UnreadLedger<S> {
 
     /// Syncs the ledger and returns a bookmark at its end. `tip` is its last line.
     #[must_use]
-    pub fn bookmark(&self, tip: DatedHead) -> Option<Bookmark> {
+    pub(crate) fn bookmark(&self, tip: DatedHead) -> Option<Bookmark> {
         let last = self.segments.last()?;
         bookmark::sync(&self.storage, last).ok()?;
         Some(Bookmark::new(tip, last.clone(), self.bytes() - last.bytes))
@@ -297,7 +298,7 @@ impl<S: Storage> UnreadLedger<S> {
 impl UnreadLedger {
     /// Returns whether every seal is the hash of its segment. This reads all sealed segments, on all cores.
     #[must_use]
-    pub fn seals_hold(&self) -> bool {
+    pub(crate) fn seals_hold(&self) -> bool {
         let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let next = AtomicUsize::new(0);
         let hold_from_next = || {

@@ -91,7 +91,7 @@ pub const SUBSCRIBERS: SideFile = SideFile::flat("subscribers.json");
 /// The handover of hosting that is under way in browsers.
 pub const HANDOVER: SideFile = SideFile::flat("handover.json");
 /// The last anchors of this directory's records, also of the members that it acted for before a handover.
-pub const FORMER_ANCHORS: SideFile = SideFile::versioned("former-anchors.json");
+pub(crate) const FORMER_ANCHORS: SideFile = SideFile::versioned("former-anchors.json");
 /// The name under which this directory's records are anchored.
 pub const RECORD_LOG: SideFile = SideFile::versioned("record-log.json").advise(
     "restore it from a backup, or name the log again with `althing serve --record-log NAME`",
@@ -145,7 +145,7 @@ pub const OLD_HISTORY: &str = "ledger-of-term-";
 /// The advice for a damaged file whose content exists nowhere else.
 pub const RESTORE: &str = "restore it from a backup";
 /// The advice for a damaged file that Althing writes again by itself.
-pub const REBUILT: &str = "remove it, and it will be rebuilt";
+pub(crate) const REBUILT: &str = "remove it, and it will be rebuilt";
 
 const VERSION: u32 = 1;
 pub(crate) const MAX_BYTES: u64 = 256 << 20;

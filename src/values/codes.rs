@@ -2,6 +2,8 @@
 //!
 //! Other codes stay literals where they are raised. Crates that raise further codes extend this module with their own.
 
+#![allow(missing_docs, reason = "internal")]
+
 pub const CHAIN_HASH: &str = "chain.hash";
 pub const CHECKPOINT_INCONSISTENT: &str = "checkpoint.inconsistent";
 pub const CHECKPOINT_TRUNCATED: &str = "checkpoint.truncated";
@@ -50,6 +52,6 @@ pub const SUBJECT_UNKNOWN: &str = "subject.unknown";
 pub const UPSTREAM_FAILED: &str = "upstream.failed";
 
 /// The start of every code for a ledger that contradicts a signed head.
-pub const CHECKPOINT_PREFIX: &str = "checkpoint.";
+pub(crate) const CHECKPOINT_PREFIX: &str = "checkpoint.";
 /// The start of every code of a cluster.
 pub const CLUSTER_PREFIX: &str = "cluster.";

@@ -4,7 +4,7 @@
 //! direction, so that different names look alike. The table is built in, so that every version accepts the same names.
 
 /// The longest name, in characters.
-pub const MAX_NAME_CHARS: usize = 64;
+pub(crate) const MAX_NAME_CHARS: usize = 64;
 
 /// Unicode 16.0, general category Cf (170 characters), as inclusive ranges in ascending order (TEXT-4).
 const FORMAT_CHARACTERS: [(char, char); 21] = [

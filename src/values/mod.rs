@@ -5,15 +5,12 @@
 pub(crate) mod artifact_scope;
 pub(crate) mod base64;
 pub mod canonical;
-#[doc(hidden)]
-pub mod codes;
+pub(crate) mod codes;
 mod decimal;
 pub mod digest;
-pub mod display_text;
-#[doc(hidden)]
-pub mod encoding;
-#[doc(hidden)]
-pub mod host_name;
+pub(crate) mod display_text;
+pub(crate) mod encoding;
+pub(crate) mod host_name;
 pub mod id;
 pub mod key;
 pub mod label;

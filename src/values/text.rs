@@ -66,10 +66,12 @@ macro_rules! named_enum {
     ) => {
         $(#[$doc])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[allow(unreachable_pub, reason = "some of these enums are private")]
         pub enum $type {
             $($(#[$of_variant])* $variant,)*
         }
 
+        #[allow(unreachable_pub, reason = "some of these enums are private")]
         impl $type {
             /// All of them.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];

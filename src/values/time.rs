@@ -1,12 +1,11 @@
 //! Timestamps and durations. The core never reads a clock; the time is always an argument.
 
-#[doc(hidden)]
-pub mod format;
-#[doc(hidden)]
-pub mod length;
+pub(crate) mod format;
+pub(crate) mod length;
 pub(crate) mod scan;
-#[doc(hidden)]
-pub mod typed;
+pub(crate) mod typed;
+
+pub use typed::TypedTimeError;
 
 use std::fmt;
 use std::str::FromStr;

@@ -96,7 +96,7 @@ impl TotalWeight {
 
     /// The sum with `weight` added; `None` above 2^53 − 1.
     #[must_use]
-    pub const fn plus(self, weight: Weight) -> Option<Self> {
+    pub(crate) const fn plus(self, weight: Weight) -> Option<Self> {
         Self::new(self.0 + weight.0)
     }
 

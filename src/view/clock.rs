@@ -25,7 +25,7 @@ pub fn system_time() -> Timestamp {
 
 /// Monotonic time since an arbitrary moment, including time that the machine was suspended. This clock can't be set.
 #[must_use]
-pub fn running_time() -> Duration {
+pub(crate) fn running_time() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
     // On Linux, `Monotonic` stops during suspend and `Boottime` does not. Elsewhere `Monotonic` keeps running.
     #[cfg(any(target_os = "linux", target_os = "android"))]

@@ -13,7 +13,7 @@ use crate::view::clock::running_time;
 pub const MAX_CLOCK_LEAD: Seconds = Seconds::FIVE_MINUTES;
 
 /// How far a clock may differ from the time elapsed since it was first trusted.
-pub const MAX_CLOCK_JUMP: Seconds = Seconds::DAY;
+pub(crate) const MAX_CLOCK_JUMP: Seconds = Seconds::DAY;
 
 /// How old the last entry may be before a person has to confirm that the clock is right.
 pub const MAX_SILENCE: Seconds = Seconds::days(90);

@@ -14,7 +14,7 @@
 mod background;
 mod draft;
 mod log;
-mod lost;
+pub(crate) mod lost;
 mod pages;
 mod rebuilt;
 
@@ -42,7 +42,7 @@ use crate::values::time::Timestamp;
 pub(super) use background::BackgroundWrite;
 pub(super) use draft::Draft;
 pub(super) use log::PageLog;
-pub use lost::reading_pages;
+pub(crate) use lost::reading_pages;
 pub(crate) use pages::measure;
 pub(super) use pages::{PageFile, Rebuild};
 

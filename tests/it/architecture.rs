@@ -404,7 +404,7 @@ fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
         for (place, line) in code_below(dir) {
             if !others.iter().any(|other| place.contains(other)) {
                 let found = UNGUARDED.iter().find(|function| names(&line, function));
-                assert_eq!(found, None, "{place}: use althing::storage::files");
+                assert_eq!(found, None, "{place}: use althing::internal::files");
             }
         }
     }

@@ -87,7 +87,7 @@ impl Site {
             )
             .unwrap();
         let file = self.dir().join("checkpoint.txt");
-        althing::storage::files::replace(&file, 0o600, checkpoint.to_string().as_bytes()).unwrap();
+        althing::internal::files::replace(&file, 0o600, checkpoint.to_string().as_bytes()).unwrap();
     }
 
     fn catch_up(&self, group: &TestGroup) {
@@ -403,7 +403,7 @@ fn repairing_a_replica_keeps_its_blocks_and_does_not_make_it_a_host() {
         .block(&actions::model("plain"), "", "", group.now)
         .unwrap();
     let out = site.dir().join("repaired");
-    althing::ledger::repair::repair(site.dir(), &out, &StandInVerifier).unwrap();
+    althing::internal::repair::repair(site.dir(), &out, &StandInVerifier).unwrap();
     let ledger = Ledger::open_with(out, options_at(after(group.now, DAY))).unwrap();
     assert_eq!(
         (ask(&ledger, "plain"), ask(&ledger, "fresh")),

@@ -9,7 +9,8 @@ use std::path::Path;
 use std::process::Command as Program;
 use std::sync::Arc;
 
-use althing::ledger::{LedgerWriter, replay_on_all_cores};
+use althing::internal::ledger::replay_on_all_cores;
+use althing::ledger::LedgerWriter;
 use althing::replay::{ReplayResult, replay};
 use althing::rules::DatedEvent;
 use althing::storage::{FileStore, LockTimeout, MemoryStore};

@@ -1,7 +1,7 @@
 //! What the guards refuse, each next to the closest case that they let through.
 
 use althing::Decision::{Approve, Reject};
-use althing::plan::guards::{
+use althing::internal::guards::{
     Hazard, has_own_server, is_leftover, overtaken_revocations, same_again,
 };
 use althing::rules::Constitution;

@@ -18,13 +18,14 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use althing::chain::line::{Line, NewEntry, encode_batch};
+use althing::internal::storage::LedgerReader;
 use althing::ledger::clock::system_time;
 use althing::ledger::{LedgerOptions, LedgerWriter, WriteTime};
 use althing::replay::replay;
 use althing::rules::Command;
 use althing::rules::kind::Decision::{Approve, Reject};
 use althing::rules::statements::{Ballot, Proposal};
-use althing::storage::{EntryStore as _, FileStore, LedgerReader, LockTimeout};
+use althing::storage::{EntryStore as _, FileStore, LockTimeout};
 use althing::testing::{SeededKey, SignatureMode, StandInVerifier, actions, genesis, stores};
 use althing::{Ledger, Policy, State};
 

@@ -2,10 +2,11 @@
 //! Transparency test vectors (`tests/vectors/rfc6962-proofs.jsonl`, from `testdata` of
 //! github.com/transparency-dev/merkle, Apache-2.0; without the vector whose roots are not valid digests).
 
+use althing::internal::values::{ConsistencyProver, InclusionProver};
 use althing::values::digest::Digest;
 use althing::values::merkle::{
-    ConsistencyProof, ConsistencyProver, InclusionProof, InclusionProver, LeafHash, MAX_SIZE,
-    MerkleAccumulator, ProofError, TreeRoot, node_hash,
+    ConsistencyProof, InclusionProof, LeafHash, MAX_SIZE, MerkleAccumulator, ProofError, TreeRoot,
+    node_hash,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -1,9 +1,9 @@
 //! Which other votes a member is offered after its own stop.
 
+use althing::internal::dormant::{is_dormant, is_lost};
+use althing::internal::offers::OpenStops;
+use althing::internal::stale::{is_stale, stop_target};
 use althing::plan::Prospect;
-use althing::plan::dormant::{is_dormant, is_lost};
-use althing::plan::offers::OpenStops;
-use althing::plan::stale::{is_stale, stop_target};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::TestGroup;
 use althing::testing::actions::{authorize, freeze, model, revoke};

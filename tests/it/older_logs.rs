@@ -2,7 +2,7 @@
 
 use althing::Digest;
 use althing::audit::{self, AuditEntry, AuditLog};
-use althing::records::{OlderLog, OlderLogError};
+use althing::internal::records::{OlderLog, OlderLogError};
 use althing::testing::{TestGroup, actions, strategies};
 use proptest::prelude::*;
 use serde_json::{Value, json};

@@ -1,12 +1,13 @@
 //! A receipt gives the same answer as the ledger, and can't be edited to allow what the ledger denies.
 
 use althing::chain::line::MAX_LINE_BYTES;
+use althing::internal::values::WholeTree;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, ReceiptEntry};
 use althing::receipts::{ReceiptQuestion, ReceiptTrust, TrustedGroup, VerifiedReceipt};
 use althing::rules::Command;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::{SeededKey, StandInVerifier, TestGroup, actions};
-use althing::values::merkle::{LeafHash, WholeTree};
+use althing::values::merkle::LeafHash;
 use althing::values::time::Seconds;
 use althing::{
     Action, Context, GrantId, GrantKind, GrantTerms, LedgerId, Receipt, Scope, Subject, Timestamp,

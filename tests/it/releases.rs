@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use althing::Decision::{self, Approve, Reject};
-use althing::plan::guards::same_again;
-use althing::plan::outcome::ProposalOutcome;
-use althing::plan::renewal::RenewalError;
-use althing::plan::request::{GrantRequest, RequestError, Requester, Resolution};
+use althing::internal::guards::same_again;
+use althing::internal::outcome::ProposalOutcome;
+use althing::internal::renewal::RenewalError;
+use althing::internal::request::{GrantRequest, RequestError, Requester, Resolution};
 use althing::rules::action::RevocationTerms;
 use althing::testing::{TestGroup, actions};
 use althing::{Action, Command, Context, Digest, GrantKind, ProposalId, Seconds, State};

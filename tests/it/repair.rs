@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use althing::internal::repair::{RepairPlan, repair};
+use althing::internal::storage::LedgerReader;
 use althing::ledger::LedgerWriter;
-use althing::ledger::repair::{RepairPlan, repair};
 use althing::replay::replay;
 use althing::storage::backend::Disk;
-use althing::storage::{FileStore, LedgerReader, LockTimeout, OpenOptions};
+use althing::storage::{FileStore, LockTimeout, OpenOptions};
 use althing::testing::{ByteTampering, SignatureMode, StandInVerifier, TestGroup, actions};
 
 /// A ledger of several segments.

@@ -1,7 +1,7 @@
 //! Replay refuses every history that the rules would not have written, and names the entry.
 
 use althing::chain::line::Head;
-use althing::ledger::replay_on_all_cores;
+use althing::internal::ledger::replay_on_all_cores;
 use althing::replay::{ReplayError, replay};
 use althing::rules::action::Action;
 use althing::rules::kind::Decision::Approve;

@@ -1,9 +1,9 @@
 //! Which silent members had no way to confirm a stop (CONF-6).
 
-use althing::receipts::confirmation::Outcome::{
+use althing::internal::confirmation::Outcome::{
     CannotConfirm as Cannot, NothingRunning, Unconfirmed,
 };
-use althing::receipts::confirmation::{
+use althing::internal::confirmation::{
     Confirmation, Confirmer, DecidedStop, GroupOutcome, PointCount,
 };
 use althing::{Digest, LedgerId, NodeId, ProposalId, Timestamp};

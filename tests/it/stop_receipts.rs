@@ -1,7 +1,7 @@
 //! A receipt for a stop shows what the members confirmed, and can't be edited to show more (CONF-5).
 
-use althing::receipts::confirmation::{Confirmation, Outcome, PointCount};
-use althing::receipts::stop::{StopReceipt, VerifiedStop};
+use althing::internal::confirmation::{Confirmation, Outcome, PointCount};
+use althing::internal::stop::{StopReceipt, VerifiedStop};
 use althing::receipts::{ReceiptFile, TrustAnchor};
 use althing::testing::{StandInVerifier, TestGroup, actions};
 use althing::{Action, Command, GrantTerms, LedgerId, ProposalId, Seconds, Signed, Timestamp};

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use crate::copy;
 use althing::authorization::Authorizer;
-use althing::ledger::{Cancellation, OnProgress};
-use althing::receipts::confirmation::Outcome;
-use althing::records::Finding;
-use althing::storage::side_files::CONFIRMATIONS;
+use althing::internal::confirmation::Outcome;
+use althing::internal::ledger::OnProgress;
+use althing::internal::records::Finding;
+use althing::internal::side_files::CONFIRMATIONS;
+use althing::ledger::Cancellation;
 use althing::{State, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::{

@@ -7,10 +7,10 @@ use serde::Serialize;
 
 use crate::Access;
 use althing::authorization::{Authorizer, Block, Installation};
+use althing::internal::side_files::{LEASES, TOKENS};
 use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::rules::names::NameError;
 use althing::storage::LockTimeout;
-use althing::storage::side_files::{LEASES, TOKENS};
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_views::model::standing::has_block;
 use althing_views::{View, layout};

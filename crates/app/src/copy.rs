@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 
 use althing::authorization::Installation;
+use althing::internal::side_files::{CHECKPOINT, CONFIRMATIONS};
 use althing::records::RecordLog;
-use althing::storage::side_files::{CHECKPOINT, CONFIRMATIONS};
 use althing::{Checkpoint, LedgerId, State};
 use althing_hosting::internal::confirmation_files;
 

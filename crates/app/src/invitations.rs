@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::side_file::SideFile;
+use althing::internal::codes;
+use althing::internal::outgrown::offered_key;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
-use althing::plan::outgrown::offered_key;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::MemberKeys;
-use althing::values::codes;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
 use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, ProposalStatus, State, Timestamp};
@@ -187,7 +187,7 @@ pub struct Invitations<'a> {
 impl<'a> Invitations<'a> {
     pub fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
         Self {
-            file: SideFile::new(dir, althing::storage::side_files::INVITATIONS),
+            file: SideFile::new(dir, althing::internal::side_files::INVITATIONS),
             state,
             now,
             sponsor: None,

@@ -10,7 +10,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use althing::Timestamp;
-use althing::storage::side_files::MAIL;
+use althing::internal::side_files::MAIL;
 
 /// Starts the string that holds the JSON of [`Backlog`].
 const BACKLOG: &str = "backlog/1:";

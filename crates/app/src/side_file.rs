@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use althing::storage::files;
-use althing::storage::side_files;
+use althing::internal::{files, side_files};
 
 #[derive(Debug)]
 pub struct SideFile {

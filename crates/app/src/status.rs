@@ -32,9 +32,8 @@ use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
 use althing::authorization::{Block, DroppedDecision, Fault, Health, Permission, Role};
-use althing::records::{
-    Completeness, Finding, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
-};
+use althing::internal::records::{Finding, day_before};
+use althing::records::{Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts};
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId, Subject};
 use althing_hosting::internal::{

@@ -52,7 +52,7 @@ impl Situation<'_> {
 
     /// The unenforced endings other than freezes and revocations, such as expiries and rejections, whose time satisfies
     /// `is_wanted`.
-    pub fn unenforced_without_stop(
+    pub(crate) fn unenforced_without_stop(
         &self,
         is_wanted: impl Fn(Timestamp) -> bool,
     ) -> Vec<StoppedUse> {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use althing::storage::side_files::WEBHOOK;
+use althing::internal::side_files::WEBHOOK;
 use althing::{Digest, Timestamp};
 
 /// What the receiver has accepted.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use althing::storage::side_files::{CONFIRMATIONS, PEERS};
+use althing::internal::side_files::{CONFIRMATIONS, PEERS};
 use althing::testing::{TestGroup, actions};
 use althing::{Command, Decision};
 use tempfile::TempDir;

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::internal::side_files::USE_LISTS;
 use althing::ledger::clock::system_time;
-use althing::storage::side_files::USE_LISTS;
 use althing::testing::{TestGroup, actions};
 use althing::{Decision, GrantId};
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use althing::values::host_name;
+use althing::internal::host_name;
 use althing_hosting::internal::NO_PASSWORD;
 
 /// Parses a URL whose scheme may be missing: `localhost:8460` means HTTP, and any other host HTTPS.

@@ -8,6 +8,8 @@ use std::path::Path;
 use serde_json::{Map, Value};
 
 use super::exit::ExitReason;
+use althing::internal::closing::{CLOSED_HINT, is_closed};
+use althing::internal::files;
 use althing::keys::{ExportError, JournalError, KeyStoreError, SigningKeyError};
 use althing::ledger::signing::SignError;
 use althing::ledger::{ClockError, LedgerError};
@@ -15,8 +17,6 @@ use althing::records::RecordsError;
 use althing::replay::ReplayError;
 use althing::rules::Refusal;
 use althing::rules::names::NameError;
-use althing::storage::closing::{CLOSED_HINT, is_closed};
-use althing::storage::files;
 use althing::storage::{AppendError, OpenError, UpstreamError};
 use althing_hosting::internal::codes;
 use althing_views::layout::Text;

@@ -9,8 +9,9 @@ use crate::exit::ExitReason;
 use crate::session::open_copy;
 use althing::Head;
 use althing::authorization::{Installation, Unavailable};
-use althing::storage::filling::{FillError, MissingBatches};
-use althing::storage::{EntryStore as _, LedgerReader, LockTimeout, OpenError, Upstream};
+use althing::internal::filling::{FillError, MissingBatches};
+use althing::internal::storage::LedgerReader;
+use althing::storage::{EntryStore as _, LockTimeout, OpenError, Upstream};
 
 /// Fails if the ledger in `dir` is itself an unfinished copy, because a copy of that would pass for whole.
 pub fn check_finished(dir: &Path, source: &LedgerReader) -> Result<(), CliError> {

@@ -1,5 +1,7 @@
 //! The command line: arguments in, one report out.
 //!
+//! **This crate is internal.** Any release may change its Rust interface.
+//!
 //! Every command computes one report and prints it as text or, with `--json`, as JSON. Data goes
 //! to standard output, messages to standard error. The library below never touches the terminal.
 
@@ -59,7 +61,6 @@ pub fn main() -> ExitCode {
 }
 
 /// Like [`main`], with the text that `--version` prints.
-#[doc(hidden)]
 #[must_use]
 pub fn main_with_version(version: &'static str) -> ExitCode {
     if let Some(code) = enforcement::helpers::main() {

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
-use althing::authorization::{Standings, VoteBrief};
-use althing::plan::dormant::{is_lost, is_moot_stop};
-use althing::plan::stale::lift_since;
+use althing::authorization::VoteBrief;
+use althing::internal::authorization::Standings;
+use althing::internal::dormant::{is_lost, is_moot_stop};
+use althing::internal::stale::lift_since;
 use althing::rules::State;
 use althing::rules::names::NameError;
 use althing::rules::state::ProposalState;

@@ -29,11 +29,11 @@ use crate::options::GlobalArgs;
 use crate::output::warning;
 use crate::state_directory::StateDirectory;
 use crate::upstream::{self, Urgency};
+use althing::internal::side_files::HOST;
 use althing::keys::{KeyStore, KeyStoreError, PublicKeyExport};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::records::RecordLog;
-use althing::storage::side_files::HOST;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;
@@ -112,7 +112,7 @@ impl CliSession {
         }
 
         if global.offline {
-            althing::storage::forbid_writes(&ledger);
+            althing::internal::storage::forbid_writes(&ledger);
         }
 
         Ok(Self {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::error::CliError;
 use super::exit::ExitReason;
 use althing::authorization::{HeadError, PinnedHead, PinnedHeads};
-use althing::storage::files;
+use althing::internal::files;
 use althing::values::id::LedgerId;
 use althing_hosting::internal::{codes, state_directory};
 

@@ -12,9 +12,9 @@ use zeroize::Zeroizing;
 use super::error::CliError;
 use super::exit::ExitReason;
 use super::output::CliOutput;
+use althing::internal::encoding::{self, MAX_SECRET_BYTES};
+use althing::internal::files;
 use althing::rules::Command;
-use althing::storage::files;
-use althing::values::encoding::{self, MAX_SECRET_BYTES};
 use althing_views::layout::escaped;
 
 /// The size limit for an input file or standard input.

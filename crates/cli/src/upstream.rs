@@ -85,7 +85,7 @@ pub const fn tls_warnings(_: &Path) -> Vec<String> {
 
 /// What to do about a failure that is particular to the database.
 #[cfg(feature = "postgres")]
-pub use althing_postgres::hint;
+pub use althing_postgres::internal::hint;
 
 #[cfg(not(feature = "postgres"))]
 pub const fn hint(_: &UpstreamError) -> Option<&'static str> {

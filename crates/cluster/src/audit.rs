@@ -15,9 +15,9 @@ use super::error::ClusterError;
 use super::replica::{carry_out, genesis};
 use super::store::DecisionStore;
 use super::value::is_second;
+use althing::internal::storage::LedgerReader;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerError, LedgerWriter};
-use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
 

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::error::ClusterError;
 use super::store::put;
-use althing::storage::side_files::CLUSTER;
-use althing::values::encoding;
+use althing::internal::encoding;
+use althing::internal::side_files::CLUSTER;
 use althing::values::id::NodeId;
 
 const CONFIG_FILE: &str = CLUSTER.name();

@@ -8,9 +8,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use althing::internal::cluster::Objection;
 use althing::keys::{JournalError, KeyStoreError, SecretError};
 use althing::ledger::LedgerError;
-use althing::ledger::cluster::Objection;
 use althing::ledger::signing::SignError;
 use althing::rules::Refusal;
 use althing::rules::statement::StatementError;

@@ -2,7 +2,7 @@
 
 use super::error::ClusterError;
 use super::value::ClusterValue;
-use althing::ledger::cluster::{self, Batch};
+use althing::internal::cluster::{self, Batch};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::storage::EntryStore;
 

@@ -1,5 +1,7 @@
 //! Byzantine fault-tolerant replication of one ledger among nodes that don't trust each other.
 //!
+//! **This crate is internal.** Any release may change its Rust interface.
+//!
 //! Consensus (Malachite, an implementation of Tendermint) orders the commands, and every validator takes part with its
 //! weight and voting key. Each height decides a batch of signed commands, the entry that they follow, and a time. Every
 //! node executes the commands itself, so all ledgers are identical, byte for byte. While less than a third of the
@@ -21,6 +23,7 @@
 //! | `setup`, `convert`, [`config`] | a new cluster, or a host or replica that becomes a node |
 //! | [`program`] | the program |
 
+#![warn(unreachable_pub)]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

@@ -4,7 +4,7 @@ use clap::{Args, ValueEnum};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
-use althing::storage::log_writer::{self, Drain};
+use althing::internal::log_writer::{self, Drain};
 
 /// The options of the log.
 #[derive(Debug, Args)]

@@ -14,8 +14,10 @@ use tracing::warn;
 use crate::error::ClusterError;
 use althing::Head;
 use althing::authorization::PinnedHeads;
-use althing::ledger::{LedgerView, LedgerWriter, SharedVerifier, ViewLoader};
-use althing::storage::{FileStore, LedgerFiles, LedgerReader, LockTimeout};
+use althing::internal::ledger::ViewLoader;
+use althing::internal::storage::LedgerReader;
+use althing::ledger::{LedgerView, LedgerWriter, SharedVerifier};
+use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing_hosting::Node;
 
 /// How often a running node advances the snapshot.

@@ -20,8 +20,9 @@ use crate::outcome::CommandOutcome;
 use crate::run::{KEY_DIR, NodeExit, run_with_state};
 use crate::setup;
 use althing::Command;
-use althing::ledger::cluster::{QuorumCount, RunningNodes};
-use althing::values::encoding;
+use althing::internal::cluster::RunningNodes;
+use althing::internal::encoding;
+use althing::plan::QuorumCount;
 use zeroize::Zeroizing;
 
 /// Runs a ledger on nodes that do not trust each other.

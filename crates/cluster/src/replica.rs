@@ -17,11 +17,11 @@ use super::outcome::{CommandOutcome, RecordedEntry};
 use super::store::{DecisionStore, HeightDecision, UndecidedValues, put};
 use super::value::{ClusterValue, CommandBatch, MAX_COMMANDS, MAX_VALUE_BYTES, is_second};
 use althing::authorization::Installation;
-use althing::authorization::quorum::validators;
 use althing::chain::line::Line;
-use althing::ledger::cluster::{
+use althing::internal::cluster::{
     Objection, RunningNodes, check_time, concerns_members, is_new, select,
 };
+use althing::internal::quorum::validators;
 use althing::ledger::{Decisions, LedgerView, LedgerWriter};
 use althing::rules::due;
 use althing::storage::{EntryStore, FileStore, LedgerFiles, MemoryStore};

@@ -25,7 +25,7 @@ use althing::{Command, Head};
 pub const MAX_VALUE_BYTES: usize = 2 << 20;
 
 /// The maximum number of commands in a value.
-pub const MAX_COMMANDS: usize = althing::ledger::cluster::MAX_COMMANDS;
+pub const MAX_COMMANDS: usize = althing::internal::cluster::MAX_COMMANDS;
 
 const DOMAIN: &[u8] = b"althing/value/v1\n";
 

@@ -1,8 +1,7 @@
 //! Proofs of inclusion and of consistency as JSON, against the recursive definition of RFC 6962.
 
-use althing::values::merkle::{
-    ConsistencyProof, ConsistencyProver, InclusionProver, LeafHash, TreeRoot,
-};
+use althing::internal::values::{ConsistencyProver, InclusionProver};
+use althing::values::merkle::{ConsistencyProof, LeafHash, TreeRoot};
 use althing::{Digest, InclusionProof};
 
 use crate::oracle::sha256;

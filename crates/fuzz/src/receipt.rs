@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use althing::chain::line::{Head, Line, NewEntry, encode_batch};
+use althing::internal::values::WholeTree;
 use althing::keys::MlDsaVerifier;
 use althing::receipts::{ReceiptQuestion, ReceiptTrust, TrustedGroup};
 use althing::replay::UncheckedSignatures;
@@ -14,7 +15,7 @@ use althing::rules::record::{HeadSigner, StateRecord};
 use althing::rules::tree_head::{Cosignature, LedgerOrigin, TreeHead};
 use althing::testing::{SignatureMode, TestGroup};
 use althing::values::key::{KeyAlgorithm, Signature};
-use althing::values::merkle::{LeafHash, WholeTree};
+use althing::values::merkle::LeafHash;
 use althing::values::time::Seconds;
 use althing::{Checkpoint, Context, Digest, Event, LedgerId, Receipt};
 

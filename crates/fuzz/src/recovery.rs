@@ -2,7 +2,7 @@
 
 use std::io::Cursor;
 
-use althing::storage::{SegmentDiagnosis, SegmentStart, diagnose};
+use althing::internal::storage::{SegmentDiagnosis, SegmentStart, diagnose};
 use althing::testing::{TestGroup, actions};
 
 use crate::oracle::with_good_hashes;

@@ -4,7 +4,8 @@
 //! twice: as they are, and with the chain made good again, which is what a forger would do.
 
 use althing::PublicKey;
-use althing::ledger::{LedgerError, replay_on_all_cores};
+use althing::internal::ledger::replay_on_all_cores;
+use althing::ledger::LedgerError;
 use althing::replay::{ReplayError, replay};
 use althing::testing::{SignatureMode, TestGroup};
 use althing::values::key::{Signature, SignatureVerifier};

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use crate::node::{Node, NodeBuilder, NodeError, Replication};
 use althing::authorization::{Answer, Authorizer, Question, Unavailable};
-use althing::ledger::Cancellation;
+use althing::internal::ledger::reading_pages;
 use althing::ledger::past::{AsOf, NoSuchPoint};
-use althing::ledger::{Moment, reading_pages};
+use althing::ledger::{Cancellation, Moment};
 use althing::{Context, Head, SubjectName, Subscription};
 
 impl Node {

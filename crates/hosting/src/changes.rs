@@ -71,7 +71,7 @@ mod kernel {
     use rustix::fs::inotify::{self, CreateFlags, Reader, WatchFlags};
 
     use super::FileChange;
-    use althing::storage::side_files::ATTENDANT;
+    use althing::internal::side_files::ATTENDANT;
 
     pub(super) fn open() -> Option<OwnedFd> {
         inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok()

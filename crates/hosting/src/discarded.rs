@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 use crate::error::CopyError;
 use crate::history::contains;
 use crate::machine_key::MachineKey;
+use althing::internal::side_files::DISCARDED;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::storage::LedgerFiles;
-use althing::storage::side_files::DISCARDED;
 use althing::values::merkle::TreeRoot;
 use althing::{Digest, KeyStore};
 

@@ -78,7 +78,7 @@ pub enum CopyError {
     /// The host's clock or this machine's is wrong.
     #[error(
         "the host's signature is dated {} in the future: its clock is wrong, or this machine's",
-        althing::values::time::format::elapsed(*seconds)
+        althing::internal::format::elapsed(*seconds)
     )]
     FromTheFuture {
         /// The difference.

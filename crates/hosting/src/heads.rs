@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 use crate::store::place;
 use crate::time::{TOLERANCE, difference, seconds};
-use althing::authorization::quorum::{attestors, is_attested, quorum_time};
 use althing::chain::checkpoint::CheckpointError;
+use althing::internal::quorum::{attestors, is_attested, quorum_time};
+use althing::internal::side_files::CHECKPOINT;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
@@ -15,7 +16,6 @@ use althing::replay::UncheckedSignatures;
 use althing::rules::record::HeadSigner;
 use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::storage::LedgerFiles;
-use althing::storage::side_files::CHECKPOINT;
 use althing::{Checkpoint, Digest, NodeId, State, Timestamp};
 
 /// How long after a write a server collects further signatures in memory.

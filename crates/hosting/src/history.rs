@@ -7,16 +7,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use althing::authorization::quorum::vouched_at;
 use althing::chain::line::Line;
 use althing::chain::verify::DatedHead;
+use althing::internal::proofs::consistency;
+use althing::internal::quorum::vouched_at;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
-use althing::ledger::proofs::consistency;
 use althing::replay::Replay;
 use althing::rules::state::ProposalState;
-use althing::rules::statements::Founder;
-use althing::rules::statements::HostElection;
+use althing::rules::statements::{Founder, HostElection};
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, TreeRoot};
 use althing::{Checkpoint, Command, Digest, Entry, Event, Head, NodeId, PublicKey, State};

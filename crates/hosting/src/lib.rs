@@ -7,6 +7,7 @@
 //! The other types are the parts of replication, for programs that bring their own [`HostConnection`].
 //!
 #![doc = include_str!("guide.md")]
+#![warn(unreachable_pub)]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

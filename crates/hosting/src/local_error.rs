@@ -6,7 +6,7 @@ use crate::protocol::codes;
 use crate::protocol::restore;
 use crate::protocol::role::{BEHIND_HINT, Reason};
 use crate::transport::connection::HostError;
-use althing::values::time::format::elapsed;
+use althing::internal::format::elapsed;
 
 /// A problem that this installation has found by itself.
 #[derive(Debug, thiserror::Error)]

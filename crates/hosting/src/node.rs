@@ -156,9 +156,9 @@ use crate::store::installation::restored;
 use crate::store::place::followed_host;
 use crate::transport::breaker::Breaker;
 use althing::authorization::{HeadError, Installation, PinnedHeads, Role};
+use althing::internal::side_files::CLUSTER;
+use althing::internal::stalls;
 use althing::ledger::LedgerView;
-use althing::storage::side_files::CLUSTER;
-use althing::storage::stalls;
 use althing::{Digest, Head, Ledger, LedgerError, Subscription, Timestamp};
 
 pub use actions::{

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use althing::storage::files;
+use althing::internal::files;
 
 const VERSION: u32 = 1;
 

@@ -21,7 +21,7 @@
 //! | [`versions`] | whose leases and confirmations need an upgrade first |
 
 pub(crate) mod clocks;
-#[doc(hidden)]
+#[allow(missing_docs, reason = "internal")]
 pub mod codes;
 pub(crate) mod delivery;
 pub(crate) mod election;

@@ -30,9 +30,9 @@ use crate::transport::breaker::Breaker;
 use crate::transport::connection::{Connection, Connector, HostConnection, HostError};
 use crate::transport::http::HttpHost;
 use althing::authorization::{Fault, Role};
-use althing::ledger::ViewLoader;
+use althing::internal::ledger::ViewLoader;
+use althing::internal::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
-use althing::storage::side_files::{ELECTION, HOST_TOKEN};
 use althing::{KeyStore, MlDsaVerifier, Timestamp};
 
 /// A read token with the address of the server that issued it. The token is sent to no other server.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use althing::ledger::reading_pages;
+use althing::internal::ledger::reading_pages;
 use parking_lot::{Condvar, Mutex};
 
 pub(crate) fn sleep(duration: Duration) {

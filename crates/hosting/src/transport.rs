@@ -18,7 +18,7 @@ pub(crate) mod roots;
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use althing::values::host_name;
+use althing::internal::host_name;
 use ureq::Agent;
 use ureq::config::Config;
 use ureq::http::Uri;

@@ -115,7 +115,7 @@ fn a_stream_records_no_deadline_on_a_copy_or_before_the_replicas_are_heard() {
     let preparations: [fn(&Path); 2] = [
         |dir| Installation::at(dir).mark_copy().unwrap(),
         |dir| {
-            althing::storage::side_files::REPLICAS
+            althing::internal::side_files::REPLICAS
                 .write(dir, "{}")
                 .unwrap()
         },
@@ -144,7 +144,7 @@ fn a_lagging_replica_waits_for_the_cursors_entry_and_then_compares_its_hash() {
     let refused = host.events(cursor).next_within(Duration::ZERO);
     assert_eq!(refused.unwrap_err().code(), "ledger.other-history");
 
-    althing::storage::side_files::HOST
+    althing::internal::side_files::HOST
         .write(dir.path(), r#"{"url":"http://127.0.0.1:9"}"#)
         .unwrap();
     let replica = open(dir.path(), group.now);

@@ -119,7 +119,7 @@ fn a_witness_gets_the_proof_that_it_asks_for() {
     });
     let files = althing::storage::LedgerFiles::of_dir(&ledger);
     let witness = HttpHost::new(&url, Vec::new()).unwrap();
-    let proof = |from| althing::ledger::proofs::consistency(&files, from, 3);
+    let proof = |from| althing::internal::proofs::consistency(&files, from, 3);
     let host = althing::Ledger::open(&ledger)
         .unwrap()
         .view()

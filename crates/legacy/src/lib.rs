@@ -1,7 +1,11 @@
 //! Reads ledgers of Althing's first release (format 1), and plans their migration.
 //!
+//! **This crate is internal.** Only [`History`] is supported, and any release may change the rest.
+//!
 //! A [`History`] is built from the recorded events. Hashes, links and signatures are verified, but decisions are not
 //! recomputed, so nothing here answers an authorization question. Reports are JSON in that release's shapes.
+
+#![warn(unreachable_pub)]
 
 mod audit;
 mod founding;
@@ -18,7 +22,7 @@ mod signatures;
 use std::io::Read as _;
 use std::path::Path;
 
-use althing::storage::files;
+use althing::internal::files;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

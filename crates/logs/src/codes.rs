@@ -1,6 +1,6 @@
-//! The library's [named error codes](althing::values::codes), and those of reading logs that callers branch on.
+//! The library's [named error codes](althing::internal::codes), and those of reading logs that callers branch on.
 
-pub(crate) use althing::values::codes::*;
+pub(crate) use althing::internal::codes::*;
 
 pub(crate) const RECORD_CSV: &str = "record.csv";
 pub(crate) const RECORD_JSON: &str = "record.json";

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, SystemTime};
 
+use althing::internal::files::parent_of;
 use althing::records::PositionLock;
-use althing::storage::files::parent_of;
 use serde::{Deserialize, Serialize};
 
 use crate::file::{FileReader, LogFile};

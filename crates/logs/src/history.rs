@@ -4,7 +4,8 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use althing::records::{LogReport, RecordLog, Retracted, Retraction};
+use althing::internal::records::Retracted;
+use althing::records::{LogReport, RecordLog, Retraction};
 use serde::{Deserialize, Serialize};
 
 use crate::Result;

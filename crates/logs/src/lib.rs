@@ -1,8 +1,12 @@
 //! Imports existing logs in common formats into [`althing::Records`].
 //!
+//! **This crate is internal.** Any release may change its Rust interface.
+//!
 //! One pipeline serves files, streams and HTTP bodies. It decompresses, decodes, detects the
 //! format and splits the input into JSON rows, which the core library maps and judges.
 
+#![warn(unreachable_pub)]
+#![allow(missing_docs, reason = "internal")]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -11,7 +15,6 @@
 
 mod body;
 mod check;
-#[doc(hidden)]
 pub mod codes;
 mod csv;
 mod decoder;
@@ -35,7 +38,6 @@ mod workbook;
 mod zone;
 
 pub use body::Rows;
-#[doc(hidden)]
 pub use body::record_export;
 pub use detect::Format;
 pub use error::LogError;

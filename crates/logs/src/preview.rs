@@ -3,7 +3,8 @@
 use std::fs::File;
 use std::path::PathBuf;
 
-use althing::records::{MappingDraft, RecordSurvey, RecordsError, Survey};
+use althing::internal::records::{MappingDraft, RecordSurvey, Survey};
+use althing::records::RecordsError;
 use serde::Serialize;
 
 use crate::file::{FileReader, LogFile};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use althing::records::{LogOptions, LogReport, RecordsError, Route};
+use althing::internal::records::Route;
+use althing::records::{LogOptions, LogReport, RecordsError};
 
 use crate::check::require_subject;
 use crate::row::Row;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use althing::records::as_first_recorded;
+use althing::internal::records::as_first_recorded;
 use encoding_rs::{Encoding, UTF_8};
 
 use crate::spans::traces::own_part;

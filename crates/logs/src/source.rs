@@ -224,7 +224,7 @@ impl<'a> Sources<'a> {
         positions: &'a Positions,
         path: &std::path::Path,
     ) -> Result<Self> {
-        let dir = althing::storage::files::parent_of(path).canonicalize()?;
+        let dir = althing::internal::files::parent_of(path).canonicalize()?;
         let path = dir
             .join(path.file_name().unwrap_or_default())
             .to_string_lossy()

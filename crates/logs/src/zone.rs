@@ -3,7 +3,8 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
-use althing::records::{LogOptions, Mapping, Offsets};
+use althing::internal::records::Offsets;
+use althing::records::{LogOptions, Mapping};
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 
@@ -63,7 +64,6 @@ pub fn read_mapping(text: &str) -> Result<Mapping, LogError> {
 
 /// As [`read_mapping`], for a preview: leaves out the entries that still have a placeholder, and also
 /// returns the error that an import would give for them.
-#[doc(hidden)]
 pub fn read_draft(text: &str) -> Result<(Mapping, Option<LogError>), LogError> {
     let coded = |error| LogError::new("record.mapping", error);
     let find_zone = |name: &str| name.parse().ok().map(Zone::offsets);

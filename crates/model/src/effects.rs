@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use althing::internal::values::WholeTree;
 use althing::rules::Event;
 use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
 use althing::rules::record::{GroupSummary, HeadSigner, HeldGrant, StateRecord};
 use althing::rules::statements::MemberKeys;
-use althing::values::merkle::WholeTree;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::values::weight::TotalWeight;

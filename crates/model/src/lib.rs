@@ -1,5 +1,7 @@
 //! The rules of Althing written a second time, as an oracle for tests and simulations.
 //!
+//! **This crate is internal.** Any release may change its Rust interface.
+//!
 //! A [`Model`] is written from the specification's chapter on the constitution. It shares value types with the library,
 //! but no rules. It keeps the history and recounts everything for each query, which is slow, but easy to compare with
 //! the rules that it cites.
@@ -18,6 +20,8 @@
 //! assert_eq!(model.members().count(), 3);
 //! # Ok::<(), &'static str>(())
 //! ```
+
+#![warn(unreachable_pub)]
 
 mod effects;
 mod history;

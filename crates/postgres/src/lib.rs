@@ -8,6 +8,7 @@
 //! This tolerates a server that crashes, but not a malicious one. `docs/guides/postgresql.md` says when to use it
 //! and how to set it up.
 
+#![warn(unreachable_pub)]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -25,6 +26,10 @@ mod table;
 mod write_lock;
 
 pub use address::{DatabaseAddress, DatabaseAddressError};
-#[doc(hidden)]
-pub use failure::hint;
 pub use table::PostgresTable;
+
+/// Shared with Althing's own program. Not part of the stable API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::failure::hint;
+}

@@ -9,8 +9,8 @@ use super::connection::{Connection, Driver, begin};
 use super::failure::{Cause, ServerError};
 use super::{rows, schema};
 use althing::chain::line::Head;
-use althing::storage::LedgerReader;
-use althing::storage::filling::{FillError, MissingBatches};
+use althing::internal::filling::{FillError, MissingBatches};
+use althing::internal::storage::LedgerReader;
 
 /// Creates the tables if need be, and appends the batches of `source` that they lack. Returns the earlier head.
 pub(super) fn fill(

@@ -4,7 +4,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Error, Transaction};
 
 use althing::chain::line::Head;
-use althing::storage::closing::ClosingStatements;
+use althing::internal::closing::ClosingStatements;
 
 /// The version of the tables that this program knows.
 pub(super) const VERSION: i32 = 1;

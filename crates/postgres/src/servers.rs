@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
+use althing::internal::encoding::{self, MAX_CERTIFICATE_BYTES};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};

@@ -17,11 +17,10 @@ use super::connection::{Connection, begin};
 use super::failure::{Cause, ServerError, is_conflict};
 use super::{moves, rows, schema, write_lock};
 use althing::chain::line::{EncodedBatch, Head};
-use althing::storage::closing::{self, ClosingStatements};
-use althing::storage::filling::FillError;
-use althing::storage::{
-    AppendError, LedgerReader, LockTimeout, Upstream, UpstreamBatch, UpstreamError,
-};
+use althing::internal::closing::{self, ClosingStatements};
+use althing::internal::filling::FillError;
+use althing::internal::storage::LedgerReader;
+use althing::storage::{AppendError, LockTimeout, Upstream, UpstreamBatch, UpstreamError};
 
 /// The default timeout for an append, and for finding another server after a disconnect.
 const PATIENCE: Duration = Duration::from_secs(60);

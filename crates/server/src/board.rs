@@ -4,7 +4,6 @@
 //! the ledger until members have signed.
 
 pub(crate) mod drafts;
-#[doc(hidden)]
 pub mod founding;
 pub(crate) mod handover;
 pub(crate) mod hosted_keys;

@@ -1,5 +1,7 @@
 //! The HTTP server, which makes a ledger available to programs and people on other machines.
 //!
+//! **This crate is internal.** Only [`serve_node`] and its [`ServerConfig`] are supported, and any release may change the rest.
+//!
 //! ```text
 //! connections ──► access ──► answers: views of the group, lines of the files, pages
 //!                    └─────► statements ──► the ledger's one writer
@@ -10,6 +12,8 @@
 //!
 //! [`serve_node`] runs a server until SIGTERM or SIGINT. [`tokens`] manages its access tokens.
 
+#![warn(unreachable_pub)]
+#![allow(missing_docs, reason = "internal")]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -43,11 +47,9 @@ use althing_hosting::{HostError, MachineKey, Node};
 use http::listen::Listener;
 use tokio::runtime::Runtime;
 
-#[doc(hidden)]
 pub use althing_app::invitations;
 pub use auth::access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
 pub use auth::tokens;
-#[doc(hidden)]
 pub use board::drafts::addresses::{Addressee, keep_imported_addresses, keep_owner_addresses};
 pub use board::founding;
 pub use http::public_url::PublicUrl;

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use althing::ledger::cluster::{Batch, ConsensusMessage, MessageWatch, judge};
+use althing::internal::cluster::{Batch, ConsensusMessage, MessageWatch, judge};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::rules::evidence::Evidence;
 use althing::storage::MemoryStore;

@@ -1,6 +1,6 @@
 //! Generates random scenarios from a seed, with a mix of behaviours, votes and faults.
 
-use althing::authorization::quorum::{MIN_VALIDATORS, VALIDATOR_ROLE, is_quorum};
+use althing::internal::quorum::{MIN_VALIDATORS, VALIDATOR_ROLE, is_quorum};
 use althing::rules::policy::Requirement;
 use althing::values::scope::Scope;
 use althing::values::slug::Slug;

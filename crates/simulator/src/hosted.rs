@@ -11,9 +11,9 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
+use althing::internal::side_files::PENDING_STOPS;
 use althing::rules::tree_head::{Cosignature, LedgerOrigin, TreeHead};
 use althing::storage::LedgerFiles;
-use althing::storage::side_files::PENDING_STOPS;
 use althing::{Checkpoint, Command, Genesis, Head, State, Timestamp};
 use althing_hosting::{Node, NodeError};
 

@@ -24,6 +24,8 @@
 //! A [`Simulation`] accepts your own adversary, invariant or rules. A [`Sweep`] computes which coalitions can decide,
 //! block or lock up a group, and compares Althing's rules with [others](RuleSet).
 
+#![warn(unreachable_pub)]
+
 mod ballots;
 mod cluster;
 mod dishonest;
@@ -36,8 +38,7 @@ mod host;
 mod host_attack;
 mod host_rule;
 mod hosted;
-#[doc(hidden)]
-pub mod machines;
+mod machines;
 mod member;
 mod network;
 mod pace;
@@ -73,15 +74,13 @@ pub use report::tally::VoteTally;
 pub use report::{Report, ReportRow, VoteReport};
 pub use rule_set::RuleSet;
 pub use scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, ScenarioError, VotePlan};
-#[doc(hidden)]
-pub use search_times::{SearchTimes, VoteTimes};
 pub use setup::Mode;
 pub use sweep::{Sweep, SweepRow};
 pub use timing::{DecisionTime, Exposure, StopReach, StopReport};
 pub use trace::{RoundReport, RoundVote};
 pub use witness::Heard;
 
-use althing::authorization::quorum::{has_validator_role, is_quorum, select_validators};
+use althing::internal::quorum::{has_validator_role, is_quorum, select_validators};
 
 use crate::scenario::expect;
 use crate::setup::Setup;
@@ -318,4 +317,13 @@ impl<'f> Simulation<'f> {
             ))
         })
     }
+}
+
+/// Shared with Althing's own program and tests. Not part of the stable API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::machines::{
+        Faults, Machines, Network, Usage, Wire, ask, copy_dir, machine_at, submit, unreachable, url,
+    };
+    pub use crate::search_times::{SearchTimes, VoteTimes};
 }

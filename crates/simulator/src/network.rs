@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use althing::State;
-use althing::authorization::quorum::validators;
+use althing::internal::quorum::validators;
 
 use crate::setup::Mode;
 use crate::trace::Fault;

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use althing::authorization::quorum::is_quorum;
+use althing::internal::quorum::is_quorum;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
 use althing::{Digest, Entry, ProposalStatus, State, Timestamp};

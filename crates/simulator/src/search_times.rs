@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::report::warnings::{self, Concern};
 use crate::report::{Report, votes};
-use althing::values::time::format::abbreviated;
+use althing::internal::format::abbreviated;
 
 /// Collects the times and the warnings of runs.
 #[derive(Debug, Default)]

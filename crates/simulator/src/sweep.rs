@@ -3,7 +3,7 @@
 use std::fmt;
 
 use althing::State;
-use althing::authorization::quorum::{has_validator_role, is_quorum, select_validators};
+use althing::internal::quorum::{has_validator_role, is_quorum, select_validators};
 use althing::keys::seeded::SeededKey;
 use althing::rules::action::Matter;
 use serde::Serialize;

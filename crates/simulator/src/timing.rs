@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use althing::internal::format::abbreviated;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
-use althing::values::time::format::abbreviated;
 use althing::{
     Action, Event, GrantId, GrantKind, ProposalStatus, Seconds, State, Subject, Timestamp,
 };

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use althing::internal::values::ConsistencyProver;
 use althing::keys::seeded::SeededKey;
 use althing::rules::consensus::{ConsensusEquivocation, ConsensusPlace, SignedChoice};
 use althing::rules::evidence::{
     ContradictingBallots, ContradictingHeads, Evidence, SignedHead, TreeDivergence,
 };
 use althing::rules::tree_head::{Cosignature, LedgerOrigin, TreeHead};
-use althing::values::merkle::{ConsistencyProver, LeafHash, TreeRoot};
+use althing::values::merkle::{LeafHash, TreeRoot};
 use althing::{Ballot, Digest, NodeId, PublicKey, Signed, State, Timestamp};
 
 use crate::founding::SimulatedVerifier;

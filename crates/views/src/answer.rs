@@ -10,7 +10,7 @@ use crate::wording::answers;
 use crate::wording::vocabulary::Vocabulary;
 use crate::{SettledState, View};
 use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
-use althing::rules::ended_grant::EndedGrant;
+use althing::internal::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::rules::names::is_stopped_without_grant;
 use althing::values::time::{Seconds, Timestamp};
@@ -101,7 +101,7 @@ impl AnswerView {
 
     /// What the group's history says about a point in the past. It authorizes nothing now.
     #[must_use]
-    pub fn historical(state: &SettledState<'_>, question: Question<'_>) -> Self {
+    pub(crate) fn historical(state: &SettledState<'_>, question: Question<'_>) -> Self {
         let (kind, verdict) = question.in_history(state, state.at);
         let answered = Question::new(kind, question.subject, question.context);
         Self {

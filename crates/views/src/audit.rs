@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::Value;
 
-use althing::ledger::Pager;
+use althing::internal::ledger::Pager;
 use althing::{Entry, NodeId, ProposalId, ProposalKind, Timestamp};
 
 /// An entry in that audit log. The exported log is an array of these.

@@ -51,16 +51,14 @@ impl GrantView {
     }
 
     /// How long this grant lasts from its start, as a renewal proposes it.
-    #[doc(hidden)]
     #[must_use]
     pub fn term(&self) -> Option<Seconds> {
         renewal::own_term(&self.terms, self.granted_at, self.expires_at)
     }
 
     /// The status as shown to people. The rules call every ended grant revoked, even if another grant replaced it.
-    #[doc(hidden)]
     #[must_use]
-    pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
+    pub(crate) fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
         match self.status {
             CheckReason::Revoked if self.earlier_expiry().is_some() => CheckReason::Expired.name(),
             CheckReason::Revoked if self.ended_by.as_ref().is_some_and(is_grant) => "replaced",
@@ -69,7 +67,6 @@ impl GrantView {
     }
 
     /// Its expiry, if it had already expired when a decision revoked or replaced it.
-    #[doc(hidden)]
     #[must_use]
     pub fn earlier_expiry(&self) -> Option<Timestamp> {
         let ended_at = self.ended_at?;
@@ -84,7 +81,6 @@ impl GrantView {
 }
 
 /// An [`AuthorizationList`] that also says which grants only this installation denies.
-#[doc(hidden)]
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "AuthorizationList")]
 #[non_exhaustive]
@@ -98,7 +94,6 @@ pub struct GrantList {
 }
 
 /// One grant.
-#[doc(hidden)]
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "Authorization")]
 #[non_exhaustive]
@@ -168,7 +163,7 @@ impl ListedGrant {
 
     /// The status in a word, for people.
     #[must_use]
-    pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
+    pub(crate) fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
         match self.local_denial {
             Some(LocalDenial::Blocked) => "blocked",
             _ => self.grant.status_name(is_grant),
@@ -178,7 +173,7 @@ impl ListedGrant {
 
 /// All grants.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
-pub struct AuthorizationList {
+pub(crate) struct AuthorizationList {
     /// The time that the statuses are for.
     pub at: Timestamp,
     /// The grants, in order of issue.
@@ -188,7 +183,7 @@ pub struct AuthorizationList {
 impl AuthorizationList {
     /// Lists all grants that the group has ever issued.
     #[must_use]
-    pub fn of(state: &SettledState<'_>) -> Self {
+    pub(crate) fn of(state: &SettledState<'_>) -> Self {
         let grants = ListedGrant::all(state);
         Self {
             at: state.at,

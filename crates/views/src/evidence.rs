@@ -39,7 +39,6 @@ impl EvidenceSummary {
     }
 
     /// Calls the member by the name that pages use.
-    #[doc(hidden)]
     pub fn use_display_name(&mut self, state: &SettledState<'_>, names: &Names<'_>) {
         self.node.name = names.person(self.node.id);
         if let Some(found) = state.evidence.iter().find(|found| found.entry == self.seq) {
@@ -191,7 +190,6 @@ fn of_heads(found: &ContradictingHeads) -> Vec<ComparedValue> {
 }
 
 /// The conflicting signatures that the group has not acted on.
-#[doc(hidden)]
 pub fn open_conflicts(state: &SettledState<'_>, names: &Names<'_>) -> Vec<EvidenceSummary> {
     let all = state
         .evidence

@@ -1,7 +1,7 @@
 //! Filters for ledger entries.
 
 use althing::rules::event::OPERATIONS;
-use althing::values::time::typed::TypedTimeError;
+use althing::values::time::TypedTimeError;
 use althing::{Entry, Event, Founder, NodeId, State, Timestamp};
 
 /// Conditions on entries. The default matches every entry.

@@ -9,7 +9,6 @@ mod limits;
 mod member;
 pub(crate) mod policy;
 mod prefilled;
-#[doc(hidden)]
 pub mod request;
 pub(crate) mod review;
 mod rows;
@@ -24,7 +23,6 @@ pub(crate) use fields::{FieldInput, Prominence, invitation};
 use files::FileRow;
 use grant::GrantForm;
 use limits::lines;
-#[doc(hidden)]
 pub use limits::read_scope;
 use member::MemberFields;
 use policy::{HAS_RULES, PolicyForm};

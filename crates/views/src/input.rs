@@ -2,23 +2,19 @@
 //!
 //! Signed statements have exactly one spelling, so the types' own parsers stay strict.
 
-#[doc(hidden)]
 mod mailbox;
-#[doc(hidden)]
 mod term;
 
-#[doc(hidden)]
-pub use althing::values::time::{length::Length, typed::DateColumn};
-#[doc(hidden)]
+pub use althing::internal::length::Length;
+pub use althing::internal::typed::DateColumn;
 pub use mailbox::{Mailbox, mailbox};
-#[doc(hidden)]
 pub use term::{Term, duration, length, review_date, term};
 
 use std::time::Duration;
 
 use althing::Timestamp;
+use althing::internal::length::LONGEST;
 use althing::values::slug::Slug;
-use althing::values::time::length::LONGEST;
 
 /// Reads a time as Althing prints it, or a date such as `2027-03-31` or `31.03.2027` (midnight UTC).
 ///
@@ -33,7 +29,6 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
 ///
 /// # Errors
 /// A message for the user.
-#[doc(hidden)]
 pub fn timeout(text: &str) -> Result<Duration, String> {
     if let Ok(number) = text.strip_suffix('s').unwrap_or(text).parse()
         && let Ok(timeout) = Duration::try_from_secs_f64(number)
@@ -45,7 +40,6 @@ pub fn timeout(text: &str) -> Result<Duration, String> {
 }
 
 /// Whether a line says that there are no limits or conditions.
-#[doc(hidden)]
 #[must_use]
 pub fn means_none(line: &str) -> bool {
     const PHRASES: &str = "-|–|—|n/a|na|n.a|not applicable|none|nil|no|no limit|no limits|no conditions|\

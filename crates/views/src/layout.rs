@@ -41,7 +41,7 @@ mod wrap;
 use std::sync::OnceLock;
 
 pub use crate::text::{distance, escaped, plural};
-pub use althing::values::time::format::{duration, elapsed};
+pub use althing::internal::format::{duration, elapsed};
 pub use colour::{bold, dim, green, red, yellow};
 pub(crate) use names::each_limit;
 pub use names::{

@@ -1,10 +1,15 @@
 //! Views of a ledger's decisions and open votes, as JSON and as HTML pages.
 //!
+//! **This crate is internal.** Only [`plan_text`] is supported, and any release may change the rest.
+//!
 //! The command line, the server and the pages share these views and their wording. Each is built from a
 //! [`SettledState`], so none shows an ended vote as open. An action is always described by its
 //! [preview](althing::rules::preview), which is generated from the signed terms; the proposer's title appears below it.
 //!
 //! Text in a view is unescaped, as in the ledger. Escape it before displaying it: see [`text`].
+
+#![warn(unreachable_pub)]
+#![allow(missing_docs, reason = "internal")]
 
 pub mod answer;
 pub mod audit;
@@ -15,15 +20,11 @@ pub mod feeds;
 pub mod filter;
 pub mod forms;
 pub mod input;
-#[doc(hidden)]
 pub mod layout;
 mod links;
-#[doc(hidden)]
 pub mod model;
-#[doc(hidden)]
 pub mod moment;
 pub mod nodes;
-#[doc(hidden)]
 mod notices;
 pub mod overview;
 pub mod pages;
@@ -33,13 +34,11 @@ mod settled;
 pub mod status;
 pub mod stops;
 pub mod summary;
-#[doc(hidden)]
 pub mod terminal;
 pub mod text;
 pub mod timeline;
 pub mod uses;
 pub mod why;
-#[doc(hidden)]
 pub mod wording;
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ impl NavItem {
 
     /// Returns whether this is one of the pages of the audit section.
     #[must_use]
-    pub const fn is_audit(self) -> bool {
+    pub(crate) const fn is_audit(self) -> bool {
         matches!(self, Self::Timeline | Self::Evidence | Self::Verify)
     }
 

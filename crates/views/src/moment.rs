@@ -40,7 +40,6 @@ impl MomentViews for Moment {
 impl SettledState<'_> {
     /// Makes the views show a grant as denied if `authorizer` denies it locally, because of a block or of a stop that
     /// the ledger has not recorded.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_denials(mut self, authorizer: &Authorizer) -> Self {
         if !(authorizer.blocks().is_empty()

@@ -174,7 +174,6 @@ pub struct MemberVote {
 
 impl MemberVote {
     /// The side on which the vote counted. Two contradictory ballots count as a rejection, whatever the first one said.
-    #[doc(hidden)]
     #[must_use]
     pub fn side(&self) -> Option<Decision> {
         match self.remark {

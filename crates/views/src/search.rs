@@ -41,7 +41,6 @@ pub struct FoundItem {
 }
 
 /// A result with the texts that it was found in.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Hit {
     pub(crate) item: FoundItem,
@@ -89,7 +88,6 @@ impl Hit {
 }
 
 /// Everything that a search found: members and systems first, then decisions, the newest first.
-#[doc(hidden)]
 pub struct Matches<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,

@@ -7,8 +7,10 @@ use std::ops::Deref;
 use std::sync::OnceLock;
 
 use self::former_names::FormerNames;
-use althing::authorization::{Authorizer, Standings};
-use althing::plan::{Future, Prospect, reversals};
+use althing::authorization::Authorizer;
+use althing::internal::authorization::Standings;
+use althing::internal::plan::{Future, reversals};
+use althing::plan::Prospect;
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId, ProposalStatus, State, Timestamp};
 
@@ -52,7 +54,6 @@ impl<'a> SettledState<'a> {
     }
 
     /// The current state as an installation sees it, including its local denials.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(authorizer: &'a Authorizer) -> Self {
         let recorded = &authorizer.view().state;
@@ -62,7 +63,6 @@ impl<'a> SettledState<'a> {
     }
 
     /// The standing of each grant, including the installation's own denials if they are known.
-    #[doc(hidden)]
     #[must_use]
     pub fn standings(&self) -> Standings<'_> {
         Standings::of(self).with_denials(self.denials.as_ref())

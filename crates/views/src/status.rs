@@ -115,7 +115,6 @@ fn open_votes(state: &SettledState<'_>, node: Option<NodeId>) -> Vec<OpenVote> {
 }
 
 /// The votes that ended after the entry `since`, or in the last 30 days if no entry is given, the latest first.
-#[doc(hidden)]
 pub fn ended_since<'a>(
     state: &'a SettledState<'_>,
     since: Option<u64>,

@@ -184,7 +184,6 @@ impl EventSummary {
     }
 
     /// Like [`of`](Self::of), but with a terminal's short terms, and the token that asked for a proposal.
-    #[doc(hidden)]
     #[must_use]
     pub fn brief(event: &Event, state: &State) -> Self {
         Draft::summarize(event, state, true)

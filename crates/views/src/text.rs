@@ -9,13 +9,12 @@ use chrono::{DateTime, Utc};
 
 pub use spreadsheet::csv_line;
 
-use althing::records::day_before;
+use althing::internal::format::{duration, time_between};
+use althing::internal::records::day_before;
+use althing::internal::{codes, display_text};
 use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
-use althing::values::codes;
-use althing::values::display_text;
 use althing::values::time::Seconds;
-use althing::values::time::format::{duration, time_between};
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
 /// Escapes control and format characters, so that untrusted text can't move the cursor, end a line or change the
@@ -185,7 +184,6 @@ pub fn failure(code: &str) -> &str {
 }
 
 /// Truncates a text to `most` characters, and appends an ellipsis if anything was cut.
-#[doc(hidden)]
 #[must_use]
 pub fn shortened(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {

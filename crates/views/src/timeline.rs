@@ -69,7 +69,6 @@ impl TimelineReader<'_> {
     }
 
     /// Like [`row`](Self::row), worded in the given vocabulary.
-    #[doc(hidden)]
     #[must_use]
     pub fn worded_row(
         &self,

@@ -8,17 +8,17 @@ use serde::Serialize;
 use super::SettledState;
 use super::status::{StatusItem, StatusSubject};
 use super::text::csv_line;
-pub use crate::model::standing::DayStanding;
+pub(crate) use crate::model::standing::DayStanding;
 use crate::model::standing::charted;
 use crate::model::versions::Version;
 #[doc(inline)]
 pub use crate::wording::findings::plural_uses;
 use crate::wording::names::Names;
 use crate::wording::vocabulary::Vocabulary;
-use althing::records::{
-    Assessment, CoveringGrant, DailyUses, OpenViolations, SetAside, USED_DAYS, UseCounts, UsedName,
-    ViolationsByGrant, day_before,
+use althing::internal::records::{
+    CoveringGrant, OpenViolations, USED_DAYS, ViolationsByGrant, day_before,
 };
+use althing::records::{Assessment, DailyUses, SetAside, UseCounts, UsedName};
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, Timestamp};
@@ -57,7 +57,6 @@ pub struct DeniedDay {
 
 impl UnauthorizedUse {
     /// The violations of the last 30 days that no later grant would have allowed, the most frequent first.
-    #[doc(hidden)]
     #[must_use]
     pub fn worded(
         state: &SettledState<'_>,
@@ -156,7 +155,6 @@ impl UnjudgedCalls {
         found
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn item(&self) -> StatusItem {
         StatusItem {
@@ -227,7 +225,7 @@ pub fn set_aside(uses: &UseCounts) -> Vec<String> {
 
 /// The uses that were not allowed.
 #[must_use]
-pub fn denied_of(uses: &UsesByReason) -> UsesByReason {
+pub(crate) fn denied_of(uses: &UsesByReason) -> UsesByReason {
     let denied = uses.iter().filter(|(why, _)| **why != CheckReason::Granted);
     denied.map(|(why, uses)| (*why, *uses)).collect()
 }
@@ -292,7 +290,7 @@ fn circumstance(why: CheckReason, grant: &str) -> String {
 
 /// One day in a chart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ChartDay {
+pub(crate) struct ChartDay {
     /// The day's first instant, in UTC.
     pub day: Timestamp,
     /// The uses that the group had allowed.
@@ -305,7 +303,11 @@ pub struct ChartDay {
 
 /// The chart of one model or agent over recent days, including today.
 #[must_use]
-pub fn chart_of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> Vec<ChartDay> {
+pub(crate) fn chart_of(
+    state: &SettledState<'_>,
+    name: &UsedName,
+    uses: &DailyUses,
+) -> Vec<ChartDay> {
     let standings = state.standings();
     let subject = name.name.parse::<Subject>().ok();
     let mut days = last_days(state.at, USED_DAYS);
@@ -329,7 +331,7 @@ pub fn chart_of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> 
 
 /// The last 30 days of everything that was used without being allowed.
 #[must_use]
-pub fn chart_of_denied(at: Timestamp, uses: &[UnauthorizedUse]) -> Vec<ChartDay> {
+pub(crate) fn chart_of_denied(at: Timestamp, uses: &[UnauthorizedUse]) -> Vec<ChartDay> {
     let mut days = last_days(at, 30);
     for it in &mut days {
         let all = uses.iter().flat_map(|uses| &uses.days);

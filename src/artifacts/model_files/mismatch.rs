@@ -200,7 +200,6 @@ fn previous_grants(
 impl Differences {
     /// How a proposed folder differs from the most similar one that it follows, if both are listed. `vote` is `None`
     /// for a draft.
-    #[doc(hidden)]
     #[must_use]
     pub fn from_previous(
         state: &State,

@@ -7,8 +7,8 @@
 //! This module is pure, and no authorization depends on it. [`Artifact`](crate::artifacts::Artifact) reads the files.
 
 mod list;
-mod mismatch;
-mod proposed;
+pub(crate) mod mismatch;
+pub(crate) mod proposed;
 #[cfg(test)]
 mod tests;
 
@@ -20,8 +20,7 @@ use crate::values::digest::Digest;
 use crate::values::scope::Scope;
 
 pub use list::FileList;
-pub use mismatch::{ApprovedFiles, Differences, Mismatch};
-pub use proposed::ProposedFiles;
+pub(crate) use proposed::ProposedFiles;
 
 /// The name of the proposal parameter that holds the lists.
 pub const PARAMETER: &str = MODEL_FILES;

@@ -1,5 +1,6 @@
 use serde_json::json;
 
+use super::mismatch::{ApprovedFiles, Mismatch};
 use super::*;
 use crate::rules::action::{Action, GrantTerms};
 use crate::testing::actions;

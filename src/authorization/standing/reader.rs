@@ -12,7 +12,6 @@ use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
 /// Computes the standing of any grant at any time. Share one instance among the rows of a list.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Standings<'a> {
     state: &'a State,
@@ -31,7 +30,6 @@ enum IncludedFacts<'a> {
 }
 
 /// The kinds of grant under which a subject of this kind acts.
-#[doc(hidden)]
 #[must_use]
 pub const fn kinds_of(kind: GrantKind) -> &'static [GrantKind] {
     match kind {

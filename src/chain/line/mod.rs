@@ -31,7 +31,7 @@ pub const VERSION: u64 = 1;
 pub const MAX_LINE_BYTES: usize = 1 << 20;
 
 /// The maximum length of a batch, with its line feeds: 64 MiB. This also bounds a torn tail (LINE-4).
-pub const MAX_BATCH_BYTES: usize = 64 << 20;
+pub(crate) const MAX_BATCH_BYTES: usize = 64 << 20;
 
 /// The maximum length of an operation name (LINE-2).
 pub const MAX_OPERATION_BYTES: usize = 64;

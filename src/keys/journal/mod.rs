@@ -11,7 +11,7 @@
 //! The protection lasts only as long as the journal does. Restoring an old copy of the key directory loses the later
 //! entries.
 
-mod consensus;
+pub(crate) mod consensus;
 mod error;
 mod file;
 mod index;
@@ -29,7 +29,6 @@ use super::private_files;
 
 use file::JournalFile;
 
-pub use consensus::{ConsensusJournal, ConsensusRecord, ConsensusSlot};
 pub use error::JournalError;
 
 /// The subdirectory of the key directory that holds the journals.

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use tempfile::TempDir;
 
-use crate::keys::{ConsensusJournal, ConsensusSlot, JournalError, SigningKey};
+use crate::keys::journal::consensus::{ConsensusJournal, ConsensusSlot};
+use crate::keys::{JournalError, SigningKey};
 use crate::rules::consensus::ConsensusStep;
 use crate::values::id::LedgerId;
 use crate::values::key::{KeyAlgorithm, Signature};

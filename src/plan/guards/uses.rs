@@ -33,7 +33,6 @@ pub(super) fn avoid_second_vote(
 }
 
 /// The open vote that has to be decided before this can be proposed.
-#[doc(hidden)]
 #[must_use]
 pub fn vote_on_same_use<'a>(
     state: &'a State,

@@ -1,8 +1,8 @@
 //! What a preview adds to a dry run: the paths that a log has, and guesses about them. No verdict depends on these.
 
-mod draft;
+pub(crate) mod draft;
 mod guesses;
-mod stored;
+pub(crate) mod stored;
 mod unmapped;
 
 use indexmap::IndexMap;
@@ -12,9 +12,6 @@ use super::log_line::{LoggedField, fields_of, lines_of, unquoted};
 use super::paths::{children, fold, for_all_elements};
 use super::presets::{CALL, DISTINCT};
 use crate::records::{LogOptions, Preset};
-
-pub use draft::MappingDraft;
-pub use stored::RecordSurvey;
 
 const MAX_PATHS: usize = 4_096;
 const MAX_DEPTH: usize = 12;

@@ -64,7 +64,10 @@ fn is_live(grant: &Grant, at: Timestamp) -> bool {
     grant.granted_at <= at && grant.state(at) == CheckReason::Granted
 }
 
-pub(crate) fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&'a List> {
+pub(in crate::records) fn paths_for<'a>(
+    table: &'a ContextPaths,
+    key: &ScopeKey,
+) -> Option<&'a List> {
     let found = table
         .iter()
         .find(|(other, _)| bare_name(other) == bare_name(key));

@@ -45,7 +45,7 @@ pub(crate) enum NameStanding {
 }
 
 impl NameStanding {
-    pub(crate) fn of(names: &KnownNames<'_>, name: &str) -> Self {
+    pub(in crate::records) fn of(names: &KnownNames<'_>, name: &str) -> Self {
         let name = if names.rules.names.contains_key(name) {
             name
         } else {
@@ -81,7 +81,7 @@ impl NameStanding {
 }
 
 /// The names that the ledger and a mapping have for one kind of call.
-pub(crate) struct KnownNames<'a> {
+pub(in crate::records) struct KnownNames<'a> {
     pub(crate) rules: &'a Rules,
     pub(crate) state: &'a State,
     pub(crate) kind: RecordKind,

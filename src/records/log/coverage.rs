@@ -14,7 +14,6 @@ use crate::values::id::NodeId;
 use crate::values::time::Timestamp;
 
 /// What a log's anchors prove it to be.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct LogIdentity {
     /// The latest anchor that the records match or, if they fail verification, should match. It names their member and their log.
@@ -102,8 +101,8 @@ impl LogIdentity {
 }
 
 /// One row in an audit's table of logs.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs, reason = "internal")]
 pub enum LogRow {
     /// The log with this `index` was read. `later` is its latest anchor, if that is newer than its copy.
     Read {

@@ -54,7 +54,6 @@ impl RecordLog {
 
 /// Copies the chain in `source` to `target`, with the seals of all files but the last. The copy ends with line `last`,
 /// or else with the last complete write that `chain` saw when it was opened.
-#[doc(hidden)]
 pub fn export_chain(
     source: &Path,
     chain: &LedgerReader,

@@ -2,6 +2,8 @@
 //!
 //! The commands, the report and the JSON lay out this list, and decide nothing themselves.
 
+#![allow(missing_docs, reason = "internal")]
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -24,7 +26,6 @@ use crate::values::time::{Seconds, Timestamp};
 const ANCHOR_DUE: Seconds = Seconds::days(7);
 
 /// One thing that the reader has to know. The variants are in the order of the list.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Finding {
@@ -147,7 +148,6 @@ pub enum Finding {
 }
 
 /// Calls, starts or processes of one model or agent.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FoundCalls {
     pub name: String,
@@ -160,7 +160,6 @@ pub struct FoundCalls {
     pub is_within_a_second: bool,
 }
 
-#[doc(hidden)]
 impl Finding {
     /// Returns whether it is normal, and asks nothing of anyone.
     #[must_use]

@@ -40,7 +40,6 @@ pub enum RetractionError {
 }
 
 /// How much of an import is retracted.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retracted {
     /// None of its records.

@@ -24,7 +24,6 @@ pub(crate) fn count(state_directory: &Path, ledger: &Path, queue: &str) -> u64 {
 
 /// The newest requests that have been waiting for a server since `since` or later: when each was spooled, and its path
 /// and query.
-#[doc(hidden)]
 #[must_use]
 pub fn spooled_requests(
     state_directory: &Path,
@@ -48,7 +47,6 @@ pub fn spooled_requests(
 }
 
 /// The bodies of the requests about leases, including those that stand in for calls that are still running.
-#[doc(hidden)]
 #[must_use]
 pub fn spooled_leases(state_directory: &Path, ledger: &Path) -> Vec<String> {
     let mut all = Vec::from_iter(complete_files(state_directory, ledger, "leases"));

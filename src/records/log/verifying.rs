@@ -115,8 +115,8 @@ pub struct RecordAudit {
 }
 
 /// What a [review](RecordLog::review) covers.
-#[doc(hidden)]
 #[derive(Clone)]
+#[allow(missing_docs, reason = "internal")]
 pub struct ReviewOptions<'a> {
     /// The directory of the verified ledger, whose earlier anchors count. The default is the log's own.
     pub ledger: Option<&'a Path>,

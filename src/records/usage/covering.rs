@@ -15,7 +15,6 @@ use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
 /// A grant whose scope admits a request that was denied.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CoveringGrant {
@@ -25,6 +24,7 @@ pub enum CoveringGrant {
     Suspended(GrantId),
 }
 
+#[allow(missing_docs, reason = "internal")]
 impl CoveringGrant {
     pub(super) fn of(question: Question<'_>, state: &State, at: Timestamp) -> Option<Self> {
         let grants = &state.grants;

@@ -23,8 +23,8 @@ use crate::values::time::Timestamp;
 const MOST_RECENT: usize = 1_000;
 
 /// The processes of one model or agent that started under one grant.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs, reason = "internal")]
 pub struct VersionProcesses {
     pub name: UsedName,
     pub grant: Option<GrantId>,

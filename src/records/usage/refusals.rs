@@ -17,8 +17,8 @@ use crate::values::time::Timestamp;
 const MOST_REQUESTS: usize = 200;
 
 /// What a denied caller asked for, besides the subject.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "internal")]
 pub struct DeniedRequest {
     pub kind: GrantKind,
     pub context: Context,
@@ -48,7 +48,6 @@ impl DeniedRequest {
 }
 
 /// Keeps only the values that a verdict about `subject` can depend on. The others may name a person.
-#[doc(hidden)]
 #[must_use]
 pub fn named_context(context: &Context, state: &State, subject: &Subject) -> Context {
     let ids = GrantKind::ALL
@@ -67,8 +66,8 @@ pub fn named_context(context: &Context, state: &State, subject: &Subject) -> Con
 }
 
 /// The denials of one request.
-#[doc(hidden)]
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "internal")]
 pub struct DeniedAttempts {
     pub subject: Subject,
     /// `None` if the records have only the subject.

@@ -19,7 +19,6 @@ use crate::values::time::Timestamp;
 const VERSION: &str = "version";
 
 /// One version of a model or agent, as records name it.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UsedVersion {
     pub name: UsedName,
@@ -32,8 +31,8 @@ pub struct UsedVersion {
 }
 
 /// The calls of one version.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs, reason = "internal")]
 pub struct VersionUse {
     pub version: UsedVersion,
     pub calls: CallCounts,

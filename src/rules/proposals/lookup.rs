@@ -96,7 +96,7 @@ impl Proposals {
     }
 
     /// The grants, revocations, freezes and lifts that have passed, the latest first.
-    pub fn decisions_on_use(&self) -> impl Iterator<Item = (ProposalId, &VoteEnd)> {
+    pub(crate) fn decisions_on_use(&self) -> impl Iterator<Item = (ProposalId, &VoteEnd)> {
         let ended = self.ended.iter().rev();
         let votes = ended.filter_map(|(_, place)| self.at(*place));
         votes

@@ -5,7 +5,8 @@ use std::io::Cursor;
 use proptest::prelude::*;
 
 use super::*;
-use crate::storage::{LedgerDamage, SegmentDiagnosis, SegmentStart, diagnose};
+use crate::storage::LedgerDamage;
+use crate::storage::diagnosis::{SegmentDiagnosis, SegmentStart, diagnose};
 
 fn diagnosis(bytes: &[u8]) -> SegmentDiagnosis {
     diagnose(&mut Cursor::new(bytes), &SegmentStart::default(), None).unwrap()

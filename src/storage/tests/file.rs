@@ -4,7 +4,8 @@ use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use super::*;
-use crate::storage::{AppendError, SegmentDiagnosis};
+use crate::storage::AppendError;
+use crate::storage::diagnosis::SegmentDiagnosis;
 
 fn snapshot(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut files = Vec::new();

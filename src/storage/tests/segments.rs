@@ -3,8 +3,9 @@
 use std::process::Command;
 
 use super::*;
+use crate::storage::AppendError;
+use crate::storage::diagnosis::SegmentDiagnosis;
 use crate::storage::simulated::{Image, Simulated};
-use crate::storage::{AppendError, SegmentDiagnosis};
 
 /// An error code, and a function that causes that damage.
 type Damage<'a> = (&'a str, &'a dyn Fn(&Path));

@@ -3,7 +3,7 @@
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
 use super::*;
-use crate::storage::{SegmentDiagnosis, SegmentStart, diagnose};
+use crate::storage::diagnosis::{SegmentDiagnosis, SegmentStart, diagnose};
 
 const SIZES: [u64; 3] = [1, 2, 3];
 

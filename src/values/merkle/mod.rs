@@ -6,18 +6,17 @@
 //! It is implemented here because it has to be pure, never panic, check a proof's length before hashing, and build
 //! proofs in one pass without holding the leaves in memory.
 
-mod proof;
-mod whole;
+pub(crate) mod proof;
+pub(crate) mod whole;
 
 use std::sync::Arc;
 
 use super::digest::Digest;
 
-pub use proof::{
-    ConsistencyProof, ConsistencyProver, InclusionProof, InclusionProver, ProofError, ProofSide,
-};
+pub use proof::{ConsistencyProof, InclusionProof, ProofError, ProofSide};
+pub(crate) use proof::{ConsistencyProver, InclusionProver};
 pub(crate) use proof::{consistency_subtrees, inclusion_subtrees};
-pub use whole::WholeTree;
+pub(crate) use whole::WholeTree;
 
 /// The most leaves that a tree may have: as large as any integer that JSON carries exactly.
 pub const MAX_SIZE: u64 = super::MAX_INTEGER;

@@ -245,7 +245,7 @@ impl InclusionProver {
     }
 
     /// Adds the next leaves as one perfect subtree. They must precede the leaf that is being proved.
-    pub fn push_subtree(&mut self, root: Digest, leaves: u64) {
+    pub(crate) fn push_subtree(&mut self, root: Digest, leaves: u64) {
         let next = self.subtrees.seen;
         if let Some(tree) = self.subtrees.growing_at(next) {
             tree.push_subtree(root, leaves);

@@ -9,6 +9,7 @@ pub use super::scan::month_number;
 /// Why typed text is not a time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
+#[allow(missing_docs, reason = "the messages say what each variant means")]
 pub enum TypedTimeError {
     #[error(
         "expected a date such as 31 March 2027 or 2027-03-31, or a time such as 2027-03-31 09:30 UTC"

@@ -23,9 +23,10 @@ use crate::testing::strategies::stories;
 use crate::testing::{StandInVerifier, TestGroup, actions};
 use crate::values::canonical::canonicalize;
 use crate::values::digest::Digest;
+use crate::view::LedgerView;
 use crate::view::history::replay_with_pager;
+use crate::view::loader::ViewLoader;
 use crate::view::snapshot::{SnapshotDir, measure};
-use crate::view::{LedgerView, ViewLoader};
 
 const SMALL_WINDOW: u64 = 8;
 

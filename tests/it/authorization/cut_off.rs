@@ -1,7 +1,8 @@
 //! Seven days out of touch, from the stored times alone.
 
-use althing::authorization::{Contacts, Exchanges, Question};
-use althing::storage::side_files::CONTACTS;
+use althing::authorization::Question;
+use althing::internal::authorization::{Contacts, Exchanges};
+use althing::internal::side_files::CONTACTS;
 use althing::testing::{TestGroup, actions};
 use althing::{Context, GrantKind, Seconds, Timestamp};
 

@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use althing::authorization::quorum::{attestor, vouched_at};
-use althing::authorization::{
-    Fault, Installation, PendingDenial, Permission, PinnedHeads, Question, Role, verify_tree_head,
-};
+use althing::authorization::{Fault, Installation, Permission, PinnedHeads, Question, Role};
 use althing::chain::line::{EncodedBatch, Head};
+use althing::internal::authorization::{PendingDenial, verify_tree_head};
+use althing::internal::quorum::{attestor, vouched_at};
 use althing::ledger::LedgerOptions;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::tree_head::{Cosignature, TreeHead};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use althing::authorization::{Installation, PendingDenial};
-use althing::records::{
-    Assessor, CallCounts, DeniedRequest, EventKind, LogOptions, RecordEvent, UseCounts,
-};
+use althing::authorization::Installation;
+use althing::internal::authorization::PendingDenial;
+use althing::internal::records::DeniedRequest;
+use althing::records::{Assessor, CallCounts, EventKind, LogOptions, RecordEvent, UseCounts};
 use althing::rules::action::{FreezeTarget, GrantTerms, RevocationTerms};
 use althing::rules::grants::CheckReason;
 use althing::{Action, Command, GrantId, State};

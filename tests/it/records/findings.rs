@@ -1,6 +1,7 @@
 //! What an audit tells its reader (REC-17).
 
-use althing::records::{Finding, RecordAudit};
+use althing::internal::records::Finding;
+use althing::records::RecordAudit;
 use althing::rules::statements::RecordsAnchor;
 
 use super::assessment::Member;
@@ -32,7 +33,7 @@ fn anchor(member: &mut Member) -> RecordsAnchor {
 
 fn review(member: &Member) -> RecordAudit {
     let log = RecordLog::at(member.machine.path());
-    let options = althing::records::ReviewOptions::default();
+    let options = althing::internal::records::ReviewOptions::default();
     log.review(&member.group.state, &[], None, &options)
         .unwrap()
 }

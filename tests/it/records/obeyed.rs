@@ -1,6 +1,7 @@
 //! A record stores the answer that its call obeyed (REC-3).
 
-use althing::authorization::{Answer, Fault, PendingDenial, Question};
+use althing::authorization::{Answer, Fault, Question};
+use althing::internal::authorization::PendingDenial;
 use althing::records::LogOptions;
 
 use super::assessment::{Member, approve, lift};

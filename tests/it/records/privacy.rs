@@ -1,6 +1,7 @@
 //! What a record keeps of a row or a prediction by default.
 
-use althing::records::{LogOptions, Mapping, RecordSurvey};
+use althing::internal::records::RecordSurvey;
+use althing::records::{LogOptions, Mapping};
 use althing::{Action, GrantTerms};
 
 use super::*;

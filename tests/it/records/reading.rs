@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use althing::records::{LogOptions, OlderLog, RecordLog};
+use althing::internal::records::OlderLog;
+use althing::records::{LogOptions, RecordLog};
 use aws_lc_rs::hmac;
 
 use super::*;

@@ -1,6 +1,7 @@
 //! Which violations still need attention, and which version made them.
 
-use althing::records::{CoveringGrant, LogOptions, UseCounts, day_before};
+use althing::internal::records::{CoveringGrant, day_before};
+use althing::records::{LogOptions, UseCounts};
 use althing::rules::action::RevocationTerms;
 use althing::rules::grants::CheckReason::{self, Frozen, NoGrant, OutOfScope, Revoked};
 use althing::{Action, GrantId};

@@ -2,6 +2,7 @@
 
 use althing::Decision::{Abstain, Approve, Reject};
 use althing::ProposalStatus::{Open, Passed};
+use althing::internal::values::ConsistencyProver;
 use althing::rules::consensus::ConsensusStep::{self, Precommit, Prevote, Propose};
 use althing::rules::consensus::{
     ConsensusChoice, ConsensusEquivocation, ConsensusPlace, SignedChoice,
@@ -14,7 +15,7 @@ use althing::rules::tree_head::{LedgerOrigin, TreeHead};
 use althing::rules::{Command, Event, Refusal};
 use althing::testing::{SeededKey, SignatureMode, StepOutcome, TestGroup, actions, strategies};
 use althing::values::digest::Digest;
-use althing::values::merkle::{ConsistencyProver, LeafHash, MerkleAccumulator, TreeRoot};
+use althing::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
 use althing::values::time::Seconds;
 use althing::{Ballot, Decision, ProposalId, Signed};
 use proptest::prelude::*;

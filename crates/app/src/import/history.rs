@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::columns::{Field, Register};
 use super::row::Row;
 use super::terms::Change;
+use althing::internal::guards::UseKey;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::guards::UseKey;
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
 use althing::{

@@ -2,7 +2,7 @@
 
 use super::columns::{Field, Register, plain};
 use super::terms::Change;
-use althing::values::display_text;
+use althing::internal::display_text;
 use althing::values::label::Title;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, Timestamp};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use althing::records::Finding;
+use althing::internal::records::Finding;
 use althing::{GrantKind, Timestamp};
 
 /// The calls, starts and processes of one model or agent around its stops. None of them is a violation.

@@ -10,7 +10,7 @@
 
 use super::overdue::has_lasted;
 use super::{Alert, Cause, ExpiringToken, Interruption, Status};
-use althing::records::Finding;
+use althing::internal::records::Finding;
 use althing::{GrantId, Timestamp};
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::sections::{List, Section, Urgency, lists};

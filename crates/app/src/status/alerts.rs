@@ -12,7 +12,8 @@ use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
-use althing::records::{Finding, RefusedBatches};
+use althing::internal::records::Finding;
+use althing::records::RefusedBatches;
 use althing::{NodeId, ProposalId, Subject, Timestamp};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{

@@ -4,10 +4,11 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use super::interruption::Cause;
-use althing::authorization::{Question, Standings, kinds_of};
+use althing::authorization::Question;
+use althing::internal::authorization::{Standings, kinds_of};
+use althing::internal::ended_grant::EndedGrant;
+use althing::internal::renewal::ends_at;
 use althing::plan::Consequences;
-use althing::plan::renewal::ends_at;
-use althing::rules::ended_grant::EndedGrant;
 use althing::rules::state::ProposalState;
 use althing::{Grant, GrantId, GrantKind, Scope, State, Subject, Timestamp};
 use althing_views::model::notices::{Notice, Topic};

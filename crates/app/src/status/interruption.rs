@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use crate::situation::Situation;
-use althing::plan::renewal::ends_at;
+use althing::internal::ended_grant::EndedGrant;
+use althing::internal::renewal::ends_at;
 use althing::records::{EventKind, RecordEvent};
-use althing::rules::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::storage::LockTimeout;
 use althing::{GrantId, GrantTerms, NodeId, ProposalId, Scope, Seconds, State, Subject, Timestamp};

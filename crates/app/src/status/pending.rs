@@ -62,7 +62,7 @@ impl PendingStop {
 
     /// Whether this stop is ahead of the ledger's record of `vote`: it has further ballots on that vote, or it is an
     /// identical stop that is already in force.
-    pub fn is_ahead_of(&self, vote: &ProposalState) -> bool {
+    pub(crate) fn is_ahead_of(&self, vote: &ProposalState) -> bool {
         let action = &vote.content.action;
         let is_twin = action.kind() == self.progress.kind
             && action.subject().as_ref() == Some(&self.progress.subject);

@@ -11,10 +11,10 @@ use super::forecast::{Forecast, Need};
 use super::interruption::{Cause, Interruption, is_dismissed};
 use super::token::Credentials;
 use crate::situation::Situation;
-use althing::authorization::kinds_of;
-use althing::plan::renewal::{ends_at, successors};
-use althing::records::DeniedAttempts;
-use althing::rules::ended_grant::EndedGrant;
+use althing::internal::authorization::kinds_of;
+use althing::internal::ended_grant::EndedGrant;
+use althing::internal::records::DeniedAttempts;
+use althing::internal::renewal::{ends_at, successors};
 use althing::rules::grants::CheckReason;
 use althing::{Grant, GrantId, Seconds, State, Timestamp};
 use althing_hosting::internal::{

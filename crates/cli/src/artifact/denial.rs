@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::enforcement::server::Server;
 use althing::Digest;
 use althing::artifacts::Artifact;
-use althing::artifacts::model_files::{ApprovedFiles, Mismatch};
+use althing::internal::artifacts::{ApprovedFiles, Mismatch};
 use althing_views::layout::escaped;
 use althing_views::wording::model_files;
 

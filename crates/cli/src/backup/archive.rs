@@ -25,8 +25,8 @@ use zeroize::Zeroizing;
 use super::{JOURNALS, KEYS, LEDGER};
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::storage::files;
-use althing::storage::side_files::LEASES;
+use althing::internal::files;
+use althing::internal::side_files::LEASES;
 use althing::{Digest, LedgerId, Timestamp};
 
 const FORMAT: &str = "althing/backup/v1";

@@ -14,7 +14,7 @@ use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::KeyStore;
-use althing::storage::files;
+use althing::internal::files;
 use althing_hosting::internal::codes;
 
 const STAGING: &str = "restore.tmp";

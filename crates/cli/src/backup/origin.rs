@@ -14,8 +14,9 @@ use crate::exit::ExitReason;
 use crate::output::CommandReport;
 use crate::session::CliSession;
 use althing::authorization::{Fault, Installation};
-use althing::storage::side_files::RESTORED_FROM;
-use althing::storage::{LedgerReader, files};
+use althing::internal::files;
+use althing::internal::side_files::RESTORED_FROM;
+use althing::internal::storage::LedgerReader;
 use althing::{Digest, LedgerId, Timestamp};
 use althing_views::layout::{self, Text, escaped};
 

@@ -22,9 +22,10 @@ use super::archive::{Content, Item, changed, is_open_lease};
 use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use althing::KeyStore;
+use althing::internal::files;
+use althing::internal::side_files::{NODE_KEYS, PYTHON_YES, RESTORED_FROM};
 use althing::storage::lock::{HeldLock as _, LockError, WriterLock};
-use althing::storage::side_files::{NODE_KEYS, PYTHON_YES, RESTORED_FROM};
-use althing::storage::{LockTimeout, OpenError, files};
+use althing::storage::{LockTimeout, OpenError};
 
 /// A log up to this size is read into memory when the snapshot is taken.
 const LONG_BYTES: u64 = 1 << 20;

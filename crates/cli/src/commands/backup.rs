@@ -16,9 +16,10 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::authorization::{Fault, Installation, Role};
+use althing::internal::files;
+use althing::internal::side_files::NODE_KEYS;
 use althing::ledger::LedgerView;
-use althing::storage::side_files::NODE_KEYS;
-use althing::storage::{Upstream, files};
+use althing::storage::Upstream;
 use althing::{KeyStore, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, mark_moved};
 use althing_views::layout::{escaped, fields, plural};
@@ -104,7 +105,7 @@ pub fn run(
         session.dir()?;
     }
     check_destination(&args.file, is_piped, dir)?;
-    althing::storage::check_exists(dir)?;
+    althing::internal::storage::check_exists(dir)?;
 
     let local = Installation::at(dir);
     if args.is_final && !local.has(Fault::Moved) {

@@ -17,7 +17,7 @@ use crate::exit::ExitReason;
 use crate::options::GlobalArgs;
 use crate::session::CliSession;
 use althing::authorization::{Installation, Role};
-use althing::storage::side_files::NODE_KEYS;
+use althing::internal::side_files::NODE_KEYS;
 use althing_hosting::internal::{check_room, is_node_running, link_node_keys};
 
 const POLL: Duration = Duration::from_millis(20);

@@ -10,7 +10,7 @@ use tempfile::NamedTempFile;
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use althing::storage::files::parent_of;
+use althing::internal::files::parent_of;
 
 /// Arguments of `copy-program`.
 #[derive(Debug, Args)]

@@ -11,6 +11,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use althing::chain::line::Head;
+use althing::internal::storage::LedgerReader;
 use althing::keys::MlDsaVerifier;
 use althing::replay::ReplaySource;
 use althing::replay::analysis::divergence::{
@@ -20,7 +21,6 @@ use althing::replay::analysis::state_differences::{
     Difference, StateDifferences, state_at, state_differences,
 };
 use althing::rules::State;
-use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::id::{GrantId, LedgerId};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, fields, green, red};

@@ -12,9 +12,10 @@ use crate::session::CliSession;
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
 use althing::chain::verify::{ChainVerifier, VerifyError};
-use althing::storage::LedgerReader;
+use althing::internal::storage::LedgerReader;
+use althing::internal::values::WholeTree;
 use althing::values::digest::Digest;
-use althing::values::merkle::{LeafHash, ProofSide, WholeTree, node_hash};
+use althing::values::merkle::{LeafHash, ProofSide, node_hash};
 use althing_views::layout::{Text, bold, dim, escaped, green, red};
 
 /// The part of a line that its hash does not cover: `,"entry_hash":"<64 hex>"}`.

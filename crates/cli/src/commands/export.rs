@@ -17,7 +17,7 @@ use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
-use althing::storage::LedgerReader;
+use althing::internal::storage::LedgerReader;
 use althing_hosting::internal::codes;
 use althing_views::audit::AuditLog;
 use althing_views::layout::escaped;

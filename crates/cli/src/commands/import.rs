@@ -14,10 +14,12 @@ use crate::session::{CliSession, check_intact};
 use crate::upstream::local_data;
 use althing::authorization::{Block, Fault, Installation, Role};
 use althing::chain::line::Head;
+use althing::internal::files;
+use althing::internal::filling::MissingBatches;
+use althing::internal::storage::LedgerReader;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
-use althing::storage::filling::MissingBatches;
-use althing::storage::{LedgerReader, OpenError, files};
+use althing::storage::OpenError;
 use althing::values::digest::Digest;
 use althing_views::layout::{bare_name, escaped, fields};
 

@@ -1,6 +1,7 @@
 //! Describes a vote's outcome to the member who has just signed a statement about it.
 
-use althing::authorization::{Permission, Standings};
+use althing::authorization::Permission;
+use althing::internal::authorization::Standings;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, GrantTerms, ProposalStatus, State};

@@ -22,14 +22,14 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::{write_private_text, write_text};
-use althing::Checkpoint;
+use althing::internal::records::prove;
+use althing::internal::stop::StopReceiptError;
+use althing::internal::{codes, encoding};
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
-use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
     KnownGroup, NoAnswer, ReceiptError, ReceiptFile, ReceiptFileError, SelectError,
     VerifiedReceipt, VerifiedReceiptFile,
 };
-use althing::records;
 use althing::records::{Assessment, Assessor, RecordKey, RecordLog, RecordMark, StoredRecord};
 use althing::replay::{ReplaySource, UncheckedSignatures};
 use althing::rules::State;
@@ -38,10 +38,9 @@ use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::rules::statements::RecordsAnchor;
 use althing::values::canonical::canonicalize;
-use althing::values::codes;
-use althing::values::encoding;
 use althing::values::id::{GrantId, LedgerId};
 use althing::values::time::{Seconds, Timestamp};
+use althing::{Checkpoint, records};
 use althing_hosting::internal::{CompletedReceipt, CompletionError, Receipts};
 use althing_views::layout::{self, escaped, fields};
 
@@ -449,7 +448,7 @@ fn record(
         )
     })?;
 
-    let shown = records::prove(dir, number, anchor.size)?;
+    let shown = prove(dir, number, anchor.size)?;
     let stored = StoredRecord::read(shown.line.as_bytes())?;
     let grant = stored.grant().or_else(|| stored.event()?.grant());
     let grant = grant.ok_or_else(|| {

@@ -12,7 +12,7 @@ use crate::output::{self, CliOutput};
 use crate::session::CliSession;
 use crate::statement_file::write_text;
 use althing::Timestamp;
-use althing::records::Finding;
+use althing::internal::records::Finding;
 use althing_app::Access;
 use althing_app::audit::Audit;
 use althing_views::SettledState;

@@ -18,9 +18,9 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::upstream::local_data;
 use althing::authorization::{Fault, Installation, PinnedHead, Role};
+use althing::internal::side_files::RESTORED_FROM;
 use althing::ledger::LedgerView;
 use althing::records::RecordLog;
-use althing::storage::side_files::RESTORED_FROM;
 use althing::storage::{FileStore, LedgerFiles};
 use althing::{Digest, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{

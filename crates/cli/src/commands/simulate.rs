@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use althing::ProposalStatus;
 use althing_hosting::internal::codes;
+use althing_simulator::internal::{SearchTimes, VoteTimes};
 use althing_simulator::{
-    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes, Simulation, Sweep,
-    SweepRow, VoteTimes,
+    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, Simulation, Sweep, SweepRow,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;

@@ -15,13 +15,15 @@ use crate::artifact::FilesDenial;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
-use althing::GrantId;
 use althing::artifacts::Artifact;
-use althing::artifacts::model_files::ApprovedFiles;
 use althing::authorization::{Authorizer, Question};
+use althing::internal::artifacts::ApprovedFiles;
+use althing::internal::records::DeniedRequest;
 use althing::ledger::clock::system_time;
-use althing::records::{DeniedRequest, EventKind, LogOptions, RecordEvent, RecordKind};
-use althing::{Context, DenialLog, Digest, GrantKind, Records, Seconds, Subject, Timestamp};
+use althing::records::{EventKind, LogOptions, RecordEvent, RecordKind};
+use althing::{
+    Context, DenialLog, Digest, GrantId, GrantKind, Records, Seconds, Subject, Timestamp,
+};
 use althing_hosting::Node;
 use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, Replication, WaitingWrapper};
 use althing_views::answer::AnswerView;

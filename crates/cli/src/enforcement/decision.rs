@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer};
 
 use althing::authorization::LocalDenial;
-use althing::rules::ended_grant::EndedGrant;
+use althing::internal::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, GrantKind, Seconds, Subject, Timestamp};
 use althing_views::answer::AnswerView;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::storage::log_writer::{self, LogWriter};
+use althing::internal::log_writer::{self, LogWriter};
 use althing_views::layout::escaped;
 
 /// How long the last error may take to be written.

@@ -9,8 +9,8 @@ use serde_json::json;
 use super::source::OldLedger;
 use crate::error::CliError;
 use crate::session::CliSession;
+use althing::internal::files;
 use althing::records::PredictionLog;
-use althing::storage::files;
 use althing_legacy::recorded_prediction;
 use althing_server::tokens::TokenFile;
 
@@ -79,7 +79,7 @@ pub(super) fn copy_predictions(old: &OldLedger, new: &CliSession) -> Result<(), 
 pub(super) fn copy_tokens(old: &OldLedger, to: &Path) -> Result<(), CliError> {
     let tokens = TokenFile::of_ledger(&old.local_dir).list()?;
     write(
-        &althing::storage::side_files::TOKENS.path(to),
+        &althing::internal::side_files::TOKENS.path(to),
         0o600,
         &json!({"tokens": tokens}),
     )

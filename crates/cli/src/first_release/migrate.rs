@@ -17,9 +17,11 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::chain::line::Line;
+use althing::internal::files;
+use althing::internal::storage::LedgerReader;
 use althing::ledger::{LedgerView, LedgerWriter};
 use althing::rules::Constitution;
-use althing::storage::{LedgerReader, OpenError, files};
+use althing::storage::OpenError;
 use althing::values::label::Label;
 use althing::values::slug::Slug;
 use althing::{Digest, Event, Founding, LedgerId, MlDsaVerifier, State, Statement};
@@ -32,7 +34,7 @@ use grants::GrantRow;
 
 const ARCHIVE: &str = "first-release";
 const FOUNDING: &str = "founding.json";
-const REPORT: &str = althing::storage::side_files::MIGRATION.name();
+const REPORT: &str = althing::internal::side_files::MIGRATION.name();
 
 /// Arguments of `migrate`.
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use crate::commands::copies::ASK_AGAIN;
 use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::storage::LedgerReader;
+use althing::internal::storage::LedgerReader;
 use althing_app::copy;
 use althing_hosting::internal::codes;
 use althing_views::layout::shell_word;

@@ -9,11 +9,10 @@ use crate::error::CliError;
 use crate::upstream;
 use althing::authorization::Installation;
 use althing::chain::line::Head;
-use althing::storage::side_files::HOST;
+use althing::internal::side_files::HOST;
+use althing::internal::storage::LedgerReader;
 use althing::storage::upstream::compare;
-use althing::storage::{
-    EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions, Upstream,
-};
+use althing::storage::{EntryStore as _, FileStore, OpenError, OpenOptions, Upstream};
 use althing_hosting::internal::SyncOptions;
 use althing_hosting::internal::codes;
 use althing_views::layout::escaped;

@@ -9,9 +9,10 @@ use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::upstream::local_data;
 use althing::authorization::Installation;
+use althing::internal::repair::{RepairError, repair};
+use althing::internal::storage::LedgerReader;
 use althing::ledger::LedgerView;
-use althing::ledger::repair::{RepairError, repair};
-use althing::storage::{LedgerFiles, LedgerReader, OpenError, Upstream};
+use althing::storage::{LedgerFiles, OpenError, Upstream};
 use althing::{MlDsaVerifier, State};
 use althing_views::layout::escaped;
 

@@ -6,9 +6,9 @@ use super::each_line;
 use crate::error::CliError;
 use crate::filling::entries_of;
 use althing::chain::line::Line;
-use althing::ledger::Pager;
+use althing::internal::ledger::Pager;
+use althing::internal::storage::LedgerReader;
 use althing::rules::Constitution;
-use althing::storage::LedgerReader;
 use althing::{Entry, Event, State};
 
 /// A ledger whose hash chain is intact.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::{Answer, CacheState, CliSession, Pinning, ask_terminal};
 use crate::error::CliError;
 use althing::authorization::Authorizer;
+use althing::internal::side_files::HOST_TOKEN;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::plan::Plan;
 use althing::replay::UncheckedSignatures;
-use althing::storage::side_files::HOST_TOKEN;
 use althing::{Command, Entry, LedgerError, Timestamp};
 use althing_hosting::internal::{
     EnforcementPoints, Plans, PythonHoldup, Replication, SyncOptions, ledger_dir,

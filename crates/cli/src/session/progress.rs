@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::CliSession;
-use althing::ledger::{OnProgress, Progress};
+use althing::internal::ledger::{OnProgress, Progress};
 
 /// The delay before the line first appears, and the minimum time between updates.
 const INTERVAL: Duration = Duration::from_millis(250);

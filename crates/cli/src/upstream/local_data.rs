@@ -19,7 +19,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::authorization::Installation;
 use althing::chain::line::Line;
-use althing::storage::files::{self, parent_of};
+use althing::internal::files::{self, parent_of};
 use althing::storage::{LedgerFiles, Upstream};
 use althing::{Digest, Event, LedgerId};
 

@@ -242,7 +242,7 @@ pub fn words(line: &str) -> Vec<String> {
 /// Makes a directory follow a server without joining it, so that the server need not exist.
 pub fn follow_unchecked(dir: &Path, url: &str) {
     let host = serde_json::json!({"url": url});
-    althing::storage::side_files::HOST
+    althing::internal::side_files::HOST
         .store(dir, &host)
         .unwrap();
 }

@@ -11,9 +11,9 @@ use super::ClusterApplication;
 use crate::control::{ApplicationRequest, Quorum, ReplicaStatus};
 use crate::engine::{AlthingContext, SharedSigner, ValuePart};
 use crate::outcome::CommandOutcome;
+use althing::internal::cluster::RunningNodes;
+use althing::internal::codes;
 use althing::ledger::clock::system_time;
-use althing::ledger::cluster::RunningNodes;
-use althing::values::codes;
 use althing::{Command, Digest};
 
 /// How long to wait for the network's list of connected peers.

@@ -14,7 +14,8 @@ use super::types::{
     AlthingContext, ConsensusProposal, ConsensusVote, EngineSignature, Height, ValueId,
 };
 use crate::error::ClusterError;
-use althing::keys::{ConsensusJournal, ConsensusSlot, JournalError, MlDsaVerifier, SigningKey};
+use althing::internal::keys::{ConsensusJournal, ConsensusSlot};
+use althing::keys::{JournalError, MlDsaVerifier, SigningKey};
 use althing::rules::consensus::ConsensusStep;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;

@@ -17,7 +17,7 @@ use proptest::prelude::*;
 use super::codec::WireCodec;
 use super::*;
 use althing::SigningKey;
-use althing::keys::ConsensusJournal;
+use althing::internal::keys::ConsensusJournal;
 use althing::testing::TestGroup;
 use althing::values::digest::Digest;
 use althing::values::id::{LedgerId, NodeId};

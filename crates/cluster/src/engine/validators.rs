@@ -4,8 +4,8 @@ use arc_malachitebft_app_channel::app::types::core::{self as core, Round, Voting
 
 use super::types::{AlthingContext, Height, ValidatorAddress};
 use althing::State;
-use althing::authorization::quorum;
-use althing::ledger::cluster::proposer_index;
+use althing::internal::cluster::proposer_index;
+use althing::internal::quorum;
 use althing::values::key::PublicKey;
 
 /// A validator's address, voting key and weight.

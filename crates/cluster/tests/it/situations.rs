@@ -2,7 +2,7 @@
 
 mod table;
 
-use althing::authorization::quorum::VALIDATOR_ROLE;
+use althing::internal::quorum::VALIDATOR_ROLE;
 use althing::rules::action::MemberChange;
 use althing::testing::actions;
 use althing::{Action, NodeId, ProposalStatus};

@@ -4,8 +4,9 @@ use std::fs;
 use std::sync::Arc;
 
 use althing::authorization::{PinnedHead, PinnedHeads};
+use althing::internal::ledger::ViewLoader;
+use althing::ledger::LedgerWriter;
 use althing::ledger::clock::system_time;
-use althing::ledger::{LedgerWriter, ViewLoader};
 use althing::storage::MemoryStore;
 use althing::testing::actions;
 use althing::values::key::{PublicKey, Signature, SignatureVerifier};

@@ -12,7 +12,7 @@ use crate::protocol::timers::head_start;
 use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
 use crate::transport::connection::{Connection, HostError};
-use althing::storage::stalls::Receiving;
+use althing::internal::stalls::Receiving;
 
 /// The pause after a failure, and between a host's steps.
 const RETRY: Duration = Duration::from_millis(500);

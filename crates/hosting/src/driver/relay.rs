@@ -19,8 +19,8 @@ use crate::store::queue;
 use crate::threads::{StopSignal, Threads};
 use crate::time::{self, Stamp};
 use crate::transport::connection::{Connection, HostError};
-use althing::storage::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
-use althing::storage::stalls::Receiving;
+use althing::internal::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
+use althing::internal::stalls::Receiving;
 use althing::{Digest, Head, NodeId};
 
 /// How often the directory is examined for what other processes have stored.

@@ -22,7 +22,7 @@ use crate::threads::{StopSignal, Threads};
 use crate::time::{Stamp, stamp};
 use althing::Head;
 use althing::authorization::Installation;
-use althing::storage::side_files::{CONFIRMATIONS, LEASES, PENDING_STOPS};
+use althing::internal::side_files::{CONFIRMATIONS, LEASES, PENDING_STOPS};
 
 /// How often the directory is examined for new leases and stops.
 const TICK: Duration = Duration::from_millis(100);

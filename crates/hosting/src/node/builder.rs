@@ -21,9 +21,11 @@ use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
-use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, OnProgress};
-use althing::storage::closing::is_closed;
-use althing::storage::{OpenError, Upstream, check_exists};
+use althing::internal::closing::is_closed;
+use althing::internal::ledger::OnProgress;
+use althing::internal::storage::check_exists;
+use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView};
+use althing::storage::{OpenError, Upstream};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
 /// The options of a [`Node`].

@@ -21,10 +21,11 @@ use crate::transport::cluster::{self, ClusterStatus, Ordered};
 use crate::transport::connection::{ClusterStart, HostError};
 use crate::{history, threads};
 use althing::authorization::{Fault, Role};
+use althing::internal::cluster::changes_members;
+use althing::internal::files;
+use althing::internal::side_files::HOST;
 use althing::ledger::LedgerView;
-use althing::ledger::cluster::{ClusterRisk, changes_members};
-use althing::storage::files;
-use althing::storage::side_files::HOST;
+use althing::plan::ClusterRisk;
 use althing::{Action, Command, Seconds, State};
 
 /// Each term has its own heights, so that a key never signs for one height in two clusters of the same ledger.

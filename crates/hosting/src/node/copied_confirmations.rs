@@ -12,7 +12,7 @@ use super::outcomes::Enrolled;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::Confirmation;
+use althing::internal::confirmation::Confirmation;
 use althing::{NodeId, ProposalId, State, Timestamp};
 
 /// The name and the content of each confirmation in `dir` that verifies under the keys in `state`.

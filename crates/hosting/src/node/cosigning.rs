@@ -15,9 +15,9 @@ use crate::transport::connection::HostError;
 use crate::{history, keyring, threads};
 use althing::authorization::{Fault, Role};
 use althing::chain::line::Line;
+use althing::internal::side_files::CHECKPOINT;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
-use althing::storage::side_files::CHECKPOINT;
 use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State, Timestamp};
 
 /// How long the other members' servers get to cosign. One that is running needs a fraction of a second.

@@ -10,7 +10,8 @@ use super::{Node, SyncOptions};
 use crate::store::contacts;
 use crate::time::difference;
 use althing::Timestamp;
-use althing::authorization::{Authorizer, Contacts, Role, Unavailable};
+use althing::authorization::{Authorizer, Role, Unavailable};
+use althing::internal::authorization::Contacts;
 
 /// The time between two attempts. Each makes its caller wait for a few seconds if the host hangs.
 const PAUSE: Duration = Duration::from_secs(60);

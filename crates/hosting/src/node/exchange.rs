@@ -20,12 +20,12 @@ use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
 use crate::store::statements::sent;
 use crate::time::{agree, seconds};
-use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role};
+use althing::internal::confirmation::Confirmation;
+use althing::internal::quorum::{is_attested, vouched_at};
+use althing::internal::stalls::Receiving;
 use althing::ledger::LedgerView;
-use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
-use althing::storage::stalls::Receiving;
 use althing::{Checkpoint, Command, Digest, MlDsaVerifier, NodeId, Signed, State};
 
 /// How far a request's date may be off, in seconds. A clock that is too wrong to cosign with must still pass stops on.

@@ -14,7 +14,7 @@ use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::{history, threads};
 use althing::State;
 use althing::authorization::Role;
-use althing::storage::closing::{has_batch, is_closed};
+use althing::internal::closing::{has_batch, is_closed};
 use althing::storage::{LedgerFiles, Upstream, UpstreamError};
 
 /// The pause between attempts to reach the database.

@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use super::Node;
 use super::parts::Replication;
 use crate::time::difference;
-use althing::authorization::{Contacts, Fault, Role};
+use althing::authorization::{Fault, Role};
+use althing::internal::authorization::Contacts;
 use althing::{Head, NodeId, Seconds, State, Timestamp};
 
 /// The longest time between two syncs or polls.

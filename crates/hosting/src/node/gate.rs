@@ -24,10 +24,11 @@ use crate::store::installation::roster::{ReplicaId, Roster, Tokens};
 use crate::store::place::{self, Lock};
 use crate::time::{agree, seconds};
 use althing::authorization::{Fault, Role};
+use althing::internal::ledger::MAX_SILENCE;
+use althing::internal::side_files::{HOSTING_LOCK, REPLICAS};
 use althing::keys::JournalError;
+use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::ledger::{LedgerView, MAX_SILENCE};
-use althing::storage::side_files::{HOSTING_LOCK, REPLICAS};
 use althing::{Command, LedgerError, NodeId, Seconds, State, Timestamp};
 
 #[derive(Default)]

@@ -29,10 +29,10 @@ use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, transport};
+use althing::internal::side_files::PEERS;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::statement::StatementContent;
-use althing::storage::side_files::PEERS;
 use althing::{Digest, NodeId, Signed, SigningKey, State, Statement};
 
 /// The timeout for a peer while a user is waiting for the result.

@@ -10,12 +10,12 @@ use super::Node;
 use crate::heads::{merge, sign_head};
 use crate::machine_key::MachineKey;
 use crate::time::{TOLERANCE, from_seconds, seconds};
-use althing::authorization::quorum::{attestor, quorum_time};
+use althing::internal::quorum::{attestor, quorum_time};
+use althing::internal::side_files::CHECKPOINT;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::{Cosignature, TreeHead};
-use althing::storage::side_files::CHECKPOINT;
 use althing::{Action, Checkpoint, Digest, MlDsaVerifier, NodeId, PublicKey, SigningKey, State};
 
 const INTERVAL: Duration = Duration::from_secs(2);

@@ -9,7 +9,7 @@ use crate::error::CopyError;
 use crate::keyring;
 use althing::State;
 use althing::authorization::Fault;
-use althing::storage::side_files::HOST_TOKEN;
+use althing::internal::side_files::HOST_TOKEN;
 
 impl Node {
     /// Reports or clears the faults about this replica's keys and token. Call it after a sync, which has noted whether

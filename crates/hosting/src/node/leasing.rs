@@ -17,7 +17,7 @@ use crate::store::denied_starts;
 use crate::store::leases::{self, MAX_LEASES, RENEWAL};
 use crate::time::{difference, shifted};
 use althing::authorization::{Authorizer, Role};
-use althing::storage::side_files::LEASES;
+use althing::internal::side_files::LEASES;
 use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.

@@ -16,8 +16,8 @@ use crate::peers::{PeerRequest, SyncMessage};
 use crate::protocol::exchange::Summary;
 use crate::store::queue;
 use crate::time::{self, Stamp};
+use althing::internal::side_files::{CONFIRMATIONS, PEERS, PENDING_STOPS};
 use althing::ledger::LedgerView;
-use althing::storage::side_files::{CONFIRMATIONS, PEERS, PENDING_STOPS};
 use althing::{Digest, Head, NodeId};
 
 /// How often a node repeats what it has, in case a message was lost.

@@ -17,12 +17,12 @@ use crate::store::installation::roster::Roster;
 use crate::store::leases::list;
 use crate::time::stamp;
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{
+use althing::internal::confirmation::{
     Confirmation, Confirmer, DecidedStop, GroupOutcome, Obstacle, Outcome,
 };
+use althing::internal::side_files::CONFIRMATIONS;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::storage::side_files::CONFIRMATIONS;
 use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Subject, Timestamp};
 
 /// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.

@@ -6,7 +6,7 @@ use super::{EnforcementPoints, Node, NodeError, SyncOptions, cosigning};
 use crate::protocol::role::Reason;
 use crate::store::installation::guards::has_replicas;
 use crate::threads;
-use althing::receipts::confirmation::Confirmation;
+use althing::internal::confirmation::Confirmation;
 use althing::receipts::{ReceiptFile, ReceiptFileError, SelectError, VerifiedReceiptFile};
 use althing::replay::ReplaySource;
 use althing::{Checkpoint, GrantId, MlDsaVerifier, ProposalId, ProposalStatus, Seconds, Signed};

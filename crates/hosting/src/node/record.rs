@@ -22,9 +22,9 @@ use crate::store::installation::guards;
 use crate::store::place;
 use crate::store::queue;
 use althing::authorization::Role;
+use althing::internal::stalls::Receiving;
 use althing::ledger::ClockError;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
-use althing::storage::stalls::Receiving;
 use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
 
 /// The maximum number of pieces of evidence that are kept against a member who has used up the day's statements.

@@ -10,7 +10,7 @@ use crate::protocol::reliance::{Fitness, RECENT};
 use crate::store::place::{Lock, is_node_running};
 use crate::time::age;
 use althing::authorization::Role;
-use althing::storage::side_files::{CHECKPOINT, PEERS_LOCK};
+use althing::internal::side_files::{CHECKPOINT, PEERS_LOCK};
 
 /// The age at which the poller's lock counts as abandoned. A process that polls the peers touches it every second.
 const POLLER_SILENCE: Duration = Duration::from_secs(3);

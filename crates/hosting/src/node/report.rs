@@ -20,8 +20,8 @@ use crate::store::place;
 use crate::store::queue;
 use crate::store::statements::{SentStatement, dropped_statements, sent};
 use althing::authorization::{Authorizer, DroppedDecision, Fault, Role};
+use althing::internal::side_files::{EVIDENCE, LAST_SHARED, REPLICAS};
 use althing::rules::grants::CheckReason;
-use althing::storage::side_files::{EVIDENCE, LAST_SHARED, REPLICAS};
 use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, NodeId, State, Subject};
 
 /// The statements and peers of an installation.

@@ -12,8 +12,8 @@ use crate::local_error::LocalError;
 use crate::node::NodeError;
 use crate::protocol::links::Peer;
 use crate::store::place::Lock;
-use althing::storage::files;
-use althing::storage::side_files::SERVER_LOCK;
+use althing::internal::files;
+use althing::internal::side_files::SERVER_LOCK;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 

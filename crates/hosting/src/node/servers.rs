@@ -9,8 +9,8 @@ use super::parts::Replication;
 use crate::store::installation::roster::Roster;
 use crate::store::leases;
 use crate::store::place::Lock;
-use althing::storage::files;
-use althing::storage::side_files::SERVER_LOCK;
+use althing::internal::files;
+use althing::internal::side_files::SERVER_LOCK;
 use althing::{NodeId, State};
 
 impl Replication<'_> {

@@ -15,7 +15,7 @@ use crate::store::installation::roster::Roster;
 use crate::store::listed_replicas;
 use crate::store::use_lists::UseListStore;
 use althing::authorization::{Fault, Role};
-use althing::storage::side_files::CONFIRMING;
+use althing::internal::side_files::CONFIRMING;
 use althing::{NodeId, State};
 
 /// The lists in which the members share the grants that they use.

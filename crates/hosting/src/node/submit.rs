@@ -20,7 +20,7 @@ use crate::store::statements::{SentStatement, sent};
 use crate::threads;
 use crate::transport::connection::HostError;
 use althing::authorization::Fault;
-use althing::ledger::time_after;
+use althing::internal::ledger::time_after;
 use althing::{Command, Digest, Entry, LedgerError, Refusal, Timestamp};
 
 /// The timeout for a host that is probably down, so that nobody waits for it in an emergency.

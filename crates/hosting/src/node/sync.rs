@@ -21,11 +21,11 @@ use crate::time::seconds;
 use crate::transport::allowance::Allowance;
 use crate::transport::connection::Connection;
 use althing::authorization::{Fault, Role};
+use althing::internal::side_files::ELECTION;
+use althing::internal::stalls::Receiving;
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::storage::side_files::ELECTION;
-use althing::storage::stalls::Receiving;
 
 /// The timeout for auxiliary requests, which must not delay a step for long.
 const PROBE: Duration = Duration::from_secs(3);

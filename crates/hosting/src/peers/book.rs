@@ -10,10 +10,10 @@ use super::message::Announcement;
 use crate::history;
 use crate::store::place::{Lock, is_same_url};
 use althing::chain::line::Line;
+use althing::internal::side_files::PEERS;
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
-use althing::storage::side_files::PEERS;
 use althing::{Entry, Event, Host, NodeId, Signed, State};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -10,9 +10,9 @@ use super::AddressBook;
 use crate::protocol::exchange::SharedStops;
 use crate::protocol::facts::Facts;
 use crate::store::queue;
+use althing::internal::files;
+use althing::internal::side_files::{PEERS, PENDING_STOPS};
 use althing::ledger::LedgerView;
-use althing::storage::files;
-use althing::storage::side_files::{PEERS, PENDING_STOPS};
 use althing::{Head, Timestamp};
 
 /// The version of a file that was last read. It is kept open, so that no later version can get the same inode.

@@ -9,7 +9,7 @@ use crate::history::{RestoredEntries, Seen};
 use crate::protocol::exchange::Summary;
 use crate::protocol::use_lists::ListDates;
 use crate::store::confirmations::Holdings;
-use althing::receipts::confirmation::Confirmation;
+use althing::internal::confirmation::Confirmation;
 use althing::rules::statement::StatementContent;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;

@@ -9,7 +9,7 @@ use super::exchange::id_of;
 use super::facts::Facts;
 use super::statements::{is_recorded, may_be_stop, proposal_of};
 use super::stops::{JudgedStop, Pool};
-use althing::plan::stale::{overlap, stop_target};
+use althing::internal::stale::{overlap, stop_target};
 use althing::rules::action::FreezeTarget;
 use althing::rules::statements;
 use althing::{Command, Digest, NodeId, ProposalId, State};

@@ -11,7 +11,7 @@ use super::statements::{
     proposal_of, prospect, stops_first, survives_failover,
 };
 use super::stops::{Obstacle, Pool};
-use althing::plan::guards::Hazard;
+use althing::internal::guards::Hazard;
 use althing::{Action, Command, Digest, ProposalStatus, State, Timestamp};
 
 const BY_FAILOVER: &str = "the host's new history does not include it";

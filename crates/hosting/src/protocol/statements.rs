@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::facts::Facts;
-use althing::authorization::overtakes;
-use althing::plan::guards::Hazard;
+use althing::internal::authorization::overtakes;
+use althing::internal::guards::Hazard;
 use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};

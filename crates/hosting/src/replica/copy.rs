@@ -24,9 +24,10 @@ use crate::store::statements::{SentStatement, sent};
 use crate::transport::connection::HostConnection;
 use althing::authorization::Installation;
 use althing::chain::line::Head;
+use althing::internal::ledger::ViewLoader;
 use althing::keys::KeyStore;
 use althing::ledger::signing::JournaledKey;
-use althing::ledger::{LedgerView, LedgerWriter, ViewLoader};
+use althing::ledger::{LedgerView, LedgerWriter};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{Checkpoint, LedgerId, MlDsaVerifier, Timestamp};
 

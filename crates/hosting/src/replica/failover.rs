@@ -17,11 +17,11 @@ use crate::replica::copy::{LedgerCopy, Synced, check_offset};
 use crate::store::installation::{guards, restored};
 use crate::store::place::{self, change_role, followed_host};
 use althing::authorization::Fault;
+use althing::internal::side_files::{ELECTION, SETTLED};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::{Replay, UncheckedSignatures};
 use althing::rules::statements::{HostChange, HostElection};
-use althing::storage::side_files::{ELECTION, SETTLED};
 use althing::values::merkle::TreeRoot;
 use althing::{Command, Head, LedgerError, Refusal, State, Timestamp};
 

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use crate::protocol::reliance::Fitness;
 use crate::time::{since_touch, touch};
-use althing::storage::files;
-use althing::storage::side_files::ATTENDANT;
+use althing::internal::files;
+use althing::internal::side_files::ATTENDANT;
 
 /// The silence after which the holder counts as gone.
 const SILENCE: Duration = Duration::from_secs(3);

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use uuid::Uuid;
 
 use crate::store::leases::{create_dir, list};
-use althing::receipts::confirmation::{Confirmation, MAX_INSTALLATIONS};
-use althing::storage::files;
-use althing::storage::side_files::CONFIRMATIONS;
+use althing::internal::confirmation::{Confirmation, MAX_INSTALLATIONS};
+use althing::internal::files;
+use althing::internal::side_files::CONFIRMATIONS;
 use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, PublicKey, Signed, State, Timestamp};
 
 /// The id under which enrolments are stored, in place of a stop's id.

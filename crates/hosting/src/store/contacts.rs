@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use althing::authorization::Contacts;
-use althing::storage::side_files::CONTACTS;
+use althing::internal::authorization::Contacts;
+use althing::internal::side_files::CONTACTS;
 
 /// Applies `change`, and writes the file if the result differs.
 ///

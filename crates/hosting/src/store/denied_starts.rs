@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::protocol::leases::WaitingWrapper;
-use althing::storage::files;
-use althing::storage::side_files::DENIED_STARTS;
+use althing::internal::files;
+use althing::internal::side_files::DENIED_STARTS;
 use althing::{Subject, Timestamp};
 
 const INTERVAL_MICROS: u64 = 60_000_000;

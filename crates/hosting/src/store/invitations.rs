@@ -6,8 +6,8 @@ use std::path::Path;
 use serde::Deserialize;
 
 use althing::Digest;
-use althing::storage::files;
-use althing::storage::side_files::INVITATIONS;
+use althing::internal::files;
+use althing::internal::side_files::INVITATIONS;
 
 #[derive(Default, Deserialize)]
 struct Invitations {

@@ -11,10 +11,10 @@ use std::path::Path;
 use crate::store::leases::{create_dir, list};
 use althing::ProposalKind::{AddNode, ChangeNode, RemoveNode, ReplaceKey};
 use althing::chain::note::MAX_NOTE_BYTES;
-use althing::receipts::changes_signers;
+use althing::internal::files;
+use althing::internal::receipts::changes_signers;
+use althing::internal::side_files::KEPT_CHECKPOINTS;
 use althing::replay::UncheckedSignatures;
-use althing::storage::files;
-use althing::storage::side_files::KEPT_CHECKPOINTS;
 use althing::{Action, Checkpoint, NodeId, ProposalStatus, State, Timestamp};
 
 /// The last decision that changed who signs checkpoints.

@@ -20,8 +20,8 @@ use crate::protocol::leases::{
     CLEARED, KILLED, LOST_AFTER, Lease, LeaseNotes, LeaseToken, Point, Stored,
 };
 use crate::time::{ClockSetting, difference, shifted};
-use althing::storage::files;
-use althing::storage::side_files::{self, LEASES, PYTHON_YES, SERVER_LOCK};
+use althing::internal::files;
+use althing::internal::side_files::{self, LEASES, PYTHON_YES, SERVER_LOCK};
 use althing::{Seconds, Timestamp};
 
 /// How often a point renews its lease.

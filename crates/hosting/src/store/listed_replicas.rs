@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use super::leases::{create_dir, list};
 use crate::protocol::leases::ListedReplica;
-use althing::storage::files;
-use althing::storage::side_files::{self, LEASES, RESTORE};
+use althing::internal::files;
+use althing::internal::side_files::{self, LEASES, RESTORE};
 
 const PREFIX: &str = "replica-v1.";
 const MAX_BYTES: u64 = 2 << 20;

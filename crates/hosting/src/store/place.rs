@@ -12,13 +12,14 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::threads;
-use althing::authorization::quorum::is_attested;
-use althing::authorization::{Installation, host_signature};
-use althing::storage::files;
-use althing::storage::side_files::{
+use althing::authorization::Installation;
+use althing::internal::authorization::host_signature;
+use althing::internal::files;
+use althing::internal::quorum::is_attested;
+use althing::internal::side_files::{
     self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile,
 };
-use althing::storage::stalls::TimedWrite;
+use althing::internal::stalls::TimedWrite;
 use althing::{Checkpoint, State, Timestamp};
 
 #[derive(Serialize, Deserialize)]
@@ -236,7 +237,7 @@ impl Drop for Lock {
 
 #[cfg(test)]
 mod tests {
-    use althing::storage::side_files::PEERS_LOCK;
+    use althing::internal::side_files::PEERS_LOCK;
 
     use super::*;
 

@@ -17,9 +17,9 @@ use crate::protocol::statements::open_stops;
 use crate::protocol::stops::Pool;
 use crate::store::place::Lock;
 use althing::authorization::Installation;
-use althing::plan::guards::overtaken_revocations;
-use althing::storage::files;
-use althing::storage::side_files::{DROPPED, OUTBOX, OUTBOX_TERM, PENDING_STOPS, REPLICA_LOCK};
+use althing::internal::files;
+use althing::internal::guards::overtaken_revocations;
+use althing::internal::side_files::{DROPPED, OUTBOX, OUTBOX_TERM, PENDING_STOPS, REPLICA_LOCK};
 use althing::{Command, State};
 
 /// The pending stops that this process could not store, by directory.

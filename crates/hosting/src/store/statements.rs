@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::queue::{QueueStatus, Queued};
 use crate::protocol::statements::{describe, is_anchor};
-use althing::storage::side_files::{DROPPED, OUTBOX};
+use althing::internal::side_files::{DROPPED, OUTBOX};
 use althing::{Command, State, Timestamp};
 
 /// A statement that was sent to the host.

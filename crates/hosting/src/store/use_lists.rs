@@ -16,8 +16,8 @@ use super::leases::{create_dir, list};
 use crate::protocol::facts::Facts;
 use crate::protocol::use_lists::{ListDates, ListId, UseList};
 use crate::time;
-use althing::storage::files;
-use althing::storage::side_files::USE_LISTS;
+use althing::internal::files;
+use althing::internal::side_files::USE_LISTS;
 use althing::{NodeId, Signed, Timestamp};
 
 /// More than a full list with the longest signature.

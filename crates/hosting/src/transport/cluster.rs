@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::local_error::LocalError;
 use crate::transport::connection::ClusterStart;
 use althing::Command;
-use althing::ledger::cluster::{QuorumCount, RunningNodes};
-use althing::storage::side_files::NODE_SOCKET;
+use althing::internal::cluster::RunningNodes;
+use althing::internal::side_files::NODE_SOCKET;
+use althing::plan::QuorumCount;
 
 /// The request to record the state. It is not a signed statement, so `Command` has no JSON for it.
 pub const RECORD_STATE: &str = "\"record-state\"";

@@ -10,7 +10,7 @@ use crate::peers::{PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::codes;
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
-use althing::receipts::confirmation::Confirmation;
+use althing::internal::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, Digest, NodeId, Signed, Timestamp};

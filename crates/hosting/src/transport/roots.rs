@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
+use althing::internal::encoding::{self, MAX_CERTIFICATE_BYTES};
 use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;

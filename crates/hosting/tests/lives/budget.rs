@@ -6,7 +6,7 @@ use std::env;
 use std::time::{Duration, Instant};
 
 /// Yields `seeds` until `ALTHING_SEARCH_SECONDS` have passed, or all of them if that variable is unset.
-pub fn within_budget<T>(seeds: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+pub(crate) fn within_budget<T>(seeds: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     let budget = match env::var("ALTHING_SEARCH_SECONDS") {
         Ok(seconds) => Duration::from_secs(seconds.parse().unwrap()),
         Err(_) => Duration::MAX,

@@ -1,7 +1,7 @@
 //! An installation allows nothing after seven days out of touch, and goes on allowing as long as it is in touch.
 
 use althing::Context;
-use althing::storage::side_files::CONTACTS;
+use althing::internal::side_files::CONTACTS;
 
 use crate::network::Usage;
 use crate::world::{DAY, World};

@@ -10,8 +10,8 @@ use std::thread;
 use std::time::Duration;
 
 use althing::chain::line::Line;
+use althing::internal::proofs::{consistency, root_at};
 use althing::keys::MlDsaVerifier;
-use althing::ledger::proofs::{consistency, root_at};
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerView, LedgerWriter};
 use althing::replay::UncheckedSignatures;

@@ -1,6 +1,7 @@
 //! Members who say stop in different words, and the votes that they leave open.
 
-use althing::plan::{Intent, Wish};
+use althing::internal::plan::Wish;
+use althing::plan::Intent;
 use althing::rules::action::FreezeTarget;
 use althing::testing::actions::{freeze, model, revoke};
 use althing::values::label::Prose;

@@ -5,15 +5,15 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering::SeqCst};
 
-use althing::ledger::proofs::leaves;
+use althing::internal::proofs::leaves;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::LeafHash;
 use althing::{Action, Checkpoint, Command, Signed, Statement};
 use althing_hosting::internal::{PeerRequest, Replication, SyncMessage};
 use althing_hosting::{HostError, HostLogin};
-use althing_simulator::machines::{Faults, Network, Wire};
-pub use althing_simulator::machines::{Usage, machine_at, unreachable, url};
+use althing_simulator::internal::{Faults, Network, Wire};
+pub use althing_simulator::internal::{Usage, machine_at, unreachable, url};
 
 /// What a dishonest host accepts and then leaves out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

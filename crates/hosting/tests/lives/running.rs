@@ -13,12 +13,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::SeqCst;
 
+use althing::internal::confirmation::{GroupOutcome, Outcome};
+use althing::internal::side_files::LEASES;
+use althing::internal::stop::StopReceipt;
+use althing::internal::storage::LedgerReader;
 use althing::receipts::ReceiptFile;
-use althing::receipts::confirmation::{GroupOutcome, Outcome};
-use althing::receipts::stop::StopReceipt;
 use althing::rules::action::FreezeTarget;
-use althing::storage::LedgerReader;
-use althing::storage::side_files::LEASES;
 use althing::testing::actions::{authorize, freeze, model, revoke};
 use althing::{Action, Command, GrantKind, MlDsaVerifier, ProposalId, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Lease, Original, Point};

@@ -1,13 +1,14 @@
 //! Stops without a host, and a host that comes back.
 
-use althing::storage::side_files::{OUTBOX, PENDING_STOPS};
+use althing::internal::side_files::{OUTBOX, PENDING_STOPS};
 use althing::testing::actions::{authorize, freeze, revoke};
 use althing::{Action, Command, Decision, ProposalStatus};
 use althing_hosting::{Node, StopRequest, dropped_statements, sent};
 
 use crate::world::{DAY, World, draft};
+use althing::internal::plan::Wish;
 use althing::ledger::signing::JournaledKey;
-use althing::plan::{Plan, Wish};
+use althing::plan::Plan;
 use althing_hosting::NodeError;
 use althing_hosting::internal::Plans;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::SeqCst;
 
-use althing::storage::files;
-use althing::storage::side_files::{CHECKPOINT, CONFIRMATIONS};
+use althing::internal::files;
+use althing::internal::side_files::{CHECKPOINT, CONFIRMATIONS};
 use althing::testing::actions::{authorize, freeze, revoke};
 use althing::{Checkpoint, ProposalStatus};
 use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};

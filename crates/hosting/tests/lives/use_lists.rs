@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use althing::storage::files;
-use althing::storage::side_files::USE_LISTS;
+use althing::internal::files;
+use althing::internal::side_files::USE_LISTS;
 use althing::testing::actions::revoke;
 use althing::{GrantId, LedgerId, Seconds, Statement};
 use althing_hosting::internal::{

@@ -20,7 +20,7 @@ use althing_hosting::internal::{
     Original, Replication, SyncOptions, mark_moved, mark_restored, set_original,
 };
 use althing_hosting::{MachineKey, NodeError};
-use althing_simulator::machines::{self, Machines};
+use althing_simulator::internal::{self as machines, Machines};
 
 use crate::network::{self, Tampering, Usage, url};
 

@@ -5,9 +5,10 @@ use std::thread;
 use std::time::Duration;
 
 use althing::chain::line::Head;
-use althing::storage::closing::is_closed;
-use althing::storage::filling::FillError;
-use althing::storage::{EntryStore as _, FileStore, LedgerReader, Upstream as _};
+use althing::internal::closing::is_closed;
+use althing::internal::filling::FillError;
+use althing::internal::storage::LedgerReader;
+use althing::storage::{EntryStore as _, FileStore, Upstream as _};
 use althing::testing::stores::{batches, fill};
 use althing_postgres::PostgresTable;
 

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use althing::Digest;
-use althing::chain::batches::BatchAssembler;
 use althing::chain::verify::{DatedHead, VerifyError};
+use althing::internal::batches::BatchAssembler;
 use althing::storage::Upstream as _;
 
 use crate::access::certify;

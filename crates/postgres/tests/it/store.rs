@@ -7,8 +7,8 @@ use std::thread;
 use std::time::Duration;
 
 use althing::chain::line::Head;
+use althing::internal::closing::is_closed;
 use althing::storage::backend::Disk;
-use althing::storage::closing::is_closed;
 use althing::storage::{
     AppendError, EntryStore as _, FileStore, LockTimeout, OpenOptions, Upstream as _,
 };

@@ -19,7 +19,7 @@ use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use crate::service::Service;
 use althing::authorization::Health;
-use althing::records::DeniedRequest;
+use althing::internal::records::DeniedRequest;
 use althing_views::answer::AnswerView;
 
 pub(crate) fn endpoint() -> Endpoint {

@@ -18,15 +18,16 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
-use althing::SubjectName;
-use althing::artifacts::model_files::{ApprovedFiles, ProposedFiles};
 use althing::authorization::Question;
+use althing::internal::artifacts::{ApprovedFiles, ProposedFiles};
+use althing::internal::outcome::ProposalOutcome;
 use althing::ledger::Moment;
 use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint};
-use althing::plan::outcome::ProposalOutcome;
 use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::storage::LedgerFiles;
-use althing::{Context, Digest, Event, GrantKind, NodeId, Policy, ProposalId, State, Subject};
+use althing::{
+    Context, Digest, Event, GrantKind, NodeId, Policy, ProposalId, State, Subject, SubjectName,
+};
 use althing_app::situation::Situation;
 use althing_app::status::{Status, StatusDocument};
 use althing_hosting::NodeError;

@@ -24,8 +24,8 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
 use althing::authorization::{Authorizer, Unavailable};
+use althing::internal::confirmation::Confirmation;
 use althing::ledger::clock::system_time;
-use althing::receipts::confirmation::Confirmation;
 use althing::{Signed, Timestamp};
 use althing_hosting::internal::{
     BackgroundWorker, EnforcementPoints, Holdings, Lease, LeaseToken, ReplicaReport, Replication,

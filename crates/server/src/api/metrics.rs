@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 
 use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
-use althing::receipts::confirmation::Outcome;
-use althing::records::Finding;
+use althing::internal::confirmation::Outcome;
+use althing::internal::records::Finding;
 use althing::values::time::Seconds;
 use althing_app::status::{Alert, Cause, Status};
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};

@@ -13,14 +13,15 @@ use crate::api::shown::Shown;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody, bad};
 use crate::service::Asker;
+use althing::internal::stop::StopReceipt;
+use althing::internal::storage::LedgerReader;
+use althing::internal::values::{ConsistencyProver, InclusionProver};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
-use althing::receipts::stop::StopReceipt;
 use althing::receipts::{ReceiptFile, ReceiptTrust, SelectError};
 use althing::replay::{ReplaySource, UncheckedSignatures};
 use althing::rules::tree_head::TreeHead;
-use althing::storage::LedgerReader;
-use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
+use althing::values::merkle::ProofError;
 use althing::{
     Checkpoint, Command, Digest, Event, GrantId, LedgerError, ProposalId, Receipt, Seconds,
 };

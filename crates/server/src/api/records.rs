@@ -21,12 +21,11 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::http::shares::ShareGuard;
 use crate::service::Asker;
+use althing::internal::{encoding, files};
 use althing::records::{
     EventKind, LogMember, LogOptions, LogReport, LogWarning, Mapping, RecordEvent, RecordKind,
     Records, RecordsError,
 };
-use althing::storage::files;
-use althing::values::encoding;
 use althing::values::slug::Slug;
 use althing::{GrantKind, SubjectName};
 use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping};

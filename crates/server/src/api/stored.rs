@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value};
 
-use althing::receipts::grant_receipt_schemas;
+use althing::internal::receipts::grant_receipt_schemas;
 use althing::{Digest, Event, Timestamp};
 
 /// One entry, exactly as stored.

@@ -38,7 +38,6 @@ pub(crate) fn imminent_expiry(token: &ApiToken, now: Timestamp) -> Option<Timest
 
 impl TokenFile {
     /// The tokens that are in use and about to expire or expired, and the certificate's end if that is near.
-    #[doc(hidden)]
     #[must_use]
     pub fn credentials(&self, now: Timestamp) -> Credentials {
         match self.read_credentials(now) {

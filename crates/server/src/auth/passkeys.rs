@@ -80,7 +80,7 @@ pub(crate) struct Passkeys(SideFile);
 
 impl Passkeys {
     pub(crate) fn at(dir: &Path) -> Self {
-        Self(SideFile::new(dir, althing::storage::side_files::PASSKEYS))
+        Self(SideFile::new(dir, althing::internal::side_files::PASSKEYS))
     }
 
     pub(crate) fn register(&self, holder: Digest, credential: Credential) -> Result<(), HttpError> {

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::service::Asker;
+use althing::internal::files;
 use althing::ledger::clock::system_time;
-use althing::storage::files;
 use althing::{Command, Digest, NodeId, ProposalId, Timestamp};
 
 #[derive(Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub(crate) struct Signature {
 }
 
 fn path(dir: &Path) -> PathBuf {
-    files::resolve(dir).join(althing::storage::side_files::SIGNING_LOG.name())
+    files::resolve(dir).join(althing::internal::side_files::SIGNING_LOG.name())
 }
 
 /// Logs who requested a signature. This must succeed before the statement leaves the server, so that every signature

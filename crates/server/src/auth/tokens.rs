@@ -23,9 +23,9 @@ use zeroize::Zeroizing;
 use crate::auth::access::TokenScope;
 use crate::auth::expiring::MONTHLY;
 use crate::codes::TOKEN_FULL;
+use althing::internal::side_files::{self, TOKENS};
+use althing::internal::{files, shared_volume};
 use althing::ledger::clock::system_time;
-use althing::storage::side_files::{self, TOKENS};
-use althing::storage::{files, shared_volume};
 use althing::values::label::Label;
 use althing::{Digest, Seconds, Timestamp};
 
@@ -221,8 +221,7 @@ impl TokenFile {
 
     /// If there are more than 1,000 tokens, drops those that have been expired and unused for 35 days, because every
     /// request reads the whole file.
-    #[doc(hidden)]
-    pub fn drop_expired(&self) -> Result<(), TokenError> {
+    pub(crate) fn drop_expired(&self) -> Result<(), TokenError> {
         if self.list()?.len() <= KEPT_TOKENS {
             return Ok(());
         }

@@ -186,7 +186,7 @@ pub(crate) struct Drafts<'a> {
 impl<'a> Drafts<'a> {
     pub(crate) fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
         Self {
-            file: SideFile::new(dir, althing::storage::side_files::DRAFTS),
+            file: SideFile::new(dir, althing::internal::side_files::DRAFTS),
             state,
             now,
         }

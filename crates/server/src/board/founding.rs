@@ -21,9 +21,9 @@ use crate::http::listen::bind;
 use crate::http::tls;
 use crate::pages::{LoginCookies, founders};
 use crate::{PublicUrl, ServeError, ServerConfig};
+use althing::internal::files;
 use althing::rules::Constitution;
 use althing::rules::statements::MemberKeys;
-use althing::storage::files;
 use althing::values::key::Signature;
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
@@ -62,7 +62,7 @@ pub struct PendingGroup {
 }
 
 fn file(dir: &Path) -> SideFile {
-    SideFile::new(dir, althing::storage::side_files::FOUNDERS)
+    SideFile::new(dir, althing::internal::side_files::FOUNDERS)
 }
 
 impl PendingGroup {

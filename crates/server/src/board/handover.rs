@@ -108,7 +108,7 @@ impl<'a> Handover<'a> {
             service,
             view,
             keys: machine.key_store(),
-            file: SideFile::new(&service.dir, althing::storage::side_files::HANDOVER),
+            file: SideFile::new(&service.dir, althing::internal::side_files::HANDOVER),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use althing::storage::files;
+use althing::internal::files;
 use althing::{KeyAlgorithm, KeyStore, NodeId, PublicKey, SigningKey, State};
 
 /// Distinguishes these keys from those that people created, which are never deleted.

@@ -36,7 +36,7 @@ use crate::tasks::shared_use;
 use crate::tasks::webhook;
 use crate::tasks::webhook::Webhook;
 use crate::{MailSettings, ServeError, ServerConfig, following};
-use althing::storage::{files, shared_volume};
+use althing::internal::{files, shared_volume};
 use althing_hosting::internal::{OwnerTokenFiles, Replication};
 
 /// The size limit for a request's headers.

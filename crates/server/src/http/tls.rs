@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use althing::values::encoding::{self, MAX_CERTIFICATE_BYTES};
+use althing::internal::encoding::{self, MAX_CERTIFICATE_BYTES};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::block_in_place;

@@ -12,9 +12,9 @@ use crate::api::group::state_at;
 use crate::error::HttpError;
 use crate::service::Asker;
 use althing::Checkpoint;
+use althing::internal::side_files::CONFIRMATIONS;
 use althing::ledger::past::{AsOf, HistoryPoint};
 use althing::storage::LedgerFiles;
-use althing::storage::side_files::CONFIRMATIONS;
 use althing_app::copy::{self, DIR_MODE, FILE_MODE};
 
 /// The size limit for the download, because the archive is built in memory.

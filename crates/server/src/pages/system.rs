@@ -9,7 +9,7 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use crate::{Addressee, MailAddress, keep_owner_addresses};
-use althing::receipts::confirmation::Outcome;
+use althing::internal::confirmation::Outcome;
 use althing::{GrantId, GrantKind, ProposalStatus, State, Subject, SubjectName, Timestamp};
 use althing_app::situation::Situation;
 use althing_app::status::{Alert, has_ended};

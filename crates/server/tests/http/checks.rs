@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use althing::internal::side_files::PYTHON_YES;
 use althing::ledger::LedgerOptions;
 use althing::ledger::clock::system_time;
-use althing::storage::side_files::PYTHON_YES;
 use althing::testing::actions;
 use althing::{Ledger, Seconds, Timestamp};
 

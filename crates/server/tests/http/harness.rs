@@ -266,7 +266,7 @@ fn serve_in_this_process() {
     let open = |serving| {
         let node = node.serve(serving).unwrap();
         if is_read_only {
-            althing::storage::forbid_writes(&dir.join("ledger"));
+            althing::internal::storage::forbid_writes(&dir.join("ledger"));
             is_held.store(false, SeqCst);
         }
         Ok::<_, althing_server::ServeError>(node)

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use althing::internal::guards::{Hazard, is_defeated};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::guards::{Hazard, is_defeated};
 use althing::rules::statements::Proposal;
 use althing::testing::TestGroup;
 use althing::{Command, Decision, Digest, ProposalId, ProposalStatus};

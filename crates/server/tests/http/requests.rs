@@ -1,6 +1,6 @@
 //! A team's link, and its use from the request to the switch-off.
 
-use althing::plan::guards::Hazard;
+use althing::internal::guards::Hazard;
 use althing::testing::actions;
 use althing::{Decision, ProposalId, ProposalStatus, Seconds};
 use althing_server::TokenScope;

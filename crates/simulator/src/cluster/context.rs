@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
 
-use althing::ledger::cluster::proposer_index;
+use althing::internal::cluster::proposer_index;
 use althing::{Digest, NodeId};
 use arc_malachitebft_core_types::{
     self as core, LinearTimeouts, NilOrVal, Round, SignedExtension, VoteType,

@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use althing::ledger::cluster::ConsensusMessage;
+use althing::internal::cluster::ConsensusMessage;
 
 use super::{ClusterEvent, Message};
 use crate::scenario::Behaviour;

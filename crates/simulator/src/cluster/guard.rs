@@ -1,7 +1,7 @@
 //! The guard of real nodes against a change of members that would halt the cluster.
 
 use althing::Command;
-use althing::ledger::cluster::{Objection, RunningNodes, concerns_members, is_new, select};
+use althing::internal::cluster::{Objection, RunningNodes, concerns_members, is_new, select};
 
 use super::Value;
 use crate::scenario::Behaviour;

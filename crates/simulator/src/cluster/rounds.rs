@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
-use althing::ledger::cluster::{MAX_COMMANDS, check_time, select, timeouts};
+use althing::internal::cluster::{MAX_COMMANDS, check_time, select, timeouts};
 use althing::rules::consensus::ConsensusStep;
 use althing::{Command, Digest, Timestamp};
 use arc_malachitebft_core_driver::{Driver, Input, Output, ThresholdParams};

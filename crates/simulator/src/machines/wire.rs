@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use althing::ledger::proofs::consistency;
+use althing::internal::proofs::consistency;
 use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::ConsistencyProof;

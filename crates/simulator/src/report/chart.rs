@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use althing::values::time::format::abbreviated;
+use althing::internal::format::abbreviated;
 use althing::{ProposalStatus, Timestamp};
 use maud::{Markup, html};
 

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use althing::internal::format::abbreviated_micros;
 use althing::rules::consensus::ConsensusStep;
 use althing::values::slug::Slug;
-use althing::values::time::format::abbreviated_micros;
 use althing::{Digest, Timestamp};
 use althing_views::text::plural;
 

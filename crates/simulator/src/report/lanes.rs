@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use althing::Timestamp;
+use althing::internal::format::abbreviated_micros;
 use althing::rules::consensus::ConsensusStep;
-use althing::values::time::format::abbreviated_micros;
 use althing_views::text::shortened;
 use maud::{Markup, html};
 

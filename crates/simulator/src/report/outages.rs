@@ -1,9 +1,9 @@
 //! What each outage leaves the group able to do, whether or not a vote is planned for that time.
 
+use althing::internal::format::abbreviated;
 use althing::keys::seeded::SeededKey;
 use althing::rules::action::Matter;
 use althing::rules::members::Member;
-use althing::values::time::format::abbreviated;
 use althing::{NodeId, Seconds, State, Timestamp};
 
 use super::{Report, clause, listed, quorum};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use althing::Timestamp;
-use althing::authorization::quorum::is_quorum;
-use althing::values::time::format::abbreviated_micros;
+use althing::internal::format::abbreviated_micros;
+use althing::internal::quorum::is_quorum;
 
 use super::Report;
 use crate::founding::START;

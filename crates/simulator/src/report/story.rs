@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use althing::internal::format::abbreviated;
 use althing::rules::evidence::Evidence;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
-use althing::values::time::format::abbreviated;
 use althing::{Action, Decision, Event, NodeId, ProposalId, ProposalStatus, State, Timestamp};
 use althing_views::layout::bare_name;
 use althing_views::model::outcome::Outcome;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::Event;
-use althing::authorization::quorum::validators;
+use althing::internal::quorum::validators;
 use althing::rules::evidence::Evidence;
 use althing::values::slug::Slug;
 

@@ -17,9 +17,9 @@ use crate::setup::Mode;
 use crate::timing::{StopReach, StopReport, seconds};
 use crate::trace::Fault;
 use crate::world::{DAY, day_of};
+use althing::internal::format::abbreviated;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::OtherVotes;
-use althing::values::time::format::abbreviated;
 
 /// A row of the table. A cell that does not apply is empty.
 #[derive(Default)]

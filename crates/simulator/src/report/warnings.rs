@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use althing::values::codes::CLUSTER_WOULD_HALT;
+use althing::internal::codes::CLUSTER_WOULD_HALT;
 
 use super::{Report, quorum, votes};
 

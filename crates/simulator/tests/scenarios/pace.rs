@@ -1,6 +1,6 @@
 //! Times in seconds, mistakes, and the times of a search.
 
-use althing_simulator::SearchTimes;
+use althing_simulator::internal::SearchTimes;
 use serde_json::json;
 
 use super::*;

@@ -262,7 +262,7 @@ fn a_search_has_the_warnings_and_the_time_of_its_run() {
         ],
     );
 
-    let mut search = althing_simulator::SearchTimes::default();
+    let mut search = althing_simulator::internal::SearchTimes::default();
     search.add(report, true);
     let warnings = search.warnings();
     assert_eq!(warnings.len(), 2, "{warnings:?}");
@@ -270,7 +270,7 @@ fn a_search_has_the_warnings_and_the_time_of_its_run() {
         let (_, text) = warning.split_once("seed 0: ").unwrap();
         assert_says(report, &[text, "VOTE"]);
     }
-    let table = althing_simulator::VoteTimes::table(&search.finish());
+    let table = althing_simulator::internal::VoteTimes::table(&search.finish());
     let shown = althing_views::layout::Text::new().table(table).plain();
     let stop = shown.lines().last().unwrap();
     assert!(stop.contains("still allowed for  3 d 0 h"), "{stop}");

@@ -7,7 +7,7 @@ use crate::model::facts::SystemFacts;
 use crate::model::register::{approved_facts, same_again};
 use crate::model::subjects::{subject_of, system_kind};
 use crate::text::date;
-use althing::values::time::format::duration;
+use althing::internal::format::duration;
 use althing::{Action, GrantId, GrantKind, GrantTerms, State, Subject};
 
 /// What a form was opened for. It travels with the form as a hidden field.

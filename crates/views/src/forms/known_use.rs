@@ -7,7 +7,7 @@ use super::{FormProblem, lines};
 use crate::model::facts::SystemFacts;
 use crate::model::renewal;
 use crate::model::system_uses::{Use, UseIndex};
-use althing::values::time::format::duration;
+use althing::internal::format::duration;
 use althing::{Grant, GrantId, GrantTerms, State, Timestamp};
 
 impl GrantForm {

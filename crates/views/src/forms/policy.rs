@@ -8,9 +8,9 @@ use super::value::{FieldValue, Posted};
 use super::{FormProblem, lines, read_scope};
 use crate::input;
 use crate::wording::policy::RULE_KINDS;
+use althing::internal::format::duration;
 use althing::values::share::Share;
 use althing::values::slug::Slug;
-use althing::values::time::format::duration;
 use althing::{Policy, ProposalKind, Requirement, Seconds};
 
 const RULES: Group = Group {

@@ -10,14 +10,14 @@ use crate::SettledState;
 use crate::authorizations::GrantView;
 use crate::model::facts::{Citation, SystemFacts};
 use crate::model::renewal;
+use althing::internal::format::duration;
+use althing::internal::guards::{Hazard, gives_way};
+use althing::internal::renewal::longest_parent;
 use althing::ledger::signing::ClaimedKey;
-use althing::plan::guards::{Hazard, gives_way};
-use althing::plan::renewal::longest_parent;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::label::Name;
-use althing::values::time::format::duration;
 use althing::{Grant, GrantId, GrantKind, GrantTerms, NodeId, ProposalStatus, State, Subject};
 
 impl ProposalForm {

@@ -8,7 +8,7 @@ use crate::model::timeline::system_of;
 use crate::text::date;
 use crate::wording::names::Names;
 use crate::wording::suggested_titles;
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, State, Subject, Timestamp};
 

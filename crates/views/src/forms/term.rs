@@ -6,9 +6,9 @@ use crate::input::{self, Term};
 use crate::model::early_end::EarlyEnd;
 use crate::text::date;
 use crate::wording::early_end;
+use althing::internal::format::duration;
 use althing::ledger::signing::ProposalDraft;
 use althing::values::time::Seconds;
-use althing::values::time::format::duration;
 use althing::{State, Timestamp};
 
 impl ProposalForm {

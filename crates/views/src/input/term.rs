@@ -2,9 +2,9 @@
 
 use super::time;
 use althing::Timestamp;
+use althing::internal::length::{Length, after};
+use althing::internal::typed::{DateColumn, month_number};
 use althing::values::time::Seconds;
-use althing::values::time::length::{Length, after};
-use althing::values::time::typed::{DateColumn, month_number};
 
 const NO_END: &str = "indefinitely|indefinite|forever|for ever|permanently|permanent|unlimited|ongoing|open-ended|\
     open ended|never|none|no end|no end date|no expiry|no limit|until further notice|until revoked";

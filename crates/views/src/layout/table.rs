@@ -122,7 +122,7 @@ impl Table {
 
     /// Aligns the text [below](Self::below) a row with the second column, instead of the last.
     #[must_use]
-    pub fn with_wide_remarks(self) -> Self {
+    pub(crate) fn with_wide_remarks(self) -> Self {
         Self {
             has_wide_remarks: true,
             ..self

@@ -7,7 +7,7 @@ use super::outcome::Outcome;
 use super::register::keeps_terms;
 use super::review::has_failed;
 use super::system_uses::{UseIndex, may_be_same_owner};
-use althing::plan::guards::{gives_way, is_defeated};
+use althing::internal::guards::{gives_way, is_defeated};
 use althing::rules::state::ProposalState;
 use althing::{ProposalStatus, State, Timestamp};
 

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::text::shortened;
-pub use althing::plan::citations::Citation;
-use althing::plan::guards::UseKey;
+pub use althing::internal::citations::Citation;
+use althing::internal::guards::UseKey;
 use althing::values::label::Name;
 
 pub const SYSTEM: &str = "system";
@@ -131,7 +131,7 @@ impl SystemFacts {
     }
 
     /// The facts that are stated, with their labels.
-    pub fn stated(&self) -> impl Iterator<Item = (&'static str, &String)> {
+    pub(crate) fn stated(&self) -> impl Iterator<Item = (&'static str, &String)> {
         self.labelled().filter(|(_, value)| !value.is_empty())
     }
 
@@ -174,7 +174,7 @@ pub fn system_name(parameters: &Map<String, Value>) -> Option<&str> {
 }
 
 /// The display name that a proposal about a member gives them.
-pub fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
+pub(crate) fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
     parameters
         .get(MEMBER)?
         .get("display_name")?

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::integrity::Integrity;
-use althing::records::{CallCounts, Finding, LogRow, RecordLog, UseCounts};
+use althing::internal::records::{Finding, LogRow};
+use althing::records::{CallCounts, RecordLog, UseCounts};
 use althing::values::slug::Slug;
 use althing::{NodeId, State, Timestamp};
 
@@ -189,7 +190,7 @@ impl GroupRecords {
     }
 
     /// Returns whether a log is known to exist, and could not be counted.
-    pub fn lacks_log(&self) -> bool {
+    pub(crate) fn lacks_log(&self) -> bool {
         let mut statuses = self.rows.iter().map(|row| row.status);
         statuses.any(|status| matches!(status, LogStatus::Absent | LogStatus::Failed))
     }

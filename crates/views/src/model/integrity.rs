@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use althing::ledger::{Cancellation, OnProgress};
-use althing::records::{
-    CallCounts, Completeness, Finding, LogIdentity, RecordLog, RecordsError, ReviewOptions,
-    VerifyLogError, VersionProcesses, VersionUse,
+use althing::internal::ledger::OnProgress;
+use althing::internal::records::{
+    Finding, LogIdentity, ReviewOptions, VersionProcesses, VersionUse,
 };
+use althing::ledger::Cancellation;
+use althing::records::{CallCounts, Completeness, RecordLog, RecordsError, VerifyLogError};
 use althing::{GrantId, NodeId, State, Timestamp};
 
 /// The result of verifying one record log against the ledger.
@@ -141,7 +142,7 @@ impl ReportedRecords<'_> {
 
 impl Integrity {
     /// If records of the period were pruned, when the first remaining one was written.
-    pub fn pruned_until(&self) -> Option<Timestamp> {
+    pub(crate) fn pruned_until(&self) -> Option<Timestamp> {
         self.findings.iter().find_map(|finding| match finding {
             Finding::Pruned { kept_since, .. } => Some(*kept_since),
             _ => None,

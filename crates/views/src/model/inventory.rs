@@ -116,7 +116,7 @@ impl<'a> System<'a> {
     }
 
     /// The approved fact, or else the proposed one.
-    pub fn fact(&self, field: fn(&SystemFacts) -> &String) -> &str {
+    pub(crate) fn fact(&self, field: fn(&SystemFacts) -> &String) -> &str {
         let approved = field(&self.approved);
         if approved.is_empty() {
             field(&self.proposed)
@@ -137,7 +137,7 @@ impl<'a> System<'a> {
     }
 
     /// The names that the approving members had in the ledger at the time of the vote.
-    pub fn approvers(&self, state: &State) -> Vec<String> {
+    pub(crate) fn approvers(&self, state: &State) -> Vec<String> {
         let former_names = FormerNames::of(state);
         self.approvers_as(|vote, node| {
             let former = former_names.in_vote(node, vote);

@@ -85,7 +85,7 @@ impl Topic {
 
     /// Whether the topic is one of the most urgent: a freeze, a revocation that has not passed, a vote that would undo
     /// a decision, or a failed review.
-    pub fn is_alarm(self) -> bool {
+    pub(crate) fn is_alarm(self) -> bool {
         self <= Self::ReviewFailed
     }
 
@@ -287,7 +287,7 @@ impl Notice {
     }
 
     /// Whether a list shows it to this reader. Advice for some members is left out for the others.
-    pub fn is_shown_to(&self, member: Option<NodeId>) -> bool {
+    pub(crate) fn is_shown_to(&self, member: Option<NodeId>) -> bool {
         let is_advice = matches!(
             self.topic,
             Topic::FreezeInstead | Topic::ProposeAgain | Topic::RevocationLapsed

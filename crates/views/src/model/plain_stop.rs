@@ -1,8 +1,8 @@
 //! A plain stop opens a freeze and a revocation. A member who joins it by approving only one of them either lets the
 //! model run until a majority agrees, or lets it run again after three days.
 
-use althing::plan::dormant::is_dormant;
-use althing::plan::stale::{is_for_one_grant, stop_target};
+use althing::internal::dormant::is_dormant;
+use althing::internal::stale::{is_for_one_grant, stop_target};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{State, Subject, Timestamp};

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::defeat::Settlement;
 use super::facts::{FactChange, SystemFacts};
 use super::system_uses::Uses;
-pub use althing::plan::guards::same_again;
+pub use althing::internal::guards::same_again;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalId, State};
 
@@ -55,7 +55,7 @@ pub(crate) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<Fact
 
 /// Whether a proposal allows exactly what the grant that it replaces allowed. False if another decision ended that
 /// grant before the vote was over.
-pub fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>) -> bool {
+pub(crate) fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>) -> bool {
     let replaced = action
         .grants()
         .and_then(|(_, terms)| terms.replaces.first());

@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::early_end::vote_deadline;
+pub(crate) use althing::internal::renewal::{added_term, is_half_over, own_term, term};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::ADDED_TERM;
-pub(crate) use althing::plan::renewal::{added_term, is_half_over, own_term, term};
 use althing::{Action, Grant, Seconds, State, Timestamp};
 
 /// Counts a draft's duration from the end of the grant that it replaces.

@@ -4,8 +4,8 @@
 //! a second grant first, to which its delegations are then renewed.
 
 use super::standing::covers;
-use althing::plan::dormant::is_dormant;
-use althing::plan::renewal::{delegations, ends_at, last_renewal, longest_parent};
+use althing::internal::dormant::is_dormant;
+use althing::internal::renewal::{delegations, ends_at, last_renewal, longest_parent};
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, GrantId, ProposalId, State, Timestamp};
 

@@ -10,8 +10,8 @@ use crate::model::register::earlier_facts;
 use crate::model::system_uses::Use;
 use crate::model::versions::Version;
 use crate::text::date;
+use althing::internal::renewal::last_renewal;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::renewal::last_renewal;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 use althing::{Grant, GrantId, Scope, State, Timestamp};
@@ -75,7 +75,7 @@ pub fn link(grant: GrantId) -> String {
 }
 
 /// Whether a proposal replaces a grant and sets another review date, whichever interface made it.
-pub fn is_review(state: &State, proposal: &ProposalState) -> bool {
+pub(crate) fn is_review(state: &State, proposal: &ProposalState) -> bool {
     let Some((kind, terms)) = proposal.content.action.grants() else {
         return false;
     };
@@ -122,7 +122,7 @@ pub(crate) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
 /// Whether the group has turned down a review. A few rejections don't count as that if most members did not vote.
 pub(crate) fn has_failed(state: &State, proposal: &ProposalState) -> bool {
     let is_turned_down = match &proposal.ended {
-        None => althing::plan::guards::is_defeated(state, proposal),
+        None => althing::internal::guards::is_defeated(state, proposal),
         Some(end) => {
             Outcome::of(proposal) == Outcome::Rejected
                 && end.decision.as_ref().is_some_and(|count| {
@@ -211,12 +211,12 @@ pub(crate) fn rival(state: &State, grant: GrantId) -> Option<&ProposalState> {
     state.proposals.open().find(|vote| {
         let granted = vote.content.action.grants();
         granted.is_some_and(|(_, terms)| terms.replaces.contains(&grant))
-            && !althing::plan::guards::gives_way(state, vote)
+            && !althing::internal::guards::gives_way(state, vote)
     })
 }
 
 /// The newest of a use's grants that has not ended.
-pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
+pub(crate) fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
     of.approvals(state, now).pop()
 }
 

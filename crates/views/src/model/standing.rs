@@ -2,9 +2,10 @@
 
 use super::system_uses::was_live;
 use althing::authorization::{
-    Block, DenialCause, GrantStanding, LocalDenial, Permission, Question, Standings,
+    Block, DenialCause, GrantStanding, LocalDenial, Permission, Question,
 };
-use althing::plan::guards::gives_way;
+use althing::internal::authorization::Standings;
+use althing::internal::guards::gives_way;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{
@@ -190,7 +191,7 @@ impl From<&GrantStanding> for Status {
 
 /// A subject's status on one day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DayStanding {
+pub(crate) enum DayStanding {
     /// It had a valid grant.
     Authorized,
     /// It was frozen.

@@ -2,7 +2,7 @@
 //! only one has to pass.
 
 use crate::SettledState;
-use althing::plan::stale::stop_target;
+use althing::internal::stale::stop_target;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, Subject};

@@ -1,6 +1,6 @@
 //! From the names that people write to the subjects that are signed.
 
-use althing::plan::guards::normalized;
+use althing::internal::guards::normalized;
 use althing::{Digest, GrantKind, Subject, SubjectName};
 
 /// Converts a name to the form that subjects use: lower-case ASCII without spaces. Percent-encoding keeps non-ASCII

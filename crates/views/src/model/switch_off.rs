@@ -15,8 +15,8 @@ use super::standing::{KINDS, ending, stood};
 use super::subjects::system_kind;
 use super::system_uses::{Use, UseIndex, is_same_name};
 use crate::SettledState;
-use althing::authorization::Standings;
-use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle};
+use althing::internal::authorization::Standings;
+use althing::internal::confirmation::{GroupOutcome, MemberOutcome, Obstacle};
 use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -201,7 +201,7 @@ pub fn sole_server(outcome: &GroupOutcome) -> Option<&MemberOutcome> {
 }
 
 /// Whether a member has no machine, and so nothing to confirm.
-pub fn has_no_machine(member: &MemberOutcome) -> bool {
+pub(crate) fn has_no_machine(member: &MemberOutcome) -> bool {
     member.obstacle == Some(Obstacle::NoMachineKey)
 }
 
@@ -228,7 +228,7 @@ fn shows_enforcement(outcome: &GroupOutcome) -> bool {
 }
 
 /// Whether the grants that are `allowed` after a stop all belong to other uses than those that it stopped.
-pub fn leaves_only_other_uses(
+pub(crate) fn leaves_only_other_uses(
     state: &SettledState<'_>,
     index: &UseIndex<'_>,
     stop: ProposalId,

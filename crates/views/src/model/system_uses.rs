@@ -218,7 +218,7 @@ impl Uses {
         self.all.len() > 1
     }
 
-    pub fn containing(&self, grant: GrantId) -> Option<&Use> {
+    pub(crate) fn containing(&self, grant: GrantId) -> Option<&Use> {
         self.all.get(*self.by_grant.get(&grant)?)
     }
 

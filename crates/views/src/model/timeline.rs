@@ -14,7 +14,7 @@ use super::subjects::system_kind;
 use super::system_uses::Uses;
 use crate::SettledState;
 use crate::input;
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -164,7 +164,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// The votes that ended in the last 30 days, the latest first.
-    pub fn recent_decisions(&self) -> impl Iterator<Item = &Event<'a>> {
+    pub(crate) fn recent_decisions(&self) -> impl Iterator<Item = &Event<'a>> {
         self.events().iter().rev().filter(|event| {
             matches!(event.kind, EventKind::VoteEnds(_))
                 && event.is_past
@@ -178,7 +178,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// One system's events, including freezes of everything and events that affect the agents that delegate to it.
-    pub fn of_system(&self, subject: &Subject) -> Vec<Event<'a>> {
+    pub(crate) fn of_system(&self, subject: &Subject) -> Vec<Event<'a>> {
         let standings = self.standings();
         let mut decisions = BTreeSet::<ProposalId>::new();
         let mut delegators = BTreeSet::new();

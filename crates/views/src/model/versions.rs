@@ -100,7 +100,7 @@ impl<'a> Row<'a> {
     }
 
     /// The agent that a delegation comes from.
-    pub fn delegator(&self, state: &'a State) -> Option<&'a Subject> {
+    pub(crate) fn delegator(&self, state: &'a State) -> Option<&'a Subject> {
         Some(&state.grants.get(self.grant.parent?)?.terms.subject)
     }
 
@@ -114,7 +114,7 @@ impl<'a> Row<'a> {
     }
 
     /// Whether no list may leave it out.
-    pub fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         let activity = &self.activity;
         let has_process = activity.running + activity.lost > 0;
         let is_reported = !activity.in_use_at.is_empty() || !activity.down_at.is_empty();

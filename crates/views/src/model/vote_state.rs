@@ -5,12 +5,13 @@
 
 use crate::SettledState;
 use althing::Refusal;
-use althing::authorization::Standings;
-use althing::plan::dormant::{is_abandoned, is_dormant, is_moot_stop};
-use althing::plan::guards::{Hazard, is_defeated};
-use althing::plan::outgrown::is_outgrown;
-use althing::plan::stale::is_left_by_lift;
-use althing::plan::{Prospect, check_approval};
+use althing::internal::authorization::Standings;
+use althing::internal::dormant::{is_abandoned, is_dormant, is_moot_stop};
+use althing::internal::guards::{Hazard, is_defeated};
+use althing::internal::outgrown::is_outgrown;
+use althing::internal::plan::check_approval;
+use althing::internal::stale::is_left_by_lift;
+use althing::plan::Prospect;
 use althing::rules::state::ProposalState;
 
 #[derive(Debug)]
@@ -89,7 +90,7 @@ impl VoteState {
         matches!(self, Self::Waiting)
     }
 
-    pub const fn is_rejected(&self) -> bool {
+    pub(crate) const fn is_rejected(&self) -> bool {
         matches!(self, Self::Lost(LossCause::Rejected))
     }
 }

@@ -1,7 +1,7 @@
 //! The votes that undo a stop after a false alarm.
 
-use althing::plan::dormant::is_dormant;
-use althing::plan::restoration::{awaits_parent, stopped_grants};
+use althing::internal::dormant::is_dormant;
+use althing::internal::restoration::{awaits_parent, stopped_grants};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, ProposalId, State, Subject, Timestamp};

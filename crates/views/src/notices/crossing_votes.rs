@@ -4,7 +4,7 @@ use super::Notifier;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::{Event, system_of};
 use crate::wording::words::listed;
-use althing::plan::crossing;
+use althing::internal::crossing;
 
 impl Notifier<'_> {
     pub(super) fn lapsed_revocations(&self, event: &Event<'_>) -> Option<Notice> {

@@ -22,7 +22,7 @@ use crate::wording::consequences::covers;
 use crate::wording::names::Names;
 use crate::wording::words::capitalized;
 
-use althing::rules::ended_grant::EndedGrant;
+use althing::internal::ended_grant::EndedGrant;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 use althing::{Grant, GrantId, GrantKind, ProposalId, Subject, Timestamp};

@@ -5,9 +5,9 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
 use crate::model::vote_state::VoteState;
 use crate::wording::progress;
-use althing::plan::dormant::is_lost;
-use althing::plan::outgrown;
-use althing::plan::renewal::successors;
+use althing::internal::dormant::is_lost;
+use althing::internal::outgrown;
+use althing::internal::renewal::successors;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, ProposalStatus, Refusal, State};
 

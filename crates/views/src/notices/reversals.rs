@@ -9,8 +9,8 @@ use crate::model::timeline::Event;
 use crate::model::vote_state::VoteState;
 use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
-use althing::plan::outlasting_grants;
-use althing::plan::renewal::overtaking_grant;
+use althing::internal::plan::outlasting_grants;
+use althing::internal::renewal::overtaking_grant;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalId, ProposalStatus, Subject, Timestamp};
 

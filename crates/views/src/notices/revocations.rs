@@ -9,7 +9,7 @@ use crate::model::outcome::Outcome;
 use crate::model::timeline::Event;
 use crate::model::voters::Count;
 use crate::wording::reversals::revoke_command;
-use althing::plan::stale::is_stale;
+use althing::internal::stale::is_stale;
 use althing::{Decision, Subject};
 
 impl Notifier<'_> {

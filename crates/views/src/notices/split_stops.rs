@@ -8,8 +8,8 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::{Event, system_of};
 use crate::wording::reversals::freeze_command;
 use crate::wording::words::listed;
-use althing::plan::offers::{could_freeze, lasts_as_long};
-use althing::plan::stale::is_for_one_grant;
+use althing::internal::offers::{could_freeze, lasts_as_long};
+use althing::internal::stale::is_for_one_grant;
 use althing::rules::action::FreezeTarget;
 use althing::{Action, Seconds};
 

@@ -13,9 +13,9 @@ use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::NodeId;
 use althing::authorization::VoteBrief;
-use althing::plan::dormant::is_abandoned;
-use althing::plan::outgrown;
-use althing::plan::stale::is_for_one_grant;
+use althing::internal::dormant::is_abandoned;
+use althing::internal::outgrown;
+use althing::internal::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 

@@ -29,8 +29,8 @@ use crate::wording::findings;
 use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::words::{capitalized, shortened};
-use althing::records::Finding;
-use althing::values::time::format::time_between;
+use althing::internal::format::time_between;
+use althing::internal::records::Finding;
 use althing::{Grant, NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;

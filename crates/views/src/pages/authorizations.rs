@@ -144,7 +144,6 @@ pub fn tree(why: &WhyView, uses: &Markup, links: LinkStyle) -> Markup {
 }
 
 /// The freezes and grants of one subject, with the votes on each.
-#[doc(hidden)]
 pub fn history(why: &WhyView, links: LinkStyle) -> Markup {
     html! {
         ul.tree {

@@ -22,7 +22,6 @@ pub struct BallotForm<'a> {
 
 impl<'a> BallotForm<'a> {
     /// Like [`of`](Self::of), but also after an early decision, because ballots are recorded until the deadline.
-    #[doc(hidden)]
     #[must_use]
     pub fn until_deadline(
         state: &SettledState<'_>,
@@ -123,7 +122,6 @@ pub(super) fn choice_label(action: &Action, decision: Decision) -> &'static str 
 
 /// The fields of one ballot. If the form has several, each can be skipped, and its field names end in the proposal's
 /// id.
-#[doc(hidden)]
 pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: bool) -> Markup {
     let id = if is_one_of_several {
         format!(".{}", proposal.summary.proposal_id)

@@ -20,25 +20,25 @@ use crate::wording::effect::Effect;
 use crate::wording::margin::deciders;
 use crate::wording::model_files::changes;
 use crate::wording::names::Names;
+pub use crate::wording::objections::objections_after;
 pub(crate) use crate::wording::objections::objections_first;
 use crate::wording::objections::{Reason, earlier_rejections, reasons};
-pub use crate::wording::objections::{earlier_objections, objections_after};
 use crate::wording::owners::is_question;
 use crate::wording::warnings::Warnings;
 use crate::wording::words::{self, shortened};
 use crate::wording::{progress, rules, thresholds};
-use althing::Digest;
-use althing::artifacts::model_files::{ModelFiles, ProposedFiles};
+use althing::artifacts::model_files::ModelFiles;
 use althing::authorization::VoteBrief;
+use althing::internal::artifacts::ProposedFiles;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
-use althing::{Decision, NodeId, ProposalKind, Timestamp};
+use althing::{Decision, Digest, NodeId, ProposalKind, Timestamp};
 pub(crate) use warnings::Emphasis;
 
 /// The maximum length of a reason on a card in a list. The proposal's page has the full text.
 const BRIEF_CHARS: usize = 280;
 
-pub const NOT_ENFORCED: &str =
+pub(crate) const NOT_ENFORCED: &str =
     "A condition in a reason is not enforced. Only the signed terms are.";
 
 /// Everything that someone needs to know before voting on a proposal.
@@ -237,7 +237,7 @@ impl Card {
     }
 
     /// The first reason that anyone gave against the proposal.
-    pub fn objection(&self) -> Option<String> {
+    pub(crate) fn objection(&self) -> Option<String> {
         let mut objections = self
             .reasons
             .iter()

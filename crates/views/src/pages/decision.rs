@@ -15,7 +15,7 @@ use crate::proposals::{ProposalEnd, ProposalView};
 use crate::text::{escaped, escaped_lines};
 use crate::wording::names::with_token;
 use crate::wording::words;
-use althing::artifacts::model_files::ProposedFiles;
+use althing::internal::artifacts::ProposedFiles;
 use althing::rules::action::Matter;
 use althing::{Ballot, NodeId};
 
@@ -246,7 +246,7 @@ fn fact(value: &str) -> Markup {
 }
 
 /// Facts before and after.
-pub fn fact_changes(changes: &[FactChange]) -> Markup {
+pub(crate) fn fact_changes(changes: &[FactChange]) -> Markup {
     let rows = html! {
         @for change in changes {
             tr { th scope="row" { (change.label) } td { (fact(&change.old)) } td { strong { (fact(&change.new)) } } }

@@ -67,12 +67,12 @@ pub fn term(effect: &Effect) -> Markup {
 }
 
 /// Whether a proposer's title has to be shown, because the label lacks it.
-pub fn needs_title(effect: &Effect, title: &str) -> bool {
+pub(crate) fn needs_title(effect: &Effect, title: &str) -> bool {
     effect.version.as_ref().and_then(VersionLabel::title) != Some(title)
 }
 
 /// The name and the term, above the proposer and their title.
-pub fn lede(effect: &Effect, link: Option<&str>, proposer: &str, title: &str) -> Markup {
+pub(crate) fn lede(effect: &Effect, link: Option<&str>, proposer: &str, title: &str) -> Markup {
     html! {
         div.lede {
             h4.effect { (name(&effect.label, link)) " " span.term { (escaped(&effect.term)) } }

@@ -23,7 +23,7 @@ pub const STYLE: &str = concat!(
 );
 
 /// The script for all pages. They also work without it.
-pub const SCRIPT: &str = concat!(
+pub(crate) const SCRIPT: &str = concat!(
     include_str!("assets/signatures.js"),
     include_str!("assets/vendor/noble.js"),
     include_str!("assets/page.js")
@@ -50,7 +50,7 @@ pub const ICON: &str = include_str!("assets/icon.svg");
 
 /// The content security policy of a page with [`STYLE`] and [`SCRIPT`] inline. It allows those two and nothing else.
 #[must_use]
-pub fn csp() -> String {
+pub(crate) fn csp() -> String {
     let hash = |text: &str| BASE64.encode(Sha256::digest(text.as_bytes()));
     format!(
         "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'; base-uri 'none'; \

@@ -6,7 +6,6 @@ use super::parts;
 use crate::text::escaped;
 
 /// The page, with its own title. It tells a stranger the board's name, and nothing else about the board.
-#[doc(hidden)]
 #[must_use]
 pub fn login_to(board: Option<&str>, problem: Option<&str>, to: &str) -> Markup {
     let title = board.map_or_else(|| "Log in".to_owned(), |name| format!("Log in to {name}"));

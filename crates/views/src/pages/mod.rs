@@ -11,24 +11,18 @@
 //! Text from the ledger is never treated as HTML: `maud` escapes it, and characters that are invisible or change the
 //! writing direction are shown as their code points.
 
-#[doc(hidden)]
 pub mod agenda;
 pub mod authorizations;
 pub mod ballot;
-#[doc(hidden)]
 pub mod board;
-#[doc(hidden)]
 pub mod card;
 mod completeness;
-#[doc(hidden)]
 pub mod decision;
 mod document;
-#[doc(hidden)]
 pub mod effect;
 pub mod evidence;
 mod figure;
 mod frame;
-#[doc(hidden)]
 pub mod icons;
 mod inputs;
 pub mod links;
@@ -38,21 +32,16 @@ mod long_lists;
 pub(crate) mod markdown;
 mod model_files;
 pub mod nodes;
-#[doc(hidden)]
 pub mod parts;
 mod problem;
 pub mod proposals;
 pub mod propose;
-#[doc(hidden)]
 pub mod report;
-#[doc(hidden)]
 pub mod review;
 pub mod search;
 mod served;
 pub mod signing;
-#[doc(hidden)]
 pub mod story;
-#[doc(hidden)]
 pub mod table;
 mod tally;
 pub mod timeline;
@@ -61,17 +50,13 @@ pub mod verify;
 mod votes;
 
 pub use document::{LedgerDocument, LedgerLines};
-pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, write_file};
-#[doc(hidden)]
+pub(crate) use frame::csp;
+pub use frame::{ICON, SERVED_SCRIPT, STYLE, write_file};
 pub use frame::{RunSection, simulation_file};
 pub use links::{LinkStyle, NavItem};
 pub use login::login;
-#[doc(hidden)]
 pub use login::login_to;
-#[doc(hidden)]
 pub use maud::Markup;
-#[doc(hidden)]
 pub use problem::ProblemPage;
 pub use served::{LedgerHeading, PageShell, content_security_policy, served};
-#[doc(hidden)]
 pub use served::{Reader, served_to, served_to_anyone, titled};

@@ -6,7 +6,8 @@ use serde_json::{Map, Value};
 use super::card::Card;
 use super::parts;
 use crate::wording::model_files::{SHOWN_FILES, WRONG_LIST, first_names, heading};
-use althing::artifacts::model_files::{ModelContents, ModelFiles, PARAMETER, ProposedFiles};
+use althing::artifacts::model_files::{ModelContents, ModelFiles, PARAMETER};
+use althing::internal::artifacts::ProposedFiles;
 
 /// Every file of each folder. A long list is collapsed.
 pub(super) fn all(models: &[ModelFiles]) -> Markup {

@@ -9,9 +9,9 @@ use crate::model::outcome::Outcome;
 use crate::nodes::NodeName;
 use crate::text::{self, escaped, escaped_lines};
 use crate::wording::words;
+use althing::internal::display_text;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::Preview;
-use althing::values::display_text;
 use althing::{Digest, Timestamp};
 
 /// A line of text from the ledger, escaped and isolated so that no character is invisible or reorders other text.
@@ -48,7 +48,7 @@ pub(super) fn time(at: Timestamp) -> Markup {
 }
 
 /// "11 Jan 2027, 09:42 UTC", for deadlines and stops. A script adds the reader's own time as a tooltip.
-pub fn utc(at: Timestamp) -> Markup {
+pub(crate) fn utc(at: Timestamp) -> Markup {
     html! { time.utc datetime=(at) { (words::moment(at)) } }
 }
 
@@ -112,7 +112,7 @@ pub(super) fn named_grant_status(status: CheckReason, name: &str) -> Markup {
 }
 
 /// Links to proposal forms. An exported file has none, because the forms need a server.
-pub fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
+pub(crate) fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
     html! {
         @if links == LinkStyle::Paths && !forms.is_empty() {
             p.propose { @for (words, form) in forms { a href=(form.link()) { (words) } " " } }

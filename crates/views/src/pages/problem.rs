@@ -6,7 +6,6 @@ use super::parts;
 use crate::wording::words::capitalized;
 
 /// An error as a page.
-#[doc(hidden)]
 pub struct ProblemPage<'a> {
     status: u16,
     code: &'a str,

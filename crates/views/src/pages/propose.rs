@@ -19,8 +19,8 @@ use crate::wording::plan::WordedPlan;
 use crate::wording::rules::needs;
 use crate::wording::warnings::Warnings;
 use crate::wording::words;
+use althing::internal::guards::{Hazard, gives_way};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::guards::{Hazard, gives_way};
 use althing::plan::{Caution, Plan};
 use althing::replay::UncheckedSignatures;
 use althing::rules::decide;
@@ -91,7 +91,6 @@ struct CheckedDraft {
 
 impl<'a> ProposalDesk<'a> {
     /// Builds the form, and has an installation check its draft: `plan` returns the draft's plan, or why it is refused.
-    #[doc(hidden)]
     #[must_use]
     pub fn planned(
         state: &SettledState<'_>,
@@ -178,7 +177,6 @@ fn revoke_whole_use(state: &SettledState<'_>, names: &Names<'_>, drafts: &[Propo
 ///
 /// # Errors
 /// The reason for the refusal, worded for the user.
-#[doc(hidden)]
 pub fn check(
     state: &SettledState<'_>,
     draft: &ProposalDraft,
@@ -207,7 +205,6 @@ pub fn check(
 }
 
 /// What a draft would do, in everyday words, and the case for it.
-#[doc(hidden)]
 #[must_use]
 pub fn describe(
     state: &SettledState<'_>,

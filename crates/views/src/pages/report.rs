@@ -28,12 +28,13 @@ use crate::wording::names::Names;
 use crate::wording::versions::{revoked_grant, revoked_version};
 use crate::wording::{endings, owners, words};
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{COVERAGE, GroupOutcome};
-use althing::records::{UseCounts, day_before};
+use althing::internal::confirmation::{COVERAGE, GroupOutcome};
+use althing::internal::format::rounded_up;
+use althing::internal::records::day_before;
+use althing::records::UseCounts;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::values::time::format::rounded_up;
 use althing::{Action, GrantId, ProposalId, ProposalStatus, Timestamp};
 
 pub use unenforced::UnenforcedUses;

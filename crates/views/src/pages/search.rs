@@ -12,7 +12,6 @@ use crate::wording::effect::Effect;
 use crate::wording::words::capitalized;
 
 /// One page of the `total` results for `text`.
-#[doc(hidden)]
 #[must_use]
 pub fn results(text: &str, list: &ListPage<'_, Hit>, total: usize) -> Markup {
     let words = words_of(text);

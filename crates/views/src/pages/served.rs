@@ -64,7 +64,6 @@ pub fn served(shell: &PageShell<'_>, body: &Markup) -> String {
 }
 
 /// A body below the shell's title, for a page that does not lay out its own [title](parts::title).
-#[doc(hidden)]
 pub fn titled(shell: &PageShell<'_>, body: &Markup) -> Markup {
     html! {
         @if shell.place.is_some_and(NavItem::is_audit) {
@@ -76,7 +75,6 @@ pub fn titled(shell: &PageShell<'_>, body: &Markup) -> Markup {
 }
 
 /// The parts of the frame that depend on the reader.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Reader {
     /// Who is logged in.
@@ -85,13 +83,11 @@ pub struct Reader {
     pub warning: Option<String>,
 }
 
-#[doc(hidden)]
 pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> String {
     document(shell.ledger.map(|ledger| ledger.name), reader, shell, body)
 }
 
 /// A page that anyone may see. Its frame has the board's name, and its body has its own title.
-#[doc(hidden)]
 pub fn served_to_anyone(board: Option<&str>, shell: &PageShell<'_>, body: &Markup) -> String {
     document(board, &Reader::default(), shell, body)
 }

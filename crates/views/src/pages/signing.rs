@@ -30,7 +30,6 @@ struct LoggedIn {
 }
 
 /// The data that `signing.js` needs to sign in the browser. The data for ballots is in the form's fields instead.
-#[doc(hidden)]
 #[derive(Debug, Serialize)]
 pub struct Signing {
     ledger: LedgerId,
@@ -99,7 +98,7 @@ impl Signing {
         self
     }
 
-    pub const fn is_for_secretary(&self) -> bool {
+    pub(crate) const fn is_for_secretary(&self) -> bool {
         self.is_for_secretary
     }
 

@@ -24,7 +24,8 @@ use crate::wording::consequences::{of_correction, prevailing_reason};
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::{thresholds, words};
-use althing::authorization::{GrantStanding, LocalDenial, Standings, VoteBrief};
+use althing::authorization::{GrantStanding, LocalDenial, VoteBrief};
+use althing::internal::authorization::Standings;
 use althing::records::{UseCounts, UsedName};
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, GrantTerms, State, Subject, Timestamp};
@@ -34,7 +35,7 @@ const REASON_CHARS: usize = 300;
 const MOST: usize = 25;
 
 /// An event in a few words, which stay true after it has happened.
-pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) -> String {
+pub(crate) fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) -> String {
     let action = &event.proposal.content.action;
     let name = match system_of(action) {
         Some(_) => names.vote(event.proposal),
@@ -296,7 +297,7 @@ impl<'a> Story<'a> {
     }
 
     /// The chart of when the system was allowed or frozen, with its daily use if this installation has recorded any.
-    pub fn figure(
+    pub(crate) fn figure(
         &self,
         kind: GrantKind,
         uses: Option<&UseCounts>,

@@ -14,7 +14,7 @@ use althing::Timestamp;
 use althing::rules::event::OPERATIONS;
 
 /// The groups of entries that the reader can hide: each group's name in HTML ids and classes, and its label.
-pub const GROUPS: [(&str, &str); 6] = [
+pub(crate) const GROUPS: [(&str, &str); 6] = [
     ("proposals", "Proposals and decisions"),
     ("ballots", "Votes"),
     ("grants", "Approvals and freezes"),
@@ -103,7 +103,6 @@ pub struct TimelinePart<'a> {
 }
 
 /// As [`part`], with the display name of each of its `nodes`.
-#[doc(hidden)]
 #[must_use]
 pub fn part_with(
     part: &TimelinePart<'_>,

@@ -102,7 +102,6 @@ impl From<&EvidenceSummary> for StatusItem {
     }
 }
 
-#[doc(hidden)]
 impl Notice {
     pub fn link(&self) -> String {
         self.status_subject().link(LinkStyle::Paths)

@@ -17,7 +17,8 @@ use crate::wording::precedents::speaking_against;
 use crate::wording::warnings::Concern;
 use crate::wording::words::capitalized;
 use althing::authorization::VoteBrief;
-use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft, StopMode, Wish};
+use althing::internal::plan::{StopMode, Wish};
+use althing::plan::{Caution, Plan, PlanStep, Prospect, StatementDraft};
 use althing::rules::state::ProposalState;
 use althing::{Decision, ProposalId, State};
 

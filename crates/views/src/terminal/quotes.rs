@@ -14,7 +14,7 @@ use althing::authorization::{VoteBrief, VoterComment};
 use althing::{Action, Decision, Proposal, ProposalStatus};
 
 /// A title, unless it is merely the one that Althing suggests, which repeats the effect.
-pub fn own_title(subject: Option<String>, title: &str) -> Option<&str> {
+pub(crate) fn own_title(subject: Option<String>, title: &str) -> Option<&str> {
     if is_suggested(title, subject.as_slice()) {
         return None;
     }

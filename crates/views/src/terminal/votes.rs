@@ -16,7 +16,7 @@ use crate::wording::names::Names;
 use crate::wording::warnings::{Concern, Warning, Warnings};
 use crate::wording::{progress, shared_model};
 use althing::authorization::VoteBrief;
-use althing::plan::stale::is_for_one_grant;
+use althing::internal::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalKind, State};
 

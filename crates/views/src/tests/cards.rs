@@ -17,8 +17,8 @@ use crate::model::register::same_again;
 use crate::pages::agenda::Today;
 use crate::pages::card::Card;
 use crate::wording::names::{Names, PersonName};
-use althing::plan::guards::Hazard;
-use althing::plan::outgrown::can_be_proposed_again;
+use althing::internal::guards::Hazard;
+use althing::internal::outgrown::can_be_proposed_again;
 
 pub(super) fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
     let proposal = Proposal {

@@ -1,6 +1,6 @@
 //! The verb, the name and the term that lead a decision, and the panel of a stop.
 
-use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
+use althing::internal::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
 use althing::{Action, GrantTerms, Scope};

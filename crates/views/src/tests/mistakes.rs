@@ -1,7 +1,7 @@
 //! Ordinary mistakes: wider votes, patterns, combined roles, and votes that are lost or over.
 
 use althing::Decision::{Approve, Reject};
-use althing::plan::wider_votes;
+use althing::internal::plan::wider_votes;
 use althing::testing::{TestGroup, actions};
 use althing::{Action, GrantTerms, Policy, Seconds};
 use serde_json::{Value, json};

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::Decision::Reject;
-use althing::records::{DailyUses, UseCounts, UsedName, day_before};
+use althing::internal::records::day_before;
+use althing::records::{DailyUses, UseCounts, UsedName};
 use althing::rules::grants::CheckReason;
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;

@@ -8,10 +8,10 @@ use super::refusals::scope_option;
 use crate::input;
 use crate::layout::{self, shell_word};
 use crate::model::renewal_step::{RenewalStep, replacement};
-use althing::plan::renewal::{delegations, ends_at, longest_parent, term};
+use althing::internal::format::as_argument;
+use althing::internal::renewal::{delegations, ends_at, longest_parent, term};
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
-use althing::values::time::format::as_argument;
 use althing::{Digest, GrantId, GrantKind, Scope, State, Timestamp};
 
 /// A command, with the words that lead to it.

@@ -9,7 +9,7 @@ use super::words::{self, allows_any_tool};
 use crate::layout;
 use crate::model::versions::Position;
 use crate::text::plural;
-use althing::plan::dormant::is_dormant;
+use althing::internal::dormant::is_dormant;
 use althing::plan::{Consequences, GrantChange, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
 

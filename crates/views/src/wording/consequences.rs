@@ -15,8 +15,9 @@ use crate::model::standing::end_of;
 use crate::model::switch_off::{is_in_use, is_running};
 use crate::model::versions::Version;
 use crate::text::plural;
-use althing::authorization::{Standings, VoteBrief};
-use althing::plan::stale::lifted_at;
+use althing::authorization::VoteBrief;
+use althing::internal::authorization::Standings;
+use althing::internal::stale::lifted_at;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalKind, ProposalStatus, State, Timestamp};
 

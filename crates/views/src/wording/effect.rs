@@ -20,7 +20,7 @@ use crate::model::switch_off::is_in_use;
 use crate::model::system_uses::Use;
 use crate::model::versions::Version;
 use crate::text::plural;
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -195,7 +195,7 @@ impl Effect {
     }
 
     /// The term with the version, for text.
-    pub fn term_with_version(&self) -> String {
+    pub(crate) fn term_with_version(&self) -> String {
         match &self.version {
             Some(version) => format!("{}, {version}", self.term),
             None => self.term.clone(),

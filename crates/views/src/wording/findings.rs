@@ -1,8 +1,9 @@
 //! The findings about a record log, in words. `records verify`, the exports, the status and the report share them.
 
-use althing::records::{Finding, FoundCalls, VerifyLogError};
-use althing::storage::side_files::CONFIRMATIONS;
-use althing::values::time::format::rounded_up;
+use althing::internal::format::rounded_up;
+use althing::internal::records::{Finding, FoundCalls};
+use althing::internal::side_files::CONFIRMATIONS;
+use althing::records::VerifyLogError;
 use althing::{GrantKind, Timestamp};
 
 use super::completeness::AFTER_DAMAGE;

@@ -6,7 +6,7 @@ use super::words::{capitalized, listed, processes};
 use crate::layout::{log_time, time};
 use crate::model::group_records::{FindingSource, LogStatus, LogSummary};
 use crate::model::switch_off::{has_no_machine, sole_server};
-use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Outcome};
+use althing::internal::confirmation::{GroupOutcome, MemberOutcome, Outcome};
 use althing::rules::action::FreezeTarget;
 
 /// What no audit can detect.

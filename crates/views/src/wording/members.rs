@@ -2,7 +2,7 @@
 
 use super::names::{Names, PersonName};
 use crate::model::switch_off::{met_running_work, sole_server};
-use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
+use althing::internal::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
 use althing::rules::action::{MemberChange, NewMember};
 use althing::rules::preview::percent;
 use althing::values::label::Name;
@@ -124,7 +124,7 @@ fn clauses(names: &Names<'_>, outcome: &GroupOutcome) -> Vec<String> {
 /// "No known process" would suggest that a vendor's product is off. So unless a member found a running process,
 /// this names only the members who have not confirmed, since one of their processes may still be running. A board with
 /// only passkeys has no such members.
-pub fn confirmations_beside(
+pub(crate) fn confirmations_beside(
     names: &Names<'_>,
     outcome: &GroupOutcome,
     is_unenforced: bool,

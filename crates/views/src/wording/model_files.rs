@@ -7,9 +7,8 @@ use serde_json::{Map, Value};
 use super::names::Names;
 use super::words::shortened;
 use crate::text::plural;
-use althing::artifacts::model_files::{
-    Differences, FileList, Mismatch, ModelContents, ModelFiles, ProposedFiles,
-};
+use althing::artifacts::model_files::{FileList, ModelContents, ModelFiles};
+use althing::internal::artifacts::{Differences, Mismatch, ProposedFiles};
 use althing::rules::state::ProposalState;
 use althing::{Action, Digest};
 

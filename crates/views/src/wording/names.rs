@@ -24,8 +24,8 @@ use crate::model::versions::VersionIndex;
 use crate::settled::former_names::FormerNames;
 use crate::text::joiners::is_joiner;
 use crate::{input, layout};
-use althing::plan::TOKEN_NAME;
-use althing::plan::outgrown::offered_key;
+use althing::internal::outgrown::offered_key;
+use althing::internal::plan::TOKEN_NAME;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::label::{Label, Name};
@@ -91,7 +91,7 @@ impl PersonName {
     }
 
     /// Whether a member's name is one that an invitation derives from this display name.
-    pub fn spells(shown: &Name, name: &Slug) -> bool {
+    pub(crate) fn spells(shown: &Name, name: &Slug) -> bool {
         let Ok(person) = shown.as_str().parse::<Self>() else {
             return false;
         };
@@ -131,7 +131,7 @@ fn with_hash(ascii: &str, shown: &Name) -> Result<Slug, String> {
 
 /// A proposer's name, and the token with which a pipeline asked it to propose. Without that, a member who approves the
 /// pipeline's release would seem to approve its own change.
-pub fn with_token(proposer: &str, parameters: &Map<String, Value>) -> String {
+pub(crate) fn with_token(proposer: &str, parameters: &Map<String, Value>) -> String {
     let token = parameters.get(TOKEN_NAME).and_then(Value::as_str);
     match token.and_then(|name| name.parse::<Label>().ok()) {
         Some(name) => format!("{proposer} (for token {})", layout::quoted(name.as_str())),
@@ -386,7 +386,7 @@ impl<'a> Names<'a> {
     }
 
     /// A member other than `node` whose name looks like this one.
-    pub fn namesake(&self, name: &str, node: NodeId) -> Option<NodeId> {
+    pub(crate) fn namesake(&self, name: &str, node: NodeId) -> Option<NodeId> {
         let name = appearance(name);
         let mut members = self.state.members.iter();
         let found = members.find(|(other, member)| {
@@ -400,7 +400,7 @@ impl<'a> Names<'a> {
     }
 
     /// Whether several systems have a name that looks like this one.
-    pub fn is_shared(&self, name: &str) -> bool {
+    pub(crate) fn is_shared(&self, name: &str) -> bool {
         let systems = self.systems();
         let look = appearance(name);
         // Identifiers are ASCII, so their appearance is their lower case.
@@ -426,7 +426,7 @@ impl<'a> Names<'a> {
     }
 
     /// The members' display names, to build other [`Names`] from.
-    pub fn people(&self) -> BTreeMap<NodeId, String> {
+    pub(crate) fn people(&self) -> BTreeMap<NodeId, String> {
         self.people.clone()
     }
 

@@ -2,8 +2,8 @@
 
 use super::names::Names;
 use crate::text::{escaped_lines, shortened};
-use althing::plan::outgrown;
-use althing::plan::stale::lift_since;
+use althing::internal::outgrown;
+use althing::internal::stale::lift_since;
 use althing::rules::state::ProposalState;
 use althing::{Decision, NodeId, State};
 
@@ -78,7 +78,7 @@ fn rejections(
 }
 
 /// Describes the objections from earlier votes on the same terms, which proposing again would otherwise hide.
-pub fn earlier_objections(
+pub(crate) fn earlier_objections(
     state: &State,
     names: &Names<'_>,
     proposal: &ProposalState,

@@ -26,8 +26,8 @@ use crate::model::timeline::system_of;
 use crate::model::versions::Version;
 use crate::text::plural;
 use althing::authorization::VoteBrief;
-use althing::plan::guards::gives_way;
-use althing::plan::renewal::last_renewal;
+use althing::internal::guards::gives_way;
+use althing::internal::renewal::last_renewal;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
@@ -206,7 +206,7 @@ impl<'a> Ownership<'a> {
     }
 
     /// The members' questions and objections, and the winning side's reason, each with its author.
-    pub fn comments(&self) -> Vec<(String, String)> {
+    pub(crate) fn comments(&self) -> Vec<(String, String)> {
         let vote = brief_for_owner(self.request);
         let is_decided = matches!(
             Outcome::of(self.request),
@@ -232,7 +232,7 @@ impl<'a> Ownership<'a> {
     }
 
     /// How to reply to the members' comments, for as long as that can change the vote.
-    pub fn how_to_answer(&self) -> Option<String> {
+    pub(crate) fn how_to_answer(&self) -> Option<String> {
         self.way_to_answer(self.request, "the member who wrote")
     }
 

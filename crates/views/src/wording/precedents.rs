@@ -6,9 +6,10 @@ use serde_json::{Map, Value};
 
 use crate::model::standing::stood;
 use crate::model::versions::Version;
-use althing::artifacts::model_files::{ModelContents, ProposedFiles};
+use althing::artifacts::model_files::ModelContents;
 use althing::authorization::VoteBrief;
-use althing::plan::stale::lifted_at;
+use althing::internal::artifacts::ProposedFiles;
+use althing::internal::stale::lifted_at;
 use althing::rules::state::ProposalState;
 use althing::{Action, Digest, Grant, GrantId, GrantKind, GrantTerms, ProposalKind, State};
 

@@ -8,14 +8,14 @@ use crate::SettledState;
 use crate::model::vote_state::{LossCause, VoteState};
 use crate::model::voters::would_pass;
 use crate::text;
+use althing::internal::outgrown::has_other_members;
 use althing::plan::Prospect;
-use althing::plan::outgrown::has_other_members;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::OtherVotes;
 use althing::{Action, NodeId, Refusal};
 
-pub const OUTGROWN: &str =
+pub(crate) const OUTGROWN: &str =
     "It can no longer pass, because the members admitted since it opened can't vote on it.";
 
 const UNASKED: &str = "so it waits for nobody and ends at its deadline";

@@ -59,7 +59,7 @@ pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String
 }
 
 /// A voter's decision and reason: "bea rejects: Not tested on refunds".
-pub fn comment(names: &Names<'_>, comment: &VoterComment) -> String {
+pub(crate) fn comment(names: &Names<'_>, comment: &VoterComment) -> String {
     let person = names.person(comment.member);
     let verb = match comment.decision {
         Decision::Approve => "approves",

@@ -5,7 +5,7 @@ use super::names::Names;
 use crate::layout::{self, shell_word};
 use crate::model::refusals::{Refusal, Remedy};
 use althing::State;
-use althing::records::DeniedAttempts;
+use althing::internal::records::DeniedAttempts;
 
 pub fn heading() -> String {
     format!("Refused in the last {} days", DeniedAttempts::DAYS)

@@ -5,7 +5,7 @@ use super::names::Names;
 use super::suggested_titles::is_suggested;
 use crate::layout;
 use crate::model::standing::{covers, end_of};
-use althing::plan::renewal::Renewal;
+use althing::internal::renewal::Renewal;
 use althing::plan::{Consequences, GrantChange};
 use althing::values::label::Title;
 use althing::{GrantId, GrantTerms, State, Timestamp};

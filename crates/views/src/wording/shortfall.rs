@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::SettledState;
 use crate::layout::{self, shell_word};
 use crate::model::standing::ARTIFACT;
-use althing::authorization::{Question, Standings};
+use althing::authorization::Question;
+use althing::internal::authorization::Standings;
 use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::{Context, Digest, GrantId, Scope, State};
 

@@ -4,7 +4,7 @@ use super::names::Names;
 use crate::SettledState;
 use crate::model::standing::live_grants;
 use althing::Subject;
-use althing::plan::guards::is_misfiled;
+use althing::internal::guards::is_misfiled;
 
 /// A warning for each live grant whose kind contradicts the subject's URN.
 pub fn misfiled_grants(

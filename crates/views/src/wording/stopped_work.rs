@@ -5,7 +5,7 @@ use super::shared_use::{self, is_frozen, places};
 use super::warnings::{Concern, Warnings};
 use crate::model::shared_use::Claim;
 use crate::model::stopped_work::{LocalRun, LostGrant, StoppedWork, Survivor};
-use althing::plan::stale::is_for_one_grant;
+use althing::internal::stale::is_for_one_grant;
 use althing::{Action, GrantId, Subject};
 
 pub use super::changes::ending_grants;

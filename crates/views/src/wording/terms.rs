@@ -7,7 +7,7 @@ use crate::model::system_uses::UseIndex;
 use crate::model::versions::Version;
 use crate::wording::names::Names;
 use crate::wording::words::{UNDER_CONDITIONS, allows_any_tool};
-use althing::plan::guards::is_misfiled;
+use althing::internal::guards::is_misfiled;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, GrantTerms, State, Subject};

@@ -24,7 +24,7 @@ pub(super) fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
 }
 
 /// The rules from when a vote opened, plus the current rules while the vote is still open.
-pub fn rules_of(state: &State, proposal: &ProposalState) -> Vec<Rule> {
+pub(crate) fn rules_of(state: &State, proposal: &ProposalState) -> Vec<Rule> {
     let mut rules = proposal.rules.clone();
     if proposal.ended.is_none() {
         let action = &proposal.content.action;
@@ -124,7 +124,7 @@ fn minority_weight(state: &State, vote: &ProposalState) -> Option<u64> {
 }
 
 /// Explains why a vote's total weight differs from the weight of the members who can vote on it, if it does.
-pub fn total_note(state: &State, vote: &ProposalState, total: u64) -> Option<&'static str> {
+pub(crate) fn total_note(state: &State, vote: &ProposalState, total: u64) -> Option<&'static str> {
     let at_opening: u64 = vote.electorate.values().map(|it| it.weight.get()).sum();
     if total > at_opening {
         return Some(

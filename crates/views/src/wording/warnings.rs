@@ -11,11 +11,11 @@ use super::reasons::in_quotes;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
 use crate::model::versions::Version;
+use althing::internal::format::duration;
+use althing::internal::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
-use althing::plan::guards::{has_own_server, is_misfiled};
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
-use althing::values::time::format::duration;
 use althing::{Action, GrantId, GrantTerms, Policy, ProposalId, Scope, State, Timestamp};
 
 pub(crate) use list::ProposedTerms;

@@ -91,7 +91,7 @@ pub fn title(names: &Names<'_>, subject: Option<&str>, title: &str) -> String {
 }
 
 /// The [`title`] of a proposal.
-pub fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
+pub(crate) fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
     title(
         names,
         proposal.action.subject().as_deref(),

@@ -75,14 +75,14 @@ pub(in crate::records) struct CallRule {
 
 impl CallRule {
     /// Returns the paths at which the calls are. The empty path stands for the row itself.
-    pub fn places(&self) -> Vec<&str> {
+    pub(crate) fn places(&self) -> Vec<&str> {
         if self.at.is_empty() {
             return vec![""];
         }
         self.at.iter().map(String::as_str).collect()
     }
 
-    pub fn is_for_every_row(&self) -> bool {
+    pub(crate) fn is_for_every_row(&self) -> bool {
         self.at.is_empty() && self.filter.0.is_empty()
     }
 }
@@ -96,14 +96,14 @@ pub(in crate::records) const fn name_key(kind: RecordKind) -> &'static str {
 }
 
 impl Rules {
-    pub const fn names_of(&self, kind: RecordKind) -> &List {
+    pub(crate) const fn names_of(&self, kind: RecordKind) -> &List {
         match kind {
             RecordKind::Action => &self.agent,
             _ => &self.model,
         }
     }
 
-    pub const fn aliases_of(&self, kind: RecordKind) -> &List {
+    pub(crate) const fn aliases_of(&self, kind: RecordKind) -> &List {
         match kind {
             RecordKind::Action => &self.agent_aliases,
             _ => &self.model_aliases,
@@ -111,7 +111,7 @@ impl Rules {
     }
 
     /// Returns the subject of calls that name none.
-    pub fn default_subject(&self, kind: RecordKind) -> Option<Subject> {
+    pub(crate) fn default_subject(&self, kind: RecordKind) -> Option<Subject> {
         let name = match kind {
             RecordKind::Action => &self.default_agent,
             _ => &self.default_model,
@@ -120,12 +120,12 @@ impl Rules {
     }
 
     /// Returns whether rows are selected by their whole text, so that they need not be JSON.
-    pub fn selects_text(&self) -> bool {
+    pub(crate) fn selects_text(&self) -> bool {
         self.filter.0.contains_key(".") || self.skip.0.contains_key(".")
     }
 
     /// Returns every entry that is a list of paths, with its key.
-    pub fn lists(&self) -> [(&'static str, &List); 13] {
+    pub(crate) fn lists(&self) -> [(&'static str, &List); 13] {
         [
             ("time", &self.time),
             ("model", &self.model),
@@ -144,7 +144,7 @@ impl Rules {
     }
 
     /// Returns every entry that is one string, with its key.
-    pub fn settings(&self) -> [(&'static str, Option<String>); 5] {
+    pub(crate) fn settings(&self) -> [(&'static str, Option<String>); 5] {
         let text = |name: &Option<SubjectName>| name.as_ref().map(ToString::to_string);
         [
             ("default_model", text(&self.default_model)),
@@ -156,7 +156,7 @@ impl Rules {
     }
 
     /// Returns every entry with conditions on a row, with its key.
-    pub const fn conditions(&self) -> [(&'static str, &Conditions); 3] {
+    pub(crate) const fn conditions(&self) -> [(&'static str, &Conditions); 3] {
         [
             ("where", &self.filter),
             ("skip", &self.skip),

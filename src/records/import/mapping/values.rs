@@ -32,16 +32,16 @@ pub(in crate::records) fn quoted(text: &str) -> String {
 pub(in crate::records) struct List(Option<Arc<[String]>>);
 
 impl List {
-    pub fn of(item: &str) -> Self {
+    pub(crate) fn of(item: &str) -> Self {
         Self::from_iter([item])
     }
 
-    pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
+    pub(crate) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         *self = self.iter().filter(|item| keep(item)).collect();
     }
 
     /// Adds the items that this list lacks.
-    pub fn and(&self, more: &[String]) -> Self {
+    pub(crate) fn and(&self, more: &[String]) -> Self {
         if more.is_empty() {
             return self.clone();
         }
@@ -49,7 +49,7 @@ impl List {
         self.iter().chain(new).collect()
     }
 
-    pub fn push(&mut self, item: String) {
+    pub(crate) fn push(&mut self, item: String) {
         *self = self.and(&[item]);
     }
 }
@@ -129,12 +129,12 @@ fn one_value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Er
 pub(in crate::records) struct Conditions(pub BTreeMap<String, List>);
 
 impl Conditions {
-    pub fn of(path: &str, values: List) -> Self {
+    pub(crate) fn of(path: &str, values: List) -> Self {
         Self(BTreeMap::from([(path.to_owned(), values)]))
     }
 
     /// Adds conditions whose values are plain text, in which `*` is no wildcard.
-    pub fn extend_with_literals(&mut self, literals: &Self) {
+    pub(crate) fn extend_with_literals(&mut self, literals: &Self) {
         for (path, values) in &literals.0 {
             let mut patterns = List::default();
             for value in values.iter() {
@@ -145,12 +145,12 @@ impl Conditions {
     }
 
     /// Returns whether every condition holds for a row or a call, given as its text and its fields.
-    pub fn all_hold(&self, text: &str, fields: &[LoggedField<'_>]) -> bool {
+    pub(crate) fn all_hold(&self, text: &str, fields: &[LoggedField<'_>]) -> bool {
         self.may_all_hold(text, fields, |_| false)
     }
 
     /// As [`all_hold`](Self::all_hold), but a path that can't be read may have any value.
-    pub fn may_all_hold(
+    pub(crate) fn may_all_hold(
         &self,
         text: &str,
         fields: &[LoggedField<'_>],
@@ -161,7 +161,7 @@ impl Conditions {
             .all(|(path, wanted)| holds(text, fields, path, wanted) || is_unreadable(path))
     }
 
-    pub fn any_holds(&self, text: &str, fields: &[LoggedField<'_>]) -> bool {
+    pub(crate) fn any_holds(&self, text: &str, fields: &[LoggedField<'_>]) -> bool {
         self.0
             .iter()
             .any(|(path, wanted)| holds(text, fields, path, wanted))

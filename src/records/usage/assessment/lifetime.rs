@@ -19,14 +19,15 @@ use crate::values::id::{GrantId, Subject};
 use crate::values::time::Timestamp;
 
 /// A process that was seen running more than [`TIME_TO_STOP`] after a stop.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs, reason = "internal")]
 pub struct Overrun {
     pub stop_at: Timestamp,
     /// The last sighting, or the time from which the process was allowed again.
     pub until: Timestamp,
 }
 
+#[allow(missing_docs, reason = "internal")]
 impl Overrun {
     #[must_use]
     pub const fn delay_ms(self) -> u64 {

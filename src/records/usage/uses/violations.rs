@@ -21,12 +21,11 @@ use crate::values::time::Timestamp;
 const MAX_CONTEXT_BYTES: usize = 512;
 
 /// Numbers of calls that were not allowed, by their reason and the grant of their version.
-#[doc(hidden)]
 pub type ViolationsByGrant = BTreeMap<(CheckReason, CoveringGrant), u64>;
 
 /// The violations of one model or agent that no later grant would have allowed.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
+#[allow(missing_docs, reason = "internal")]
 pub struct OpenViolations {
     pub name: UsedName,
     pub days: BTreeMap<Timestamp, BTreeMap<CheckReason, u64>>,

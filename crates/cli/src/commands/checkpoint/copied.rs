@@ -3,9 +3,9 @@
 use super::{HeldCheckpoint, read};
 use crate::error::CliError;
 use crate::session::CliSession;
+use althing::internal::records::Finding;
+use althing::internal::side_files::CHECKPOINT;
 use althing::ledger::LedgerView;
-use althing::records::Finding;
-use althing::storage::side_files::CHECKPOINT;
 
 impl HeldCheckpoint {
     /// Verifies a copy against its own checkpoint, if it has one.

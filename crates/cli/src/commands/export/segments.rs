@@ -8,8 +8,9 @@ use crate::exit::ExitReason;
 use crate::filling::{check_finished, entries_of, fill_directory};
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use althing::authorization::{Contacts, Installation};
-use althing::storage::side_files::CONTACTS;
+use althing::authorization::Installation;
+use althing::internal::authorization::Contacts;
+use althing::internal::side_files::CONTACTS;
 
 pub(super) fn run(
     export: &ExportLedgerArgs,

@@ -6,8 +6,8 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use althing::authorization::Installation;
-use althing::storage::files;
-use althing::storage::side_files::CONFIRMATIONS;
+use althing::internal::files;
+use althing::internal::side_files::CONFIRMATIONS;
 use althing_app::copy::{DIR_MODE, FILE_MODE};
 
 const SUFFIX: &str = ".unfinished";

@@ -1,9 +1,9 @@
 //! One proposal in full: its effect, its votes, the rules' arithmetic and its files.
 
-use althing::artifacts::model_files::ProposedFiles;
 use althing::authorization::VoteBrief;
+use althing::internal::artifacts::ProposedFiles;
+use althing::internal::stale::is_for_one_grant;
 use althing::plan::Consequences;
-use althing::plan::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, bold, escaped, fields};

@@ -8,7 +8,7 @@ use clap::Args;
 use crate::error::CliError;
 use althing::artifacts::Artifact;
 use althing::artifacts::model_files::ModelContents;
-use althing::plan::citations::{self, Citation};
+use althing::internal::citations::{self, Citation};
 
 /// The files that a proposal cites.
 #[derive(Debug, Args)]

@@ -9,8 +9,8 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::plan::outcome::ProposalOutcome;
-use althing::plan::request::GrantRequest;
+use althing::internal::outcome::ProposalOutcome;
+use althing::internal::request::GrantRequest;
 use althing::{Digest, GrantId, ProposalId};
 use althing_views::layout::Text;
 

@@ -9,14 +9,13 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
 use crate::statement_file::read_text;
+use althing::internal::stop::StopReceiptError;
+use althing::internal::{files, side_files};
 use althing::ledger::LedgerView;
-use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
     Caveat, KnownGroup, NoAnswer, ReceiptError, ReceiptFile, ReceiptFileError, Trust, TrustAnchor,
     VerifiedReceiptFile,
 };
-use althing::storage::files;
-use althing::storage::side_files;
 use althing::{LedgerId, MlDsaVerifier};
 use althing_views::layout::{Text, dim, escaped};
 

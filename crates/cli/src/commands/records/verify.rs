@@ -11,12 +11,12 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, warning};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
+use althing::internal::codes;
+use althing::internal::records::{Finding, ReviewOptions};
 use althing::records::{
-    Completeness, Finding, RecordAudit, RecordLog, RecordsError, ReviewOptions, UseCounts,
-    VerifyLogError,
+    Completeness, RecordAudit, RecordLog, RecordsError, UseCounts, VerifyLogError,
 };
 use althing::rules::State;
-use althing::values::codes;
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::PublicKey;
 use althing::values::slug::Slug;

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::VoteBrief;
-use althing::plan::restoration::is_yet_to_undo;
-use althing::plan::stale::{freeze_during, lifted_at};
-use althing::receipts::confirmation::Outcome;
+use althing::internal::confirmation::Outcome;
+use althing::internal::restoration::is_yet_to_undo;
+use althing::internal::stale::{freeze_during, lifted_at};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalId, Seconds, State, Timestamp};

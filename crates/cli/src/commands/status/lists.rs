@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::items::{self, SHOWN_ITEMS, Stops};
-use althing::plan::stale::stop_target;
+use althing::internal::stale::stop_target;
 use althing::{GrantId, ProposalId, Timestamp};
 use althing_app::Access;
 use althing_app::situation::Situation;

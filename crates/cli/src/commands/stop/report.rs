@@ -7,7 +7,7 @@ use crate::error::CliError;
 use crate::output::CommandReport;
 use crate::session::CliSession;
 use althing::authorization::Role;
-use althing::plan::StopMode;
+use althing::internal::plan::StopMode;
 use althing::rules::action::FreezeTarget;
 use althing::{ProposalKind, State, Timestamp};
 use althing_app::blocks::has_known_users;

@@ -10,7 +10,7 @@ use crate::commands::records::{FindingView, by_assessment};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::problem::VerifyFinding;
-use althing::receipts::confirmation::GroupOutcome;
+use althing::internal::confirmation::GroupOutcome;
 use althing::records::{CallCounts, Completeness, LOG};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;

@@ -20,7 +20,7 @@ use super::questions::Questions;
 use crate::enforcement::authority::Decision;
 use crate::enforcement::warnings::warn;
 use crate::error::CliError;
-use althing::storage::stalls;
+use althing::internal::stalls;
 use althing::{Context, Digest, Timestamp};
 
 pub struct Guard {

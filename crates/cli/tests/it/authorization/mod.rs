@@ -13,16 +13,15 @@ use std::process::Stdio;
 use std::sync::LazyLock;
 use std::{fs, thread};
 
-use althing::Timestamp;
-use althing::authorization::quorum::attestor;
 use althing::authorization::{Fault, Installation};
+use althing::internal::files;
+use althing::internal::quorum::attestor;
+use althing::internal::side_files::CONFIRMING;
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::Cosignature;
-use althing::storage::files;
-use althing::storage::side_files::CONFIRMING;
-use althing::{Checkpoint, KeyStore};
+use althing::{Checkpoint, KeyStore, Timestamp};
 
 use crate::harness::follow_unchecked;
 use crate::harness::{LEDGER, Place, Ran, copy_dir, ran};

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::Write as _;
 
 use althing::authorization::{Fault, Installation};
+use althing::internal::side_files::LEASES;
 use althing::ledger::clock::system_time;
-use althing::storage::side_files::LEASES;
 use althing::{GrantKind, Seconds, SubjectName, Timestamp};
 
 use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};

@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::harness::Says as _;
 use crate::harness::follow_unchecked;
 use althing::authorization::{PinnedHeads, Question};
-use althing::storage::side_files::CANDIDACY;
+use althing::internal::side_files::CANDIDACY;
 use althing::{Context, GrantKind, KeyStore};
 use althing_hosting::internal::Elections;
 use althing_hosting::{Candidacy, Follower, MachineKey, Node};

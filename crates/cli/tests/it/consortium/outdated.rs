@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use althing::storage::side_files::REPLICAS;
+use althing::internal::side_files::REPLICAS;
 use serde_json::{Value, json};
 
 use super::Year;

@@ -6,8 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use althing::Checkpoint;
-use althing::storage::files;
-use althing::storage::side_files::CONFIRMATIONS;
+use althing::internal::files;
+use althing::internal::side_files::CONFIRMATIONS;
 use serde_json::Value;
 
 use super::Year;

@@ -11,7 +11,8 @@ use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use super::{draft, key};
-use althing::authorization::{Period, Question, Standings};
+use althing::authorization::{Period, Question};
+use althing::internal::authorization::Standings;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Consequences, Intent, Plan, Prospect, Purpose};
 use althing::rules::action::{FreezeTarget, RevocationTerms};

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::{Context, GrantKind, Seconds, Timestamp};

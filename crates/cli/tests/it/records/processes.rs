@@ -1,6 +1,7 @@
 //! What the report says of models that ran under `althing run`, whose calls leave no records.
 
-use althing::records::{DeniedRequest, EventKind, RecordEvent};
+use althing::internal::records::DeniedRequest;
+use althing::records::{EventKind, RecordEvent};
 use althing::storage::LockTimeout;
 use althing::{Context, GrantKind, Seconds, Timestamp};
 use serde_json::{Value, json};

@@ -1,6 +1,7 @@
 //! Calls of several versions, and times whose zone decides.
 
-use althing::records::{DeniedRequest, EventKind, RecordEvent};
+use althing::internal::records::DeniedRequest;
+use althing::records::{EventKind, RecordEvent};
 use althing::storage::LockTimeout;
 use althing::{Context, GrantKind};
 use serde_json::json;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use althing::authorization::{PinnedHead, PinnedHeads};
-use althing::ledger::ViewLoader;
+use althing::internal::ledger::ViewLoader;
 use althing::rules::Event;
 use althing::storage::LockTimeout;
 use althing::testing::ByteTampering;

@@ -3,9 +3,9 @@
 use super::Plans;
 use crate::node::Node;
 use crate::store::invitations::cancelled_keys;
+use althing::internal::guards::Hazard;
+use althing::internal::outgrown::offered_key;
 use althing::plan::Plan;
-use althing::plan::guards::Hazard;
-use althing::plan::outgrown::offered_key;
 use althing::{Action, Command, Decision, State};
 
 impl Plans<'_> {

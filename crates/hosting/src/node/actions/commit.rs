@@ -4,8 +4,9 @@ use std::io;
 
 use super::{AlsoSigned, Committed, Plans};
 use crate::node::{Node, NodeError};
+use althing::internal::plan::Wish;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
-use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft, Wish};
+use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft};
 use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};

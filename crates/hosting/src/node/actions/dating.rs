@@ -8,8 +8,8 @@ use crate::store::installation::guards::has_replicas;
 use crate::store::place;
 use crate::time::{age, from_seconds, seconds};
 use althing::authorization::Fault;
+use althing::internal::side_files::ATTENDANT;
 use althing::plan::Intent;
-use althing::storage::side_files::ATTENDANT;
 use althing::{Seconds, Timestamp};
 
 impl Node {

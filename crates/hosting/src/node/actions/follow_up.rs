@@ -8,9 +8,10 @@ use crate::protocol::facts::Facts;
 use crate::protocol::stops::KnownStops;
 use crate::store::queue;
 use althing::authorization::{Fault, Role};
+use althing::internal::plan::StopMode;
+use althing::internal::stale::{is_for_one_grant, is_lifted, stop_target};
 use althing::ledger::signing::JournaledKey;
-use althing::plan::stale::{is_for_one_grant, is_lifted, stop_target};
-use althing::plan::{Intent, Plan, StopMode};
+use althing::plan::{Intent, Plan};
 use althing::rules::action::FreezeTarget;
 use althing::{Action, GrantKind, NodeId, ProposalId, State};
 

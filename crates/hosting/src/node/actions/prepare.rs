@@ -10,8 +10,9 @@ use crate::protocol::stops::{KnownStops, unsigned_twins};
 use crate::store::queue;
 use crate::store::statements::sent;
 use althing::authorization::Fault;
+use althing::internal::plan::{PlanError, Planner, add_kept};
 use althing::ledger::signing::SignError;
-use althing::plan::{Caution, Intent, Plan, PlanError, PlanStep, Planner, add_kept};
+use althing::plan::{Caution, Intent, Plan, PlanStep};
 use althing::{LedgerError, NodeId, ProposalId, State, Timestamp};
 
 impl Node {

@@ -8,7 +8,8 @@ use crate::node::NodeError;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{keys_rotated_to, proposal_of};
 use crate::store::queue;
-use althing::plan::{Intent, PlanStep, Wish};
+use althing::internal::plan::Wish;
+use althing::plan::{Intent, PlanStep};
 use althing::rules::statements::id_of;
 use althing::{Command, Decision, ProposalId, PublicKey};
 

@@ -5,8 +5,9 @@ use super::{Committed, StopOutcome};
 use crate::node::{Node, NodeError};
 use crate::protocol::statements::proposal_of;
 use crate::protocol::stops::StopProgress;
+use althing::internal::plan::{StopMode, Wish};
 use althing::ledger::signing::JournaledKey;
-use althing::plan::{Intent, Plan, StopMode, Wish};
+use althing::plan::{Intent, Plan};
 use althing::values::label::Prose;
 use althing::{Command, ProposalId, SubjectName};
 

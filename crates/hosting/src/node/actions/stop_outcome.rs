@@ -21,8 +21,8 @@ pub struct StopOutcome {
 }
 
 /// How far the stop of one subject, or the freeze of everything, has come.
-#[doc(hidden)]
 #[derive(Debug, Clone, Serialize)]
+#[allow(missing_docs, reason = "internal")]
 pub struct StopSummary {
     pub subject: FreezeTarget,
     pub stopped: bool,

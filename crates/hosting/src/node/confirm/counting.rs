@@ -10,7 +10,7 @@ use crate::protocol::leases::{ListedReplica, SILENT_REPLICA, Start, Stop, Stored
 use crate::store::leases::MAX_LEASES;
 use althing::State;
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::PointCount;
+use althing::internal::confirmation::PointCount;
 
 impl Node {
     /// Counts the leases for each stop, and signs the confirmations. Adds the counted leases to `kept`, and

@@ -17,8 +17,8 @@ use super::{ConfirmationProgress, Signer};
 use crate::node::{EnforcementPoints, Node, NodeError, Replication};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use althing::authorization::Role;
-use althing::receipts::confirmation::Confirmation;
-use althing::storage::side_files::CONFIRMING;
+use althing::internal::confirmation::Confirmation;
+use althing::internal::side_files::CONFIRMING;
 use althing::{LedgerId, NodeId, State};
 
 fn first_database_id(ledger: LedgerId) -> Uuid {

@@ -8,7 +8,7 @@ use super::ConfirmationProgress;
 use crate::node::{EnforcementPoints, Node, NodeError};
 use crate::protocol::leases::Stored;
 use crate::store::leases;
-use althing::storage::side_files::LEASES;
+use althing::internal::side_files::LEASES;
 use althing::{Records, State};
 
 /// Queues the events that are new, and returns the ids of the leases that had not ended before.

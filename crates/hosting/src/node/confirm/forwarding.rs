@@ -12,7 +12,7 @@ use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, Stop, Stored};
 use althing::authorization::Fault;
-use althing::storage::side_files::HOST_TOKEN;
+use althing::internal::side_files::HOST_TOKEN;
 
 /// The maximum number of leases that a server accepts in one request.
 const BATCH: usize = 100;

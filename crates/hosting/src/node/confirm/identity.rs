@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::{ConfirmationProgress, Signer};
 use althing::Digest;
 use althing::authorization::Authorizer;
-use althing::storage::side_files::{CONFIRMING, CONFIRMING_LOCK};
+use althing::internal::side_files::{CONFIRMING, CONFIRMING_LOCK};
 
 /// What the operator says, at a restore, about the installation from which the backup was made.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

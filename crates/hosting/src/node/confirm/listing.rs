@@ -16,8 +16,8 @@ use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::store::leases::create_dir;
 use althing::State;
 use althing::authorization::Role;
-use althing::receipts::confirmation::Confirmation;
-use althing::storage::side_files::{HOST_TOKEN, LEASES};
+use althing::internal::confirmation::Confirmation;
+use althing::internal::side_files::{HOST_TOKEN, LEASES};
 
 const NO_CONTACT: Reason = Reason::Guarded {
     code: UNLISTED,

@@ -18,7 +18,7 @@ use crate::store::confirmations::ENROLMENTS;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::{leases, listed_replicas};
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::Confirmation;
+use althing::internal::confirmation::Confirmation;
 use althing::{ProposalId, Timestamp};
 
 /// A machine that has to report on this member's stops.

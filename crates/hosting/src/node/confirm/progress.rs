@@ -13,8 +13,8 @@ use crate::protocol::leases::{FirstSeen, Searched, Start, Stop};
 use crate::store::place::Lock;
 use crate::threads;
 use althing::authorization::Role;
+use althing::internal::side_files::{CONFIRMING, CONFIRMING_LOCK};
 use althing::records::RecordEvent;
-use althing::storage::side_files::{CONFIRMING, CONFIRMING_LOCK};
 use althing::{Digest, NodeId, ProposalId, Timestamp};
 
 /// How long a command waits for another process's round.

@@ -7,7 +7,7 @@ use crate::node::{EnforcementPoints, Node, Replication};
 use crate::protocol::leases::PythonClients;
 use crate::store::leases;
 use althing::authorization::PinnedHeads;
-use althing::records::spooled_leases;
+use althing::internal::records::spooled_leases;
 use althing::{State, Subject};
 
 /// The body of a request to `/v1/leases`, as far as it matters here.

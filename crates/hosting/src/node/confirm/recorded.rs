@@ -7,7 +7,8 @@ use super::ConfirmationProgress;
 use crate::protocol::leases::{CallsAroundStops, Searched, Stop};
 use crate::store::{leases, record_tail};
 use althing::authorization::Authorizer;
-use althing::records::{RecordLog, spooled_requests};
+use althing::internal::records::spooled_requests;
+use althing::records::RecordLog;
 
 /// Searches the new records, for a new stop those since its date, and the spool in this user's state directory. Returns
 /// whether it has found new calls after a stop.

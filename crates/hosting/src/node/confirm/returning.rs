@@ -11,7 +11,7 @@ use super::identity::id_from;
 use super::{ConfirmationProgress, Signer};
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::ENROLMENTS;
-use althing::receipts::confirmation::MAX_INSTALLATIONS;
+use althing::internal::confirmation::MAX_INSTALLATIONS;
 
 /// `first`, and the ids that follow it with each return. They are derived, so that a crash can't lose one, and so that
 /// all machines on a database choose the same.

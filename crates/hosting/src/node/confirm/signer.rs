@@ -13,9 +13,9 @@ use crate::node::Node;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use althing::authorization::{Authorizer, Fault, Role};
-use althing::receipts::confirmation::{Confirmation, PointCount};
+use althing::internal::confirmation::{Confirmation, PointCount};
+use althing::internal::files;
 use althing::records::{EventKind, RecordEvent};
-use althing::storage::files;
 use althing::{Digest, NodeId, ProposalId, State, Timestamp};
 
 /// Signs one member's confirmations during one round.

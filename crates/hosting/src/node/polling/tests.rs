@@ -6,8 +6,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::node::Serving;
+use althing::internal::side_files::PENDING_STOPS;
 use althing::ledger::LedgerOptions;
-use althing::storage::side_files::PENDING_STOPS;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Context, Decision, KeyAlgorithm, KeyStore, Policy, ProposalId};
 

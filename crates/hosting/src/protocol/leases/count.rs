@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::lease::{CLEARED, Lease, LeaseEnd, Point, Stored};
 use crate::protocol::clocks::{TOLERANCE, difference, shifted};
 use althing::authorization::{Authorizer, Role};
-use althing::receipts::confirmation::{PointCount, last_approval};
+use althing::internal::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;

@@ -2,8 +2,9 @@
 
 use super::lease::{Lease, LeaseEnd, Point, Stored};
 use crate::protocol::clocks::shifted;
-use althing::receipts::confirmation::TIME_TO_STOP;
-use althing::records::{DeniedRequest, EventKind, RecordEvent, day_before};
+use althing::internal::confirmation::TIME_TO_STOP;
+use althing::internal::records::{DeniedRequest, day_before};
+use althing::records::{EventKind, RecordEvent};
 use althing::{State, Timestamp};
 
 impl Lease {

@@ -9,7 +9,8 @@ use uuid::Uuid;
 use super::LeaseNotes;
 use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
-use althing::records::{RecordEvent, named_context};
+use althing::internal::records::named_context;
+use althing::records::RecordEvent;
 use althing::{Context, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The silence after which a point is lost. It is also the margin between a lease's term and its expiry, which covers

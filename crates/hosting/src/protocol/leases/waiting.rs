@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use althing::rules::ended_grant::EndedGrant;
+use althing::internal::ended_grant::EndedGrant;
 use althing::{Digest, GrantKind, Subject, Timestamp};
 
 /// An `althing run --resume` whose command is not running. It has no lease, which earlier releases would count as

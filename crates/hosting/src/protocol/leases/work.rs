@@ -9,9 +9,9 @@ use super::sightings::{Runs, Seen, Sighting, Usage};
 use super::{KILLED, LOST_AFTER, Lease, Point, Stored};
 use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
-use althing::plan::renewal::successors;
-use althing::plan::stale::is_for_one_grant;
-use althing::rules::ended_grant::EndedGrant;
+use althing::internal::ended_grant::EndedGrant;
+use althing::internal::renewal::successors;
+use althing::internal::stale::is_for_one_grant;
 use althing::{GrantId, State, Timestamp};
 
 /// The most ended leases that are kept as evidence.

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::protocol::statements::open_stops;
-use althing::plan::check_approval;
-use althing::plan::stale::{
+use althing::internal::plan::check_approval;
+use althing::internal::stale::{
     AFTER_RELEASE, grants_since, has_grant_since, is_dated_ahead, is_stale,
 };
 use althing::rules::action::{FreezeTarget, RevocationTerms};

@@ -8,9 +8,9 @@ use super::stored::{
     Keys, StopVerdict, StoredStop, deadline, fingerprint, is_closed, minority_freezes,
 };
 use crate::protocol::facts::Facts;
-use althing::authorization::PendingDenial;
-use althing::plan::guards::{Hazard, is_leftover};
-use althing::plan::stale::grants_since;
+use althing::internal::authorization::PendingDenial;
+use althing::internal::guards::{Hazard, is_leftover};
+use althing::internal::stale::grants_since;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
 use althing::{Command, Digest, Proposal, ProposalStatus, State, Timestamp};

@@ -5,8 +5,9 @@ use super::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins
 use super::pool::Pool;
 use super::stored::minority_freezes;
 use crate::protocol::facts::Facts;
-use althing::plan::offers::OpenStops;
-use althing::plan::{Prospect, StopCounter};
+use althing::internal::offers::OpenStops;
+use althing::internal::plan::StopCounter;
+use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, NodeId, ProposalId, State, Subject};

@@ -13,8 +13,8 @@ use super::stored::{
 };
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, open_stops};
-use althing::authorization::PendingDenial;
-use althing::plan::guards::overtaken_revocations;
+use althing::internal::authorization::PendingDenial;
+use althing::internal::guards::overtaken_revocations;
 use althing::rules::decide;
 use althing::rules::statements::{hash_of, id_of};
 use althing::{

@@ -12,8 +12,8 @@ use crate::protocol::statements::{StatementProspect, prospect};
 use crate::protocol::stops::{
     Pool, StopState, progress_of_all, stop_to_join, stops_to_sign, unsigned_twins,
 };
-use althing::authorization::PendingDenial;
-use althing::plan::guards::Hazard;
+use althing::internal::authorization::PendingDenial;
+use althing::internal::guards::Hazard;
 use althing::rules::action::{FreezeTarget, GrantTerms, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{Withdrawal, hash_of};

@@ -14,12 +14,12 @@ use crate::store::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
 use crate::transport::connection::HostConnection;
 use crate::{candidacy, keyring};
-use althing::authorization::quorum::{is_attested, quorum_time};
-use althing::authorization::{Contacts, host_signature};
 use althing::chain::line::Line;
+use althing::internal::authorization::{Contacts, host_signature};
+use althing::internal::quorum::{is_attested, quorum_time};
+use althing::internal::side_files::{CHECKPOINT, SETTLED};
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
-use althing::storage::side_files::{CHECKPOINT, SETTLED};
 use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
 /// The maximum age of a host signature that is still cosigned, in seconds.

@@ -6,14 +6,16 @@ use super::LedgerCopy;
 use crate::error::CopyError;
 use crate::store::place;
 use crate::transport::connection::HostConnection;
-use althing::authorization::{Fault, host_signature};
+use althing::authorization::Fault;
 use althing::chain::line::Line;
-use althing::ledger::proofs::{consistency, root_at};
+use althing::internal::authorization::host_signature;
+use althing::internal::proofs::{consistency, root_at};
+use althing::internal::side_files::{CHECKPOINT, EVIDENCE};
+use althing::internal::values::{ConsistencyProver, WholeTree};
 use althing::rules::evidence::{ContradictingHeads, Evidence, SignedHead, TreeDivergence};
 use althing::rules::tree_head::LedgerOrigin;
 use althing::storage::LedgerFiles;
-use althing::storage::side_files::{CHECKPOINT, EVIDENCE};
-use althing::values::merkle::{ConsistencyProver, LeafHash, TreeRoot, WholeTree};
+use althing::values::merkle::{LeafHash, TreeRoot};
 use althing::{Checkpoint, Command, State};
 
 impl LedgerCopy {

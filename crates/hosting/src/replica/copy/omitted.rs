@@ -8,7 +8,7 @@ use crate::protocol::statements::describe;
 use crate::time::seconds;
 use althing::Command;
 use althing::authorization::Fault;
-use althing::storage::side_files::OFFERED;
+use althing::internal::side_files::OFFERED;
 
 /// How long the host may take to record a statement, in seconds. A starting host takes three.
 const LIMIT: u64 = 10;

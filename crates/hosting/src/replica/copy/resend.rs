@@ -10,7 +10,7 @@ use crate::store::queue::{StoredQueue, has_stops};
 use crate::store::statements::sent;
 use crate::time::from_seconds;
 use crate::transport::connection::HostConnection;
-use althing::storage::side_files::DROPPED;
+use althing::internal::side_files::DROPPED;
 use althing::{Command, State, Timestamp};
 
 /// The time by which to judge statements. A fast local clock must not make an open vote look closed.

@@ -11,10 +11,11 @@ use serde::{Deserialize, Serialize};
 use crate::keyring;
 use crate::store::place;
 use crate::time::from_seconds;
-use althing::authorization::{Fault, Installation, host_signature};
+use althing::authorization::{Fault, Installation};
+use althing::internal::authorization::host_signature;
+use althing::internal::side_files::{HOST_CLOCK, REPLICAS};
 use althing::ledger::LedgerView;
 use althing::rules::tree_head::TreeHead;
-use althing::storage::side_files::{HOST_CLOCK, REPLICAS};
 use althing::{Command, KeyStore, MlDsaVerifier, NodeId, Seconds, State, Timestamp};
 
 #[derive(Clone, Copy, Serialize, Deserialize)]

@@ -20,9 +20,9 @@ use crate::protocol::restore::{Awaited, Heard, WaitFacts, awaited, failover_advi
 use crate::store::place::{Lock, check_room};
 use crate::time::seconds;
 use althing::authorization::{Fault, Installation, PinnedHead, PinnedHeads, Role};
+use althing::internal::side_files::{CONFIRMING_LOCK, RESTORED};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::storage::side_files::{CONFIRMING_LOCK, RESTORED};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{KeyStore, LedgerError, NodeId, State, Timestamp};
 

@@ -9,7 +9,7 @@ use crate::peers::VERSION;
 use crate::protocol::facts::Facts;
 use crate::protocol::versions;
 use crate::time::seconds;
-use althing::storage::side_files::{REPLICAS, TOKENS};
+use althing::internal::side_files::{REPLICAS, TOKENS};
 use althing::{NodeId, Seconds, State, Timestamp};
 
 /// How long a silent replica stays known.

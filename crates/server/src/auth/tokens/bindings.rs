@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
 use crate::http::tls::Validity;
-use althing::storage::side_files::TOKEN_BINDINGS;
+use althing::internal::side_files::TOKEN_BINDINGS;
 use althing::{Digest, NodeId, Subject, Timestamp};
 
 const FILE: &str = TOKEN_BINDINGS.name();
@@ -93,13 +93,12 @@ impl TokenFile {
     ///
     /// # Errors
     /// [`TokenError`] if the bindings can't be read.
-    pub fn binding(&self, token: &ApiToken) -> Result<TokenBinding, TokenError> {
+    pub(crate) fn binding(&self, token: &ApiToken) -> Result<TokenBinding, TokenError> {
         let mut bindings = self.bindings()?.tokens;
         Ok(bindings.remove(&token.sha256).unwrap_or_default())
     }
 
     /// All tokens with their bindings, for which it reads each file only once.
-    #[doc(hidden)]
     pub fn list_bound(&self) -> Result<Vec<(ApiToken, TokenBinding)>, TokenError> {
         let tokens = self.list()?;
         let mut bindings = self.bindings()?.tokens;
@@ -145,7 +144,6 @@ impl TokenFile {
     }
 
     /// Returns whether the last server that signed here did so under this name.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_signed_as(&self, name: &str) -> bool {
         let stored = self.bindings();
@@ -153,7 +151,6 @@ impl TokenFile {
     }
 
     /// Remembers that a server has found the key for this name.
-    #[doc(hidden)]
     pub fn store_signer(&self, name: &str) -> Result<(), TokenError> {
         if self.has_signed_as(name) {
             return Ok(());

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Applicant, Draft, Drafts, random_id};
 use crate::error::HttpError;
+use althing::internal::guards::gives_way;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::guards::gives_way;
 use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalStatus, Seconds, State, Timestamp};
 use althing_views::SettledState;

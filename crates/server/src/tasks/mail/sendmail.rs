@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use althing::storage::program;
+use althing::internal::program;
 use lettre::Message;
 
 pub(super) fn send(program: &Path, message: &Message, timeout: Duration) -> io::Result<()> {

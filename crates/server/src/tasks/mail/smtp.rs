@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use althing::values::host_name;
+use althing::internal::host_name;
 use lettre::Message;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{
@@ -87,7 +87,6 @@ impl SmtpRelay {
     }
 
     /// Asks `source` for the password before each login, so that it can change while the server runs.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_password_source(
         self,

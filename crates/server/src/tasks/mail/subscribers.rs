@@ -28,7 +28,7 @@ impl Subscribers {
     pub(crate) fn at(dir: &Path) -> Self {
         Self(SideFile::new(
             dir,
-            althing::storage::side_files::SUBSCRIBERS,
+            althing::internal::side_files::SUBSCRIBERS,
         ))
     }
 

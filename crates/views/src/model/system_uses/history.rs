@@ -10,7 +10,7 @@ use super::{Use, Uses};
 use crate::model::defeat::Settlement;
 use crate::model::facts::SystemFacts;
 use crate::model::subjects::system_kind;
-use althing::plan::guards::UseKey;
+use althing::internal::guards::UseKey;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, GrantKind, ProposalId, State, Subject};
 

@@ -8,8 +8,8 @@ use super::{Use, UseIndex, Uses, is_same_name};
 use crate::model::facts::{SYSTEM, SystemFacts};
 use crate::model::subjects::short_name;
 use crate::model::subjects::slug;
+use althing::internal::guards::{NEW_USE, USE, UseKey};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::guards::{NEW_USE, USE, UseKey};
 use althing::{GrantId, GrantKind, ProposalStatus, Subject};
 
 /// The use that a proposal says it is for.

@@ -6,11 +6,11 @@
 use serde_json::Map;
 
 use crate::model::versions::Version;
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
+use althing::internal::guards::{UseKey, gives_way, same_again, vote_on_same_use};
+use althing::internal::renewal::ends_at;
+use althing::internal::restoration::stopped_grants;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::guards::{UseKey, gives_way, same_again, vote_on_same_use};
-use althing::plan::renewal::ends_at;
-use althing::plan::restoration::stopped_grants;
 use althing::rules::action::RevocationTerms;
 use althing::{Action, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp};
 

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use althing::{NodeId, State};
 
 /// Whether the other members could not replace this member's key. Pass `None` for a new member with one vote.
-pub fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
+pub(crate) fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
     let others = Vec::from_iter(
         state
             .members
@@ -24,7 +24,7 @@ pub fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
 }
 
 /// Lets someone create their first key, as a passkey or a key file. A secretary's key is only for logging in.
-pub fn key_choice(is_voter: bool) -> Markup {
+pub(crate) fn key_choice(is_voter: bool) -> Markup {
     html! {
         p {
             "A passkey logs you in" @if is_voter { " and signs your votes" }
@@ -44,7 +44,7 @@ pub fn key_choice(is_voter: bool) -> Markup {
 }
 
 /// Hides `next` until the member has shown that they saved their recovery key file.
-pub fn recovery_gate(next: &Markup) -> Markup {
+pub(crate) fn recovery_gate(next: &Markup) -> Markup {
     html! {
         div #recovery-gate {
             p.notice.open { "If you lost this key, the group could not replace it. Save it as a file and keep that private: anyone who has it can vote as you." }

@@ -10,10 +10,9 @@ use crate::pages::{parts, propose};
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
 use crate::wording::words::{self, shortened};
-use althing::NodeId;
-use althing::Timestamp;
+use althing::internal::outgrown::offered_key;
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::outgrown::offered_key;
+use althing::{NodeId, Timestamp};
 
 /// The most proposals that a draft can have and still be shown in full. More would exceed the page budget.
 const IN_FULL: usize = 5;

@@ -44,7 +44,7 @@ impl Selection {
     }
 
     /// The URL that downloads the selected rows as CSV.
-    pub fn csv_link(&self) -> String {
+    pub(crate) fn csv_link(&self) -> String {
         let format = [("lapsed", "true"), ("by", "use"), ("sort", &self.sort)];
         links::query("/inventory.csv", format.into_iter().chain(self.filter()))
     }

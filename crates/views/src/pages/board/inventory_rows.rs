@@ -13,7 +13,7 @@ use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words::{self, capitalized, shortened};
 use crate::{SettledState, layout};
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
 use althing::{State, Subject, Timestamp};
 
 /// Each column's `sort` value, if it is sortable, and its heading.

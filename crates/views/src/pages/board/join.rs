@@ -7,7 +7,7 @@ use crate::SettledState;
 use crate::model::outcome::Outcome;
 use crate::model::vote_state::VoteState;
 use crate::pages;
-use althing::plan::outgrown::can_be_proposed_again;
+use althing::internal::outgrown::can_be_proposed_again;
 use althing::rules::state::ProposalState;
 use althing::{Digest, NodeId, State};
 

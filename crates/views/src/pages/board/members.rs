@@ -7,10 +7,9 @@ use crate::nodes::NodeList;
 use crate::pages::icons::Icon;
 use crate::pages::{self, LinkStyle, parts};
 use crate::wording::progress::OUTGROWN;
-use althing::plan::outgrown::can_be_proposed_again;
+use althing::internal::outgrown::can_be_proposed_again;
 use althing::rules::state::ProposalState;
-use althing::{NodeId, State};
-use althing::{ProposalId, Timestamp};
+use althing::{NodeId, ProposalId, State, Timestamp};
 
 pub struct Invitation<'a> {
     pub name: &'a str,

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::pages::links;
 use crate::pages::report::{Period, Report};
 use crate::uses::date;
-use althing::records::day_before;
+use althing::internal::records::day_before;
 
 pub fn page(report: &Report<'_>) -> Markup {
     let Period { first, last } = report.period;

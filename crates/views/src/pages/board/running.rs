@@ -10,8 +10,8 @@ use crate::text::{escaped, plural};
 use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::words::{capitalized, listed, processes};
-use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome};
-use althing::values::time::format::rounded_up;
+use althing::internal::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome};
+use althing::internal::format::rounded_up;
 use althing::{LedgerId, ProposalId};
 
 /// The maximum number of processes that are listed.

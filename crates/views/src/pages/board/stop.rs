@@ -261,7 +261,7 @@ pub fn chooser(names: &Names<'_>, systems: &[System<'_>]) -> Markup {
     }
 }
 
-pub fn block_notice() -> Markup {
+pub(crate) fn block_notice() -> Markup {
     html! {
         p.notice { (parts::badge("bad", "blocked here")) " An operator has blocked it on this server. That does not stop it for other members." }
     }
@@ -292,7 +292,7 @@ pub fn block_list(names: &Names<'_>, blocks: &[Block]) -> Markup {
     }
 }
 
-pub fn unblock_button(subject: &Subject) -> Markup {
+pub(crate) fn unblock_button(subject: &Subject) -> Markup {
     html! {
         form method="post" action=(link("/stop/unblock", subject)) { p { button.second { "Remove the block" } } }
     }

@@ -23,7 +23,7 @@ use crate::wording::names::Names;
 use crate::wording::versions::revoked_version;
 use crate::wording::{endings, members, progress, words};
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{GroupOutcome, Outcome};
+use althing::internal::confirmation::{GroupOutcome, Outcome};
 use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;

@@ -13,8 +13,9 @@ use crate::uses::date;
 use crate::wording::names::Names;
 use crate::wording::vocabulary::Vocabulary;
 use crate::wording::{answers, words};
-use althing::authorization::{Question, Standings};
-use althing::rules::ended_grant::EndedGrant;
+use althing::authorization::Question;
+use althing::internal::authorization::Standings;
+use althing::internal::ended_grant::EndedGrant;
 use althing::rules::grants::CheckReason;
 use althing::{Context, GrantId, Scope, State, Timestamp};
 

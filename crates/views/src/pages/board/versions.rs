@@ -20,8 +20,8 @@ use crate::wording::versions::still_allowed;
 use crate::wording::words::processes;
 use crate::wording::{progress, shared_use, words};
 use althing::authorization::VoteBrief;
+use althing::internal::format::time_between;
 use althing::rules::state::ProposalState;
-use althing::values::time::format::time_between;
 use althing::{GrantId, GrantTerms};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -46,7 +46,7 @@ struct Line<'a> {
 
 impl<'a> VersionList<'a> {
     /// The list with its open `votes` and its links, without the `skipped` newest rows.
-    pub fn on_page(&self, votes: &[&'a ProposalState], skipped: usize) -> Markup {
+    pub(crate) fn on_page(&self, votes: &[&'a ProposalState], skipped: usize) -> Markup {
         let shown = self.versions.shown(self.names.version_index());
         let page = skipped..skipped.saturating_add(PAGE_ROWS);
         let mut lines = Vec::new();

@@ -19,10 +19,9 @@ use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
 use crate::wording::vocabulary::Vocabulary;
 use crate::wording::warnings::{Concern, Warnings};
-use althing::Timestamp;
-use althing::plan::outgrown;
+use althing::internal::outgrown;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantKind, ProposalStatus};
+use althing::{Action, GrantKind, ProposalStatus, Timestamp};
 
 /// Says who asked the server to sign on behalf of its member, and when.
 pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp) -> Markup {

@@ -162,7 +162,7 @@ impl Card {
     }
 
     /// Everything that a member needs to read before signing, for pages that show more than this proposal.
-    pub fn to_sign(&self) -> Markup {
+    pub(crate) fn to_sign(&self) -> Markup {
         let label = &self.outline.label;
         let heading =
             html! { h3 { a.name href=(self.link) { (said(&label.name)) } (effect::tag(label)) } };

@@ -9,8 +9,8 @@ use crate::model::group_records::ReadLog;
 use crate::pages::parts::{self, said};
 use crate::wording::words::processes;
 use althing::GrantId;
-use althing::records::{Overrun, VersionProcesses};
-use althing::values::time::format::rounded_up;
+use althing::internal::format::rounded_up;
+use althing::internal::records::{Overrun, VersionProcesses};
 
 const HEADINGS: [&str; 7] = [
     "System",

@@ -13,7 +13,8 @@ use crate::pages::parts::{self, said};
 use crate::uses::{ChartDay, by_reason, denied_of, set_aside_of, sum};
 use crate::wording::answers::how_it_ended;
 use crate::wording::names::Names;
-use althing::records::{CoveringGrant, UseCounts, VersionUse};
+use althing::internal::records::{CoveringGrant, VersionUse};
+use althing::records::UseCounts;
 use althing::values::time::Seconds;
 use althing::{Decision, GrantId, Timestamp};
 

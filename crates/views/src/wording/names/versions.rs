@@ -7,7 +7,7 @@ use crate::model::standing::stood;
 use crate::model::versions::{Version, VersionIndex, Versions};
 use crate::text::date;
 use crate::wording::version_label::{VersionLabel, VersionName};
-use althing::authorization::Standings;
+use althing::internal::authorization::Standings;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, GrantKind, GrantTerms, ProposalId, Subject, Timestamp};
 

@@ -10,11 +10,12 @@ use crate::wording::warnings::{self, Concern};
 use crate::wording::words::capitalized;
 use crate::wording::{model_files, reversals};
 use althing::authorization::VoteBrief;
-use althing::plan::citations::Citation;
-use althing::plan::dormant::is_dormant;
-use althing::plan::outgrown::has_other_members;
-use althing::plan::stale::is_for_one_grant;
-use althing::plan::{Caution, Plan, Prospect, Wish};
+use althing::internal::citations::Citation;
+use althing::internal::dormant::is_dormant;
+use althing::internal::outgrown::has_other_members;
+use althing::internal::plan::Wish;
+use althing::internal::stale::is_for_one_grant;
+use althing::plan::{Caution, Plan, Prospect};
 use althing::rules::state::ProposalState;
 use althing::{Command, NodeId, ProposalId, ProposalKind, State};
 

@@ -15,9 +15,11 @@ use crate::wording::offers::deed;
 use crate::wording::{
     changes, consequences, model_files, precedents, renewals, reversals, shared_model, stopped_work,
 };
+use althing::internal::crossing;
+use althing::internal::plan::{check_approval, past_of, wider_votes};
+use althing::internal::stale::{lift_since, opposing_vote};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::stale::{lift_since, opposing_vote};
-use althing::plan::{Consequences, check_approval, crossing, past_of, wider_votes};
+use althing::plan::Consequences;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, ProposalId, State, Timestamp};
 
@@ -66,7 +68,7 @@ pub struct Warning {
 
 impl Warning {
     /// Whether it is a reason not to approve unread.
-    pub fn must_be_read(&self) -> bool {
+    pub(crate) fn must_be_read(&self) -> bool {
         self.concern < Concern::Routine
     }
 }
@@ -396,13 +398,13 @@ impl Warnings {
     }
 
     /// Those that a list of votes shows: the ones that [must be read](Warning::must_be_read), and the routine ends.
-    pub fn important(&self) -> impl Iterator<Item = &Warning> {
+    pub(crate) fn important(&self) -> impl Iterator<Item = &Warning> {
         self.iter()
             .filter(|warning| warning.concern <= Concern::Routine)
     }
 
     /// Whether nobody should approve without reading them.
-    pub fn must_be_read(&self) -> bool {
+    pub(crate) fn must_be_read(&self) -> bool {
         self.iter().any(Warning::must_be_read)
     }
 

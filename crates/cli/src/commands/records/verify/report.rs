@@ -4,9 +4,8 @@ use serde::Serialize;
 
 use super::VerifiedLog;
 use crate::output::CommandReport;
-use althing::records::{
-    CallCounts, Completeness, Finding, RecordCounts, RecordRestore, Retraction,
-};
+use althing::internal::records::Finding;
+use althing::records::{CallCounts, Completeness, RecordCounts, RecordRestore, Retraction};
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
 use althing::values::slug::Slug;

@@ -1,8 +1,9 @@
 //! The five invariants of advice. The truth about a vote comes from approving it on a copy of the story.
 
 use super::story::{MODEL, Signing, Story, proposal};
-use althing::plan::outcome::ProposalOutcome;
-use althing::plan::{Plan, Prospect, StatementDraft, Wish};
+use althing::internal::outcome::ProposalOutcome;
+use althing::internal::plan::Wish;
+use althing::plan::{Plan, Prospect, StatementDraft};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::testing::actions::model;

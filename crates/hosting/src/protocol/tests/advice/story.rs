@@ -3,9 +3,10 @@
 use crate::StopRequest;
 use crate::protocol::facts::Facts;
 use crate::protocol::stops::{KnownStops, Pool};
-use althing::plan::guards::Hazard;
-use althing::plan::renewal::Renewal;
-use althing::plan::{Intent, Plan, PlanStep, Planner, StatementDraft, Wish};
+use althing::internal::guards::Hazard;
+use althing::internal::plan::{Planner, Wish};
+use althing::internal::renewal::Renewal;
+use althing::plan::{Intent, Plan, PlanStep, StatementDraft};
 use althing::rules::action::{FreezeTarget, GrantTerms, MemberChange, RevocationTerms};
 use althing::rules::state::ProposalState;
 use althing::testing::TestGroup;
