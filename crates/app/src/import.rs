@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::columns::{Field, Register};
 use self::departments::Departments;
-pub use self::differences::Difference;
 use self::differences::Listed;
+pub use self::differences::UseDifference;
 pub use self::history::KnownOwner;
 use self::history::{History, Outcome};
 use self::row::{MAX_CELL_CHARS, Row, one_line};
@@ -123,9 +123,9 @@ pub struct ImportPlan {
     /// Rows that are deliberately not proposed, each with its place and the reason.
     pub skipped: Vec<String>,
     /// Rows that are in use according to the spreadsheet, but that the group has refused or no longer approves.
-    pub refused: Vec<Difference>,
+    pub refused: Vec<UseDifference>,
     /// Approved uses that the spreadsheet has no row for.
-    pub missing: Vec<Difference>,
+    pub missing: Vec<UseDifference>,
     /// Rows that can't be read, each with its place and the cause.
     pub problems: Vec<String>,
     /// Values of the status column that are not understood.
@@ -295,7 +295,7 @@ impl ImportPlan {
                     }
                 }
                 Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
-                Outcome::Refused(status, proposal_id) => plan.refused.push(Difference {
+                Outcome::Refused(status, proposal_id) => plan.refused.push(UseDifference {
                     subject: row.subject,
                     name: row.facts.name,
                     owner: row.facts.owner,
@@ -335,7 +335,7 @@ impl ImportPlan {
     }
 
     /// The uses about which the spreadsheet and the group disagree, under their headings.
-    pub fn differences(&self) -> [(&'static str, &[Difference]); 2] {
+    pub fn differences(&self) -> [(&'static str, &[UseDifference]); 2] {
         [
             ("In the file, but not approved", &self.refused),
             ("Still approved, but not in the file", &self.missing),

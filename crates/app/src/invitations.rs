@@ -11,7 +11,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::side_file::SideFile;
+use crate::side_file::LocatedSideFile;
 use althing::internal::codes;
 use althing::internal::outgrown::offered_key;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
@@ -178,7 +178,7 @@ struct Content {
 /// The invitations of one installation, at one time.
 #[derive(Debug)]
 pub struct Invitations<'a> {
-    file: SideFile,
+    file: LocatedSideFile,
     state: &'a State,
     now: Timestamp,
     sponsor: Option<NodeId>,
@@ -187,7 +187,7 @@ pub struct Invitations<'a> {
 impl<'a> Invitations<'a> {
     pub fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
         Self {
-            file: SideFile::new(dir, althing::internal::side_files::INVITATIONS),
+            file: LocatedSideFile::new(dir, althing::internal::side_files::INVITATIONS),
             state,
             now,
             sponsor: None,

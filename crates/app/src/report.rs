@@ -8,11 +8,11 @@ use crate::audit::Audit;
 use crate::situation::{CopiedEvidence, RecordCache, Situation};
 use althing::records::{RecordLog, UseCounts};
 use althing_views::model::group_records::{GroupRecords, ReadLog};
-use althing_views::pages::report::{Period, Report, UnenforcedUses};
+use althing_views::pages::report::{ReportPage, ReportPeriod, UnenforcedUses};
 
 impl<'a> Audit<'a> {
     /// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
-    pub fn report(&self, period: Period, access: Access) -> io::Result<Report<'a>> {
+    pub fn report(&self, period: ReportPeriod, access: Access) -> io::Result<ReportPage<'a>> {
         let authorizer = self.authorizer;
         let state = authorizer.state();
         let range = period.first..=period.last;
@@ -71,7 +71,7 @@ impl<'a> Audit<'a> {
             .stops
             .into_iter()
             .map(|stop| (stop.proposal, stop.members));
-        Ok(Report {
+        Ok(ReportPage {
             outcomes: stops.has_confirmations.then(|| outcomes.collect()),
             is_copy: self.is_of_copy(),
             authorizer,

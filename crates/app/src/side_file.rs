@@ -10,12 +10,12 @@ use serde::de::DeserializeOwned;
 use althing::internal::{files, side_files};
 
 #[derive(Debug)]
-pub struct SideFile {
+pub struct LocatedSideFile {
     dir: PathBuf,
     file: side_files::SideFile,
 }
 
-impl SideFile {
+impl LocatedSideFile {
     pub fn new(dir: &Path, file: side_files::SideFile) -> Self {
         let dir = files::resolve(dir);
         Self { dir, file }

@@ -22,7 +22,7 @@ use althing::{NodeId, State, Subject};
 use althing_hosting::Node;
 use althing_hosting::internal::{CopiedConfirmations, GroupUse, UseLists, ledger_dir};
 use althing_views::SettledState;
-use althing_views::model::refusals::Refusal;
+use althing_views::model::refusals::RefusedRequests;
 use althing_views::model::standing::has_block;
 use althing_views::moment::MomentViews as _;
 use althing_views::wording::names::Names;
@@ -196,7 +196,7 @@ impl<'a> Situation<'a> {
     /// Returns whether this installation has blocked or refused a subject, which the ledger need not know.
     pub fn is_blocked_or_refused(&self, subject: &Subject) -> bool {
         let was_refused =
-            |records| !Refusal::all(self.authorizer, records, Some(subject)).is_empty();
+            |records| !RefusedRequests::all(self.authorizer, records, Some(subject)).is_empty();
         has_block(self.authorizer.blocks(), subject) || self.records().is_ok_and(was_refused)
     }
 }

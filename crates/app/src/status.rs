@@ -43,7 +43,7 @@ use althing_hosting::internal::{
 use althing_hosting::{NodeError, NodeReport};
 use althing_views::evidence::{EvidenceSummary, open_conflicts};
 use althing_views::model::notices::{Notice, Topic};
-use althing_views::model::refusals::Refusal;
+use althing_views::model::refusals::RefusedRequests;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
@@ -225,9 +225,9 @@ impl<'a> Status<'a> {
     }
 
     /// The recent refusals at this installation. They are not alerts, because a gate that refuses is doing its job.
-    pub fn refusals(&self, only: Option<&Subject>) -> Vec<Refusal> {
+    pub fn refusals(&self, only: Option<&Subject>) -> Vec<RefusedRequests> {
         match self.own.records {
-            Some(records) => Refusal::all(self.situation.authorizer, records, only),
+            Some(records) => RefusedRequests::all(self.situation.authorizer, records, only),
             None => Vec::new(),
         }
     }

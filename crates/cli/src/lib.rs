@@ -169,8 +169,8 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     };
 
     let urgency = match args.command {
-        CliCommand::Stop(_) | CliCommand::Status(_) => upstream::Urgency::Urgent,
-        _ => upstream::Urgency::Normal,
+        CliCommand::Stop(_) | CliCommand::Status(_) => upstream::DatabaseUrgency::Urgent,
+        _ => upstream::DatabaseUrgency::Normal,
     };
 
     let session = &if needs_no_installation {

@@ -28,7 +28,7 @@ use crate::exit::ExitReason;
 use crate::options::GlobalArgs;
 use crate::output::warning;
 use crate::state_directory::StateDirectory;
-use crate::upstream::{self, Urgency};
+use crate::upstream::{self, DatabaseUrgency};
 use althing::internal::side_files::HOST;
 use althing::keys::{KeyStore, KeyStoreError, PublicKeyExport};
 use althing::ledger::clock::system_time;
@@ -43,7 +43,7 @@ use althing_views::layout::{Text, escaped};
 use auditing::Pinning;
 use copy::CacheState;
 pub use copy::open_copy;
-pub use history::History;
+pub use history::IntactHistory;
 pub use ledger::{check_intact, each_line};
 pub use past::PastArgs;
 pub use status_line::BLANK;
@@ -77,11 +77,11 @@ pub struct CliSession {
 impl CliSession {
     /// Creates a session from the global options.
     pub fn new(global: &GlobalArgs) -> Result<Self, CliError> {
-        Self::with_urgency(global, Urgency::Normal)
+        Self::with_urgency(global, DatabaseUrgency::Normal)
     }
 
     /// Like [`new`](Self::new), but `urgency` sets how long to wait for a database.
-    pub fn with_urgency(global: &GlobalArgs, urgency: Urgency) -> Result<Self, CliError> {
+    pub fn with_urgency(global: &GlobalArgs, urgency: DatabaseUrgency) -> Result<Self, CliError> {
         let keys = global.keys.clone().map_or_else(default_key_dir, Ok)?;
         let memory = StateDirectory::new(global.state.clone());
 

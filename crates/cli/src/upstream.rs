@@ -15,7 +15,7 @@ pub use local_data::copy_of;
 
 /// How a command treats a database that does not answer.
 #[derive(Clone, Copy)]
-pub enum Urgency {
+pub enum DatabaseUrgency {
     /// The command needs the database, so it waits and tells the user.
     Normal,
     /// The command soon falls back to the cache, and reports the outage itself.
@@ -27,7 +27,7 @@ pub enum Urgency {
 pub fn named(
     ledger: &Path,
     wait: LockTimeout,
-    urgency: Urgency,
+    urgency: DatabaseUrgency,
     tell: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<Option<Arc<dyn Upstream>>, CliError> {
     let url = ledger
@@ -40,7 +40,7 @@ pub fn named(
 fn table(
     url: &str,
     wait: LockTimeout,
-    urgency: Urgency,
+    urgency: DatabaseUrgency,
     tell: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<Arc<dyn Upstream>, CliError> {
     use althing_postgres::{DatabaseAddress, DatabaseAddressError, PostgresTable};
@@ -50,8 +50,8 @@ fn table(
         .map_err(|error: DatabaseAddressError| CliError::usage(error.code(), error.to_string()))?;
     let table = PostgresTable::new(address).waiting(wait).interactive();
     Ok(Arc::new(match urgency {
-        Urgency::Normal => table.telling(tell),
-        Urgency::Urgent => table.urgent(),
+        DatabaseUrgency::Normal => table.telling(tell),
+        DatabaseUrgency::Urgent => table.urgent(),
     }))
 }
 
@@ -59,7 +59,7 @@ fn table(
 fn table(
     _: &str,
     _: LockTimeout,
-    _: Urgency,
+    _: DatabaseUrgency,
     _: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<Arc<dyn Upstream>, CliError> {
     Err(CliError::usage(

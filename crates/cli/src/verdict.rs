@@ -23,7 +23,7 @@ use althing_views::wording::{answers, model_files};
 const SHOWN_GRANTS: usize = 10;
 
 /// A decision, with the information that is available to explain it.
-pub struct Verdict<'a> {
+pub struct ExplainedVerdict<'a> {
     decision: &'a Decision,
     context: &'a Context,
     /// The state that the decision is based on. `None` if the decision came from a server or a receipt.
@@ -35,7 +35,7 @@ pub struct Verdict<'a> {
     names: Option<Names<'a>>,
 }
 
-impl<'a> Verdict<'a> {
+impl<'a> ExplainedVerdict<'a> {
     pub fn new(
         decision: &'a Decision,
         context: &'a Context,

@@ -15,7 +15,7 @@ use crate::client::ClusterClient;
 use crate::control::{ControlRequest, ReplicaStatus};
 use crate::convert::{SetupArgs, convert};
 use crate::error::ClusterError;
-use crate::logging::LogArgs;
+use crate::logging::LoggingArgs;
 use crate::outcome::CommandOutcome;
 use crate::run::{KEY_DIR, NodeExit, run_with_state};
 use crate::setup;
@@ -91,7 +91,7 @@ enum ClusterCommand {
         #[arg(long, hide = true)]
         attached: bool,
         #[command(flatten)]
-        log: LogArgs,
+        log: LoggingArgs,
     },
     /// Show the status of a running node.
     Status {
@@ -231,7 +231,12 @@ fn status(dir: &Path) -> CommandResult {
     Ok((exit, status))
 }
 
-fn run_node(dir: &Path, state: Option<&Path>, is_attached: bool, log: &LogArgs) -> CommandResult {
+fn run_node(
+    dir: &Path,
+    state: Option<&Path>,
+    is_attached: bool,
+    log: &LoggingArgs,
+) -> CommandResult {
     if is_attached {
         std::thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());

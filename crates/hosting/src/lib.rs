@@ -86,7 +86,7 @@ pub mod internal {
     pub use crate::owner_token::{OwnerTokenFiles, local_addresses, owner_token};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
     pub use crate::protocol::codes;
-    pub use crate::protocol::delivery::Delivery;
+    pub use crate::protocol::delivery::StopDelivery;
     pub use crate::protocol::exchange::Summary;
     pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED, WaitingWrapper};
     pub use crate::protocol::leases::{

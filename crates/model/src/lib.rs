@@ -29,24 +29,21 @@ mod statements;
 mod votes;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
+use althing::ledger::SharedVerifier;
 use althing::rules::policy::Rule;
 use althing::rules::{Command, Constitution, DatedEvent};
 use althing::values::digest::Digest;
 use althing::values::slug::Slug;
 use althing::{
     Context, GrantId, GrantKind, LedgerId, NodeId, Policy, Proposal, ProposalId, ProposalStatus,
-    PublicKey, SignatureVerifier, Subject, Timestamp, Weight,
+    PublicKey, Subject, Timestamp, Weight,
 };
 
 pub use history::IllegalEntry;
 
 /// The stable code of a refusal.
 pub type RefusalCode = &'static str;
-
-/// A signature verifier, as ledgers use it.
-pub type SharedVerifier = Arc<dyn SignatureVerifier + Send + Sync>;
 
 /// A group, as the specification defines it.
 #[derive(Clone)]

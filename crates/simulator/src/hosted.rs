@@ -18,7 +18,7 @@ use althing::{Checkpoint, Command, Genesis, Head, State, Timestamp};
 use althing_hosting::{Node, NodeError};
 
 use crate::founding::START;
-use crate::machines::{Machines, Usage, ask, submit};
+use crate::machines::{MachineUse, Machines, ask, submit};
 use crate::network::MemberSet;
 use crate::promise::Promise;
 use crate::replica::read_entries;
@@ -62,12 +62,12 @@ impl World<'_> {
         };
         let machines = Rc::new(Machines::found(
             genesis,
-            &vec![Usage::Absent; count],
+            &vec![MachineUse::Absent; count],
             count,
             tap,
         )?);
 
-        machines.set_usage(0, Usage::Announced);
+        machines.set_usage(0, MachineUse::Announced);
         machines.try_start(0)?;
         self.hosted = Hosted {
             machines: Some(Rc::clone(&machines)),
@@ -315,7 +315,7 @@ impl World<'_> {
         // A member without an installation reads the host's pages.
         for member in machines
             .all()
-            .filter(|member| machines.usage(*member) == Usage::Absent)
+            .filter(|member| machines.usage(*member) == MachineUse::Absent)
         {
             let known = self.members[member].replica.entries.len();
             let is_hidden =

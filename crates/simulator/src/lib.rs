@@ -323,7 +323,8 @@ impl<'f> Simulation<'f> {
 #[doc(hidden)]
 pub mod internal {
     pub use crate::machines::{
-        Faults, Machines, Network, Usage, Wire, ask, copy_dir, machine_at, submit, unreachable, url,
+        Faults, MachineNetwork, MachineUse, Machines, Wire, ask, copy_dir, machine_at, submit,
+        unreachable, url,
     };
     pub use crate::search_times::{SearchTimes, VoteTimes};
 }

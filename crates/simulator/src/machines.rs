@@ -33,7 +33,7 @@ pub use wire::{Faults, Wire, machine_at, submit, unreachable, url};
 
 /// How a machine is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Usage {
+pub enum MachineUse {
     /// `althing serve --url`
     Announced,
     /// `althing serve`, with an open port.
@@ -57,11 +57,11 @@ pub struct Machine {
     /// The running server, or the last command.
     node: Mutex<Option<Arc<Node>>>,
     is_cut_off: AtomicBool,
-    usage: Mutex<Usage>,
+    usage: Mutex<MachineUse>,
 }
 
 /// The machines, the true time, and the faults of the network between them.
-pub struct Network<F> {
+pub struct MachineNetwork<F> {
     /// The members' machines, and then those of a fleet, which have a token and no key.
     pub machines: Vec<Machine>,
     /// The members. Each has the seeded key of its index.
@@ -71,7 +71,7 @@ pub struct Network<F> {
     faults: F,
 }
 
-impl<F> Deref for Network<F> {
+impl<F> Deref for MachineNetwork<F> {
     type Target = F;
 
     fn deref(&self) -> &F {
@@ -79,16 +79,16 @@ impl<F> Deref for Network<F> {
     }
 }
 
-/// A [`Network`], and what its operators can do. Dropping it stops the servers and deletes their files.
+/// A [`MachineNetwork`], and what its operators can do. Dropping it stops the servers and deletes their files.
 pub struct Machines<F: Faults> {
-    network: Arc<Network<F>>,
+    network: Arc<MachineNetwork<F>>,
     _dir: TempDir,
 }
 
 impl<F: Faults> Deref for Machines<F> {
-    type Target = Network<F>;
+    type Target = MachineNetwork<F>;
 
-    fn deref(&self) -> &Network<F> {
+    fn deref(&self) -> &MachineNetwork<F> {
         &self.network
     }
 }
@@ -99,7 +99,7 @@ impl<F: Faults> Drop for Machines<F> {
     }
 }
 
-impl<F: Faults> Network<F> {
+impl<F: Faults> MachineNetwork<F> {
     /// Every machine.
     pub fn all(&self) -> Range<usize> {
         0..self.machines.len()
@@ -127,18 +127,21 @@ impl<F: Faults> Network<F> {
     }
 
     /// How a machine is used.
-    pub fn usage(&self, machine: usize) -> Usage {
+    pub fn usage(&self, machine: usize) -> MachineUse {
         *self.machines[machine].usage.lock()
     }
 
     /// Changes how a machine is used, from its next start on.
-    pub fn set_usage(&self, machine: usize, usage: Usage) {
+    pub fn set_usage(&self, machine: usize, usage: MachineUse) {
         *self.machines[machine].usage.lock() = usage;
     }
 
     /// Returns whether a machine has an open port.
     pub fn listens(&self, machine: usize) -> bool {
-        matches!(self.usage(machine), Usage::Announced | Usage::Listening)
+        matches!(
+            self.usage(machine),
+            MachineUse::Announced | MachineUse::Listening
+        )
     }
 
     /// Returns whether a machine replicates with a token.
@@ -173,7 +176,7 @@ impl<F: Faults> Machines<F> {
     /// Founds a ledger on machine 0, and starts nothing. The first `members` machines get a key.
     pub fn found(
         genesis: &Genesis,
-        usages: &[Usage],
+        usages: &[MachineUse],
         members: usize,
         faults: F,
     ) -> Result<Self, NodeError> {
@@ -196,7 +199,7 @@ impl<F: Faults> Machines<F> {
         }
 
         let at = genesis.statement.content().created_at;
-        let network = Network {
+        let network = MachineNetwork {
             machines,
             ids,
             time: ((at.as_micros() / 1_000_000) as i64).into(),
@@ -256,9 +259,9 @@ impl<F: Faults> Machines<F> {
     pub fn try_start(&self, machine: usize) -> Result<(), NodeError> {
         self.stop(machine);
         let node = match self.usage(machine) {
-            Usage::CommandLine => self.open(machine)?,
+            MachineUse::CommandLine => self.open(machine)?,
             usage => self.builder(machine).serve(Serving {
-                url: (usage == Usage::Announced).then(|| url(machine)),
+                url: (usage == MachineUse::Announced).then(|| url(machine)),
                 ..Serving::default()
             })?,
         };

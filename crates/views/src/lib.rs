@@ -12,7 +12,6 @@
 #![allow(missing_docs, reason = "internal")]
 
 pub mod answer;
-pub mod audit;
 pub mod authorizations;
 pub mod checkpoint;
 pub mod evidence;

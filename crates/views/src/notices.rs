@@ -18,12 +18,12 @@ use std::collections::BTreeMap;
 use crate::SettledState;
 use crate::forms::review;
 use crate::links::LinkStyle;
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, live_grants};
 use crate::model::system_uses::Use;
-use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::model::timeline::{EventKind, Timeline, TimelineEvent, system_of};
 use crate::model::versions::{Version, VersionIndex};
 use crate::model::vote_state::VoteState;
 use crate::wording::names::Names;
@@ -54,7 +54,7 @@ impl Timeline<'_> {
     pub(crate) fn notices_about(
         &self,
         names: &Names<'_>,
-        events: &[Event<'_>],
+        events: &[TimelineEvent<'_>],
         only: Option<&Use>,
         reader: Option<NodeId>,
     ) -> Vec<Notice> {
@@ -153,8 +153,8 @@ struct Notifier<'a> {
 
 impl<'a> Notifier<'a> {
     /// The status of a subject's best grant; `None` if all have ended.
-    fn status(&self, subject: &Subject, at: Timestamp) -> Option<Status> {
-        self.live(subject, at).iter().map(Status::from).min()
+    fn status(&self, subject: &Subject, at: Timestamp) -> Option<SystemStatus> {
+        self.live(subject, at).iter().map(SystemStatus::from).min()
     }
 
     fn live(&self, subject: &Subject, at: Timestamp) -> Vec<GrantStanding> {
@@ -206,12 +206,12 @@ impl<'a> Notifier<'a> {
         }
     }
 
-    fn is_within(&self, event: &Event<'_>, lead: Seconds) -> bool {
+    fn is_within(&self, event: &TimelineEvent<'_>, lead: Seconds) -> bool {
         event.at <= self.now.saturating_add(lead)
     }
 
     /// Whether a past event is recent, and the group has passed nothing about its system since.
-    fn is_news(&self, event: &Event<'_>) -> bool {
+    fn is_news(&self, event: &TimelineEvent<'_>) -> bool {
         self.now < event.at.saturating_add(NEWS)
             && !self.votes_after(event).any(|(later, outcome)| {
                 outcome == Outcome::Passed && !is_elsewhere(event.proposal, later)
@@ -219,7 +219,10 @@ impl<'a> Notifier<'a> {
     }
 
     /// The votes on the same use, or on its whole system, that have ended since an event.
-    fn votes_after(&self, event: &Event<'_>) -> impl Iterator<Item = (&'a ProposalState, Outcome)> {
+    fn votes_after(
+        &self,
+        event: &TimelineEvent<'_>,
+    ) -> impl Iterator<Item = (&'a ProposalState, Outcome)> {
         let system = system_of(&event.proposal.content.action);
         let start = self
             .timeline

@@ -15,7 +15,8 @@ use althing::{GrantKind, Subject, Timestamp};
 /// When a subject lost its permission, when it stopped, and how often it has been denied since.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[non_exhaustive]
-pub struct StopReport {
+#[schemars(rename = "StopReport")]
+pub struct StopTimes {
     /// The model or agent.
     pub subject: Subject,
     /// `revoked`, `expired`, `frozen` or `blocked`.
@@ -32,7 +33,7 @@ pub struct StopReport {
     pub unstopped: usize,
 }
 
-impl StopReport {
+impl StopTimes {
     /// The report for a subject that is stopped now and has enforcement records.
     #[must_use]
     pub fn of(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Self> {
@@ -124,7 +125,7 @@ fn block(events: &Enforcement) -> Option<Cause> {
     (Some(blocked) > events.last(EventKind::Unblocked)).then_some((blocked, "blocked"))
 }
 
-impl StopReport {
+impl StopTimes {
     /// The report as one line, with its times formatted by `time`.
     pub(crate) fn worded(&self, time: fn(Timestamp) -> String) -> String {
         let mut text = format!("{} {}", self.cause, time(self.since));
@@ -148,7 +149,7 @@ impl StopReport {
     }
 }
 
-impl fmt::Display for StopReport {
+impl fmt::Display for StopTimes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.worded(log_time))
     }

@@ -10,7 +10,7 @@ use super::status_column::likely_status;
 use althing_views::wording::words::shortened;
 
 /// The rows that have content, each with the number that the spreadsheet shows.
-pub type Rows = Vec<(u64, Vec<String>)>;
+pub type SheetRows = Vec<(u64, Vec<String>)>;
 
 /// The cell limit for transposing a sheet. Transposing pads short rows, so it can need much more memory.
 const MAX_TURNED_CELLS: usize = 1_000_000;
@@ -181,7 +181,7 @@ impl FromStr for Field {
 
 /// What the user has said about the spreadsheet. Everything else is guessed.
 #[derive(Debug, Clone, Default)]
-pub struct Mapping {
+pub struct ColumnChoices {
     pub sheet: Option<String>,
     /// The heading for a field, or `None` to read no column for it.
     pub columns: BTreeMap<Field, Option<String>>,
@@ -209,7 +209,7 @@ pub struct Register {
     pub header: Header,
     /// The numbers of the header rows below the main one. They are reported in case one actually describes a system.
     pub(crate) lower_header_rows: Vec<u64>,
-    pub(crate) rows: Rows,
+    pub(crate) rows: SheetRows,
     in_use: Vec<String>,
     /// Whether the user chose the status column, or it has a usual heading with no group heading above it.
     is_status_certain: bool,
@@ -223,7 +223,7 @@ impl Register {
     ///
     /// # Errors
     /// A message if there is no such sheet, or it is empty.
-    pub fn find(sheets: Vec<(String, Rows)>, mapping: &Mapping) -> Result<Self, String> {
+    pub fn find(sheets: Vec<(String, SheetRows)>, mapping: &ColumnChoices) -> Result<Self, String> {
         let names = Vec::from_iter(sheets.iter().map(|(name, _)| name.clone()));
         let is_wanted = |name: &String| mapping.sheet.as_ref().is_none_or(|wanted| wanted == name);
         let wanted = sheets.into_iter().filter(|(name, _)| is_wanted(name));
@@ -252,7 +252,7 @@ impl Register {
         Ok(register)
     }
 
-    fn of(sheet: String, rows: Rows, mapping: &Mapping) -> Option<Self> {
+    fn of(sheet: String, rows: SheetRows, mapping: &ColumnChoices) -> Option<Self> {
         let upright = Header::find(&rows, mapping)?;
         let turned = turn(&rows).and_then(|turned| Some((Header::find(&turned, mapping)?, turned)));
         let (mut header, mut top, is_turned) = match turned {
@@ -292,7 +292,7 @@ impl Register {
 
     /// # Errors
     /// A message if a chosen heading is missing, a field's column is unclear, or no column has the names.
-    pub fn check(&self, mapping: &Mapping) -> Result<(), String> {
+    pub fn check(&self, mapping: &ColumnChoices) -> Result<(), String> {
         let headings = &self.header.headings;
         let lacks_names = !self.header.has(Field::Name);
         if let Some(missing) = self
@@ -465,7 +465,7 @@ impl Register {
 }
 
 /// Transposes a sheet. Only short sheets qualify, because each of their rows would be a field.
-fn turn(rows: &Rows) -> Option<Rows> {
+fn turn(rows: &SheetRows) -> Option<SheetRows> {
     let width = rows
         .iter()
         .map(|(_, cells)| cells.len())

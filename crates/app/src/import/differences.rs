@@ -16,7 +16,7 @@ use althing_views::wording::words::shortened;
 /// A use about which a spreadsheet and the group disagree.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Difference {
+pub struct UseDifference {
     pub subject: Subject,
     pub name: String,
     pub owner: String,
@@ -29,7 +29,7 @@ pub struct Difference {
     pub place: Option<String>,
 }
 
-impl fmt::Display for Difference {
+impl fmt::Display for UseDifference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", shortened(&self.name, 80))?;
         if !self.owner.is_empty() && !self.name.ends_with(&format!("({})", self.owner)) {
@@ -70,7 +70,7 @@ impl Listed {
         state: &State,
         history: &History<'_>,
         now: Timestamp,
-    ) -> Vec<Difference> {
+    ) -> Vec<UseDifference> {
         let unexpired = state.grants.ending_after(now).into_iter();
         let approved = unexpired
             .filter(|(id, grant)| state.grants.stands(*id) && grant.kind != GrantKind::Delegation);
@@ -82,7 +82,7 @@ impl Listed {
                 && !self.has(&found)
                 && seen.insert(found.id)
             {
-                missing.push(Difference {
+                missing.push(UseDifference {
                     name: found.name().to_owned(),
                     subject: found.subject,
                     owner: found.facts.owner,

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::columns::{Field, Mapping, Rows, plain};
+use super::columns::{ColumnChoices, Field, SheetRows, plain};
 use althing_views::input;
 use althing_views::wording::words::shortened;
 
@@ -93,14 +93,14 @@ pub struct Header {
 
 impl Header {
     /// Finds the header. Returns `None` if there are no rows.
-    pub(crate) fn find(rows: &Rows, mapping: &Mapping) -> Option<Self> {
+    pub(crate) fn find(rows: &SheetRows, mapping: &ColumnChoices) -> Option<Self> {
         let header = Self::around_best_row(rows, mapping, mapping)?;
         if header.missing(mapping).is_none() {
             return Some(header);
         }
         // A chosen label such as "Owner / Team" spans several rows, so no single row matches it. Locate the header
         // without the user's choices, as it was located when the label was offered.
-        let guessed = Self::around_best_row(rows, &Mapping::default(), mapping)?;
+        let guessed = Self::around_best_row(rows, &ColumnChoices::default(), mapping)?;
         let is_label = |chosen: &String| !rows.iter().any(|(_, cells)| cells.contains(chosen));
         let has_labels = mapping.columns.values().flatten().any(is_label);
         if has_labels && guessed.missing(mapping).is_none() {
@@ -109,7 +109,11 @@ impl Header {
         Some(header)
     }
 
-    fn around_best_row(rows: &Rows, sought: &Mapping, mapping: &Mapping) -> Option<Self> {
+    fn around_best_row(
+        rows: &SheetRows,
+        sought: &ColumnChoices,
+        mapping: &ColumnChoices,
+    ) -> Option<Self> {
         let candidates = rows.iter().take(TITLE_ROWS).enumerate();
         let ranked = candidates.map(|(index, (_, cells))| {
             let found = fields_in(cells, sought);
@@ -142,7 +146,7 @@ impl Header {
 
     /// Assigns columns to fields: first by the user's choice or the column's own heading, then by the group heading
     /// above it, and finally by keywords.
-    fn assign(&mut self, mapping: &Mapping) {
+    fn assign(&mut self, mapping: &ColumnChoices) {
         for field in Field::ALL {
             let found = match mapping.columns.get(&field) {
                 Some(Some(chosen)) => self.chosen(chosen),
@@ -230,7 +234,7 @@ impl Header {
     }
 
     /// Returns a heading that the user chose but the sheet lacks.
-    pub(crate) fn missing<'m>(&self, mapping: &'m Mapping) -> Option<&'m str> {
+    pub(crate) fn missing<'m>(&self, mapping: &'m ColumnChoices) -> Option<&'m str> {
         let mut absent = mapping
             .columns
             .iter()
@@ -248,7 +252,7 @@ pub(super) fn cell(cells: &[String], column: usize) -> &str {
 }
 
 /// The fields that one row has a heading for, each with the first such column.
-fn fields_in(cells: &[String], mapping: &Mapping) -> BTreeMap<Field, usize> {
+fn fields_in(cells: &[String], mapping: &ColumnChoices) -> BTreeMap<Field, usize> {
     let folded = Vec::from_iter(cells.iter().map(|heading| plain(heading)));
     let position = |wanted: &str| {
         let mut headings = folded.iter();

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::columns::{Rows, SEARCHED_COLUMNS, plain};
+use super::columns::{SEARCHED_COLUMNS, SheetRows, plain};
 use super::header::{Header, Match, cell};
 use super::stage::Stage;
 
@@ -25,7 +25,7 @@ struct Candidate {
 
 /// Leaves the choice to the user if none of several columns is clearly the system's, and they disagree about a row or
 /// none says that a system is in use.
-pub(super) fn likely_status(header: &Header, rows: &Rows, in_use: &[String]) -> Option<Match> {
+pub(super) fn likely_status(header: &Header, rows: &SheetRows, in_use: &[String]) -> Option<Match> {
     let columns = 0..header.headings.len().min(SEARCHED_COLUMNS);
     let unread = columns.filter(|column| !header.is_read(*column));
     let mut found =
@@ -49,7 +49,12 @@ pub(super) fn likely_status(header: &Header, rows: &Rows, in_use: &[String]) -> 
     Some(unclear(&found))
 }
 
-fn candidate(header: &Header, column: usize, rows: &Rows, in_use: &[String]) -> Option<Candidate> {
+fn candidate(
+    header: &Header,
+    column: usize,
+    rows: &SheetRows,
+    in_use: &[String],
+) -> Option<Candidate> {
     let heading = plain(&header.headings[column].label);
     let cells = Vec::from_iter(rows.iter().map(|(_, cells)| cell(cells, column)));
     let recognized = Vec::from_iter(cells.iter().filter_map(|cell| Stage::named(cell)));

@@ -18,10 +18,10 @@ use althing_hosting::NodeReport;
 use althing_hosting::internal::{ConfirmedStop, OpenLease, WaitingWrapper};
 use althing_views::View;
 use althing_views::model::notices::Notice;
-use althing_views::model::refusals::Refusal;
+use althing_views::model::refusals::RefusedRequests;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::status::StatusView;
-use althing_views::stops::StopReport;
+use althing_views::stops::StopTimes;
 use althing_views::uses::UnjudgedCalls;
 use althing_views::wording::refusals;
 
@@ -50,7 +50,7 @@ pub struct StatusDocument<'a> {
     /// The stops that this installation still enforces although its ledger has lost them.
     dropped: &'a [DroppedDecision],
     /// What the current stops have done on this installation, according to its records.
-    stops: Vec<StopReport>,
+    stops: Vec<StopTimes>,
     /// The recent stops, with what each member has confirmed.
     confirmations: &'a [ConfirmedStop],
     /// The running work that the reader may see.
@@ -84,7 +84,7 @@ pub struct StatusDocument<'a> {
 #[derive(Serialize, schemars::JsonSchema)]
 pub struct RefusalView {
     #[serde(flatten)]
-    pub refusal: Refusal,
+    pub refusal: RefusedRequests,
     /// The command that would allow them, if there is one.
     pub command: Option<String>,
 }
@@ -104,11 +104,11 @@ impl Status<'_> {
     }
 
     /// What the current stops have done on this installation, according to its records.
-    pub fn stops(&self) -> Vec<StopReport> {
+    pub fn stops(&self) -> Vec<StopTimes> {
         let Some(records) = self.own.records else {
             return Vec::new();
         };
-        let mut stops = StopReport::all(&self.situation.state, records);
+        let mut stops = StopTimes::all(&self.situation.state, records);
         stops.retain(|stop| stop.is_current(self.situation.authorizer));
         stops
     }

@@ -38,7 +38,7 @@ const MAX_METADATA_BYTES: u64 = 1 << 20;
 
 /// The contents of `backup.json`, the archive's first entry.
 #[derive(Serialize, Deserialize)]
-pub struct Header {
+pub struct BackupHeader {
     format: String,
     pub ledger: LedgerId,
     pub created_at: Timestamp,
@@ -46,7 +46,7 @@ pub struct Header {
     pub is_database: bool,
 }
 
-impl Header {
+impl BackupHeader {
     pub fn new(ledger: LedgerId, created_at: Timestamp, is_database: bool) -> Self {
         Self {
             format: FORMAT.to_owned(),
@@ -78,10 +78,10 @@ pub struct Item {
     pub mode: u32,
     /// The modification time in POSIX seconds. `None` means the time of the backup.
     pub modified: Option<u64>,
-    pub content: Content,
+    pub content: EntryContent,
 }
 
-pub enum Content {
+pub enum EntryContent {
     Directory,
     Bytes(Zeroizing<Vec<u8>>),
     /// The first bytes of a file that is only ever appended to.
@@ -92,7 +92,7 @@ pub enum Content {
 }
 
 /// Writes an archive.
-pub fn write(output: impl Write, header: &Header, items: &[Item]) -> io::Result<()> {
+pub fn write(output: impl Write, header: &BackupHeader, items: &[Item]) -> io::Result<()> {
     let created_at = header.created_at.as_micros() / 1_000_000;
     let mut writer = Writer {
         tar: tar::Builder::new(GzEncoder::new(output, Compression::fast())),
@@ -105,14 +105,14 @@ pub fn write(output: impl Write, header: &Header, items: &[Item]) -> io::Result<
     for item in items {
         writer.modified = item.modified.unwrap_or(created_at);
         match &item.content {
-            Content::Directory => {
+            EntryContent::Directory => {
                 let mut entry = writer.entry(EntryType::Directory, item.mode, 0);
                 writer
                     .tar
                     .append_data(&mut entry, &item.name, io::empty())?;
             }
-            Content::Bytes(bytes) => writer.add_bytes(&item.name, item.mode, bytes)?,
-            Content::Start { path, length } => {
+            EntryContent::Bytes(bytes) => writer.add_bytes(&item.name, item.mode, bytes)?,
+            EntryContent::Start { path, length } => {
                 let file = files::open(path).map_err(|_| changed(&item.name))?;
                 writer.add(&item.name, item.mode, *length, file)?;
             }
@@ -165,7 +165,7 @@ impl<W: Write> Writer<W> {
 
 /// An archive whose hashes are all correct.
 pub struct Verified {
-    pub header: Header,
+    pub header: BackupHeader,
     /// The hash of [`SUMS`], which covers the header and every file.
     pub digest: Digest,
     /// The number of lines in the ledger's segments.
@@ -195,7 +195,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Verified, CliErro
         let mut content = Hashed::new(entry);
 
         if header.is_none() && name == HEADER {
-            header = Some(Header::parse(&read_up_to(
+            header = Some(BackupHeader::parse(&read_up_to(
                 &mut content,
                 MAX_METADATA_BYTES,
             )?)?);
@@ -254,7 +254,7 @@ pub fn peek(mut input: impl Read) -> Result<(LedgerId, impl Read), CliError> {
     let mut first = first
         .ok_or_else(|| damaged("it ends early"))?
         .map_err(damaged)?;
-    let header = Header::parse(&read_up_to(&mut first, MAX_METADATA_BYTES)?)?;
+    let header = BackupHeader::parse(&read_up_to(&mut first, MAX_METADATA_BYTES)?)?;
     drop(first);
     Ok((header.ledger, io::Cursor::new(start).chain(input)))
 }
@@ -401,7 +401,7 @@ mod tests {
         let mut bytes = Vec::new();
         write(
             &mut bytes,
-            &Header::new(ledger, Timestamp::EARLIEST, false),
+            &BackupHeader::new(ledger, Timestamp::EARLIEST, false),
             items,
         )
         .unwrap();
@@ -413,7 +413,7 @@ mod tests {
             modified: None,
             name: name.to_owned(),
             mode: 0o600,
-            content: Content::Bytes(Zeroizing::new(content.into())),
+            content: EntryContent::Bytes(Zeroizing::new(content.into())),
         }
     }
 

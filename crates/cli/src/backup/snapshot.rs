@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 
-use super::archive::{Content, Item, changed, is_open_lease};
+use super::archive::{EntryContent, Item, changed, is_open_lease};
 use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use althing::KeyStore;
@@ -79,7 +79,7 @@ impl Snapshot {
             name: LEDGER.to_owned(),
             mode: own_mode(files::examine_dir(&dir).map_err(at(&dir))?.mode()),
             modified: None,
-            content: Content::Directory,
+            content: EntryContent::Directory,
         });
 
         let later = [LEDGER, DECISIONS, RECORDS];
@@ -193,7 +193,7 @@ impl Snapshot {
         } else if fs::canonicalize(path).is_ok_and(|dir| self.excluded.contains(&dir)) {
             return Ok(());
         } else {
-            Content::Directory
+            EntryContent::Directory
         };
 
         self.items.push(Item {
@@ -213,19 +213,19 @@ impl Snapshot {
     }
 }
 
-fn content_of(path: &Path, name: &str) -> io::Result<Content> {
+fn content_of(path: &Path, name: &str) -> io::Result<EntryContent> {
     let mut file = files::open(path)?;
     let length = file.metadata()?.len();
     if name.ends_with(".jsonl") && length > LONG_BYTES {
         let path = path.to_owned();
-        return Ok(Content::Start { path, length });
+        return Ok(EntryContent::Start { path, length });
     }
 
     // Growing the buffer would leave copies of secrets behind.
     let mut bytes = Zeroizing::new(Vec::new());
     bytes.try_reserve_exact(usize::try_from(length).unwrap_or(usize::MAX))?;
     file.read_to_end(&mut bytes)?;
-    Ok(Content::Bytes(bytes))
+    Ok(EntryContent::Bytes(bytes))
 }
 
 /// The mode without what a Kubernetes `fsGroup` has added.

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-use crate::backup::archive::{self, Header};
+use crate::backup::archive::{self, BackupHeader};
 use crate::backup::snapshot::Snapshot;
 use crate::backup::{database, verify_records};
 use crate::error::CliError;
@@ -214,7 +214,7 @@ fn back_up(
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
     let records = verify_records(dir, &view.state, session)?;
 
-    let header = Header::new(view.state.ledger, created_at, session.upstream().is_some());
+    let header = BackupHeader::new(view.state.ledger, created_at, session.upstream().is_some());
     let report = BackupReport {
         file: args.file.display().to_string(),
         ledger: view.state.ledger,
@@ -284,13 +284,13 @@ fn keys_of(session: &CliSession, role: Role) -> Result<KeyStore, CliError> {
     }
 }
 
-fn write(output: impl Write, header: &Header, snapshot: &Snapshot) -> io::Result<()> {
+fn write(output: impl Write, header: &BackupHeader, snapshot: &Snapshot) -> io::Result<()> {
     archive::write(BufWriter::new(output), header, &snapshot.items)?;
     snapshot.check_same_history()
 }
 
 /// Writes the archive to a temporary file, and renames it to `path` only after reading it back successfully.
-fn write_file(path: &Path, header: &Header, snapshot: &Snapshot) -> Result<(), CliError> {
+fn write_file(path: &Path, header: &BackupHeader, snapshot: &Snapshot) -> Result<(), CliError> {
     let failed = |error: io::Error| CliError::file(path, &error);
     let path = files::resolve(path);
     let dir = files::parent_of(&path);

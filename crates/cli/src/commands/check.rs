@@ -18,7 +18,7 @@ use crate::exit::{ExitReason, help};
 use crate::options::{each_pair, parse_ledger};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
-use crate::verdict::{Verdict, hint_to_state};
+use crate::verdict::{ExplainedVerdict, hint_to_state};
 use althing::SubjectName;
 use althing::artifacts::Artifact;
 use althing::authorization::Question;
@@ -252,7 +252,7 @@ pub fn run(
         let answer = ask_receipt(asked, file, &context, session)?;
         let decision = Decision::from(&answer.check);
         let files = FilesDenial::default();
-        let mut text = Verdict::new(&decision, &context, None, &files).text(Text::new());
+        let mut text = ExplainedVerdict::new(&decision, &context, None, &files).text(Text::new());
         text.append(fields(&answer.trust.fields()));
         text.append(answer.trust.caveats());
         report(answer, &decision, &files, text, output);
@@ -301,7 +301,7 @@ pub fn run(
 
     let state = found.settled();
     let decision = Decision::from(&answer);
-    let verdict = Verdict::new(&decision, &context, Some(&state), &denial);
+    let verdict = ExplainedVerdict::new(&decision, &context, Some(&state), &denial);
     let restated = verdict.restated(&asked.subject, &asked.context, asked.artifact.as_deref());
     let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));
     let mut text = verdict.text(hint.unwrap_or_default());

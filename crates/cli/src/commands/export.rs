@@ -15,11 +15,12 @@ use crate::exit::{ExitReason, help};
 use crate::filling::entries_of;
 use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
+use althing::audit::AuditLog;
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
+use althing::internal::ledger::Pager;
 use althing::internal::storage::LedgerReader;
 use althing_hosting::internal::codes;
-use althing_views::audit::AuditLog;
 use althing_views::layout::escaped;
 
 /// Arguments of `export`.
@@ -139,6 +140,7 @@ fn jsonl(reader: &LedgerReader, output: &CliOutput) -> Result<u64, CliError> {
 fn audit_json(reader: &LedgerReader, output: &CliOutput) -> Result<u64, CliError> {
     let mut entries = 0;
     let mut log = AuditLog::default();
+    let mut pager = Pager::temporary();
     let mut separator = "[\n";
 
     each_line(reader, |raw| {
@@ -147,7 +149,7 @@ fn audit_json(reader: &LedgerReader, output: &CliOutput) -> Result<u64, CliError
         })?;
         entries = line.seq;
         // Entries written by a newer version are skipped, because the audit log has no operation for them.
-        let audited = Entry::read(&line).map(|entry| log.read(&entry));
+        let audited = Entry::read(&line).map(|entry| log.read_paged(&entry, &mut pager));
         for entry in audited.unwrap_or_default() {
             let text = serde_json::to_string(&entry).unwrap_or_default();
             output.text(&format!("{separator}{text}"))?;

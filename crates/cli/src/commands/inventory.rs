@@ -15,8 +15,8 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::plan::Intent;
 use althing::{Subject, Timestamp};
-use althing_app::import::columns::{Field, Mapping, Register};
-use althing_app::import::{Change, Difference, ImportPlan, ImportTerms};
+use althing_app::import::columns::{ColumnChoices, Field, Register};
+use althing_app::import::{Change, ImportPlan, ImportTerms, UseDifference};
 use althing_hosting::internal::{Plans, codes};
 use althing_logs::Workbook;
 use althing_server::keep_imported_addresses;
@@ -100,8 +100,8 @@ struct ImportReport<'a> {
     awaiting_vote: usize,
     deferred: usize,
     skipped: Vec<String>,
-    refused: &'a [Difference],
-    missing: &'a [Difference],
+    refused: &'a [UseDifference],
+    missing: &'a [UseDifference],
     invalid: &'a [String],
     /// The heading of the column that each field was read from.
     columns: BTreeMap<&'static str, &'a str>,
@@ -253,7 +253,7 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
     let workbook = Workbook::read(&bytes)
         .map_err(|error| CliError::usage(error.code(), format!("{}: {error}", path.display())))?;
 
-    let mapping = Mapping {
+    let mapping = ColumnChoices {
         sheet: import.sheet.clone(),
         columns: import.columns.iter().cloned().collect(),
         in_use: import.in_use.clone(),

@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
-use crate::session::{CliSession, History};
+use crate::session::{CliSession, IntactHistory};
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
 use althing::rules::event::OPERATIONS;
@@ -158,7 +158,7 @@ impl<'a> LogPrinter<'a> {
     }
 
     /// Prints the matching entries from `first` to the end of the history, or backwards.
-    fn print(&mut self, first: u64, history: &History) -> Result<(), CliError> {
+    fn print(&mut self, first: u64, history: &IntactHistory) -> Result<(), CliError> {
         let mut starts = Vec::from_iter((first..=history.entries).step_by(PART as usize));
         if self.log.reverse {
             starts.reverse();

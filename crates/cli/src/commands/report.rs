@@ -18,7 +18,7 @@ use althing_app::audit::Audit;
 use althing_views::SettledState;
 use althing_views::input;
 use althing_views::layout::escaped;
-use althing_views::pages::report::Period;
+use althing_views::pages::report::ReportPeriod;
 use althing_views::wording::{findings, group_audit};
 
 const RESTORE: &str = "the report says so too. If another machine of this member anchors under the same name, give this \
@@ -103,7 +103,7 @@ fn write(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let now = SettledState::of(audit.authorizer).at;
-    let period = Period::new(arguments.since, arguments.until, now)
+    let period = ReportPeriod::new(arguments.since, arguments.until, now)
         .map_err(|problem| CliError::usage("report.period", problem))?;
     let report = audit
         .report(period, Access::Own)

@@ -48,7 +48,7 @@ For consensus rounds, replace the last line with:
   mode = \"cluster\"
   rounds = [{ fault = \"double-vote\", members = [\"bank\"] }]"
     ))]
-    Run(RunArgs),
+    Run(SimulateRunArgs),
     /// Search random scenarios, or the seeds of your own, for an invariant violation and shrink it.
     #[command(after_long_help = help!(
         "  althing simulate search group.toml --runs 100\n  althing simulate search --runs 10000\n  althing simulate search --mode cluster\n  althing simulate search --rules quorum > found.txt"
@@ -63,7 +63,7 @@ For consensus rounds, replace the last line with:
 
 /// Arguments of `simulate run`.
 #[derive(Debug, Args)]
-pub struct RunArgs {
+pub struct SimulateRunArgs {
     /// The scenario, in TOML. `-` reads standard input.
     scenario: PathBuf,
     /// The random seed for delays, losses and dishonest behaviour.

@@ -46,8 +46,8 @@ use arguments::Mappings;
 use authority::AgentAuthority;
 use calls::CANCEL_TIMEOUT;
 use guard::Guard;
-use leases::Interruption;
-use reply::Refusal;
+use leases::InterruptionCause;
+use reply::CallRefusal;
 use requests::Requests;
 use responses::Responses;
 
@@ -140,7 +140,7 @@ fn relay(
         let started = Instant::now();
         let exit_code = process.poll();
         if process.was_abandoned() {
-            break Err(Interruption::Paused);
+            break Err(InterruptionCause::Paused);
         }
         if let Some(code) = exit_code {
             break dismissal.map_or(Ok(code), Err);
@@ -172,9 +172,9 @@ fn relay(
         .inspect_err(|_| guard.withdraw_terms())?;
     match &ending {
         Ok(code) => guard.end_leases(&format!("exit code {code}"), false),
-        Err(Interruption::Denied(decision)) => guard.end_leases(decision.cause(), true),
-        Err(Interruption::Unavailable(_)) => guard.end_leases("unavailable", false),
-        Err(Interruption::Paused) => guard.end_leases("paused", false),
+        Err(InterruptionCause::Denied(decision)) => guard.end_leases(decision.cause(), true),
+        Err(InterruptionCause::Unavailable(_)) => guard.end_leases("unavailable", false),
+        Err(InterruptionCause::Paused) => guard.end_leases("paused", false),
     }
 
     let _ = responses.join();
@@ -186,29 +186,29 @@ fn relay(
 
 /// Tells the client why the server was stopped. Clients don't show standard error, and would report only a closed
 /// connection.
-fn answer_open_requests(guard: &Guard, interruption: &Interruption) {
+fn answer_open_requests(guard: &Guard, interruption: &InterruptionCause) {
     let text = interruption.text_for_client();
     let unanswered = guard.calls.lock().take_unanswered();
     for (id, takes_tool_result) in unanswered {
         // The client may have left already.
-        let _ = Refusal::denied(text.clone(), takes_tool_result).send(guard, &id);
+        let _ = CallRefusal::denied(text.clone(), takes_tool_result).send(guard, &id);
     }
 }
 
-fn stopped(interruption: Interruption) -> CliError {
+fn stopped(interruption: InterruptionCause) -> CliError {
     const CANCELLED: &str =
         "stopped the server, because nothing else shows that a cancelled call or task has ended.";
     match interruption {
-        Interruption::Denied(decision) => {
+        InterruptionCause::Denied(decision) => {
             let message = format!("{CANCELLED} {}", decision.sentence);
             CliError::new(ExitReason::Refused, "run.stopped", message)
         }
-        Interruption::Unavailable(problem) => {
+        InterruptionCause::Unavailable(problem) => {
             let message = format!("{CANCELLED} No decision was available: {problem}");
             CliError::new(ExitReason::Failure, "run.unavailable", message)
                 .hint("a longer --tolerance lets open calls outlast longer outages")
         }
-        Interruption::Paused => {
+        InterruptionCause::Paused => {
             let message =
                 "the watchdog stopped the server, because this wrapper was paused or hung";
             CliError::new(ExitReason::Failure, "run.paused", message)

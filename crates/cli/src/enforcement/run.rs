@@ -27,7 +27,7 @@ use crate::commands::check::context_and_files;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
-use crate::verdict::Verdict;
+use crate::verdict::ExplainedVerdict;
 use althing::artifacts::Artifact;
 use althing::{Context, GrantKind, SubjectName};
 use althing_hosting::internal::codes;
@@ -312,11 +312,11 @@ impl Wrapper<'_> {
         &self,
         decision: &Decision,
         files: &FilesDenial,
-        word: impl FnOnce(&Verdict<'_>) -> Obstacle,
+        word: impl FnOnce(&ExplainedVerdict<'_>) -> Obstacle,
     ) -> Obstacle {
         let authorizer = self.authority.authorizer();
         let state = authorizer.as_ref().map(SettledState::of);
-        word(&Verdict::new(
+        word(&ExplainedVerdict::new(
             decision,
             &self.context,
             state.as_ref(),

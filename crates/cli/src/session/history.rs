@@ -12,13 +12,13 @@ use althing::rules::Constitution;
 use althing::{Entry, Event, State};
 
 /// A ledger whose hash chain is intact.
-pub struct History {
+pub struct IntactHistory {
     pub entries: u64,
     /// The state after the last entry; `None` if this version can't read the founding.
     pub state: Option<Arc<State>>,
 }
 
-impl History {
+impl IntactHistory {
     /// Applies every entry that this version can read, without checking it.
     pub(super) fn without_rules(reader: &LedgerReader) -> Result<Self, CliError> {
         let mut state = None::<State>;

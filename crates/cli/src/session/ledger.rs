@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{CliSession, History};
+use super::{CliSession, IntactHistory};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::state_directory::gone;
@@ -119,16 +119,16 @@ impl CliSession {
 
     /// As [`reader`](Self::reader), but it takes the snapshot's word for the segments that have not changed since, and
     /// so reads only the newest entries. The state is for looking up names and proposals, and not for a decision.
-    pub fn history(&self) -> Result<History, CliError> {
+    pub fn history(&self) -> Result<IntactHistory, CliError> {
         self.catch_up()?;
         let Some(view) = self.builder().view_from_snapshot() else {
-            return History::without_rules(&self.reader()?);
+            return IntactHistory::without_rules(&self.reader()?);
         };
         if self.check_pinned(&self.ledger, &head_of(&view)).is_err() {
             // A failover may explain the mismatch, and only the node can tell.
             self.view()?;
         }
-        Ok(History {
+        Ok(IntactHistory {
             entries: view.head.seq,
             state: Some(view.state),
         })

@@ -1,6 +1,6 @@
 //! Which column of a spreadsheet each field is read from.
 
-use althing_app::import::columns::{Field, Mapping, Register};
+use althing_app::import::columns::{ColumnChoices, Field, Register};
 
 use crate::harness::{Place, Says as _};
 
@@ -12,9 +12,9 @@ fn read(sheet: &str, chosen: &[(Field, &str)]) -> String {
     let columns = chosen
         .iter()
         .map(|(field, label)| (*field, (!label.is_empty()).then(|| (*label).to_owned())));
-    let mapping = Mapping {
+    let mapping = ColumnChoices {
         columns: columns.collect(),
-        ..Mapping::default()
+        ..ColumnChoices::default()
     };
     let sheets = vec![(String::new(), (1..).zip(rows).collect())];
     let register = Register::find(sheets, &mapping).unwrap();

@@ -4,7 +4,7 @@ use arc_malachitebft_app_channel::Channels;
 use tracing::warn;
 
 use super::ClusterApplication;
-use crate::engine::{AlthingContext, ConsensusMessage, ValuePart, message};
+use crate::engine::{AlthingContext, EngineMessage, ValuePart, message};
 use althing::Command;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::clock::system_time;
@@ -13,7 +13,7 @@ use althing::rules::evidence::Evidence;
 
 impl ClusterApplication {
     /// Compares a message with its signer's earlier ones, and queues any evidence of equivocation.
-    pub(super) fn hear(&mut self, heard: &ConsensusMessage) {
+    pub(super) fn hear(&mut self, heard: &EngineMessage) {
         let (state, next) = (self.replica.state(), self.replica.next_height().0);
         let heard = message::signed_choice(state.ledger, heard);
         let found = self.watch.hear(&heard, state, next, &MlDsaVerifier);
@@ -22,7 +22,7 @@ impl ClusterApplication {
 
     /// Checks a message that the engine has received. A new one that conflicts with a decision is also queued for
     /// relaying, because other nodes may need it to detect equivocation.
-    pub(super) fn overhear(&mut self, heard: ConsensusMessage) {
+    pub(super) fn overhear(&mut self, heard: EngineMessage) {
         let choice = message::signed_choice(self.replica.state().ledger, &heard);
         let was_news = self.watch.is_news(&choice);
         self.hear(&heard);

@@ -22,7 +22,7 @@ use tracing::{debug, info};
 
 use crate::control::{ApplicationRequest, Quorum};
 use crate::engine::{
-    AlthingContext, ConsensusMessage, Height, Peers, SharedSigner, SignedValue, ValidatorAddress,
+    AlthingContext, EngineMessage, Height, Peers, SharedSigner, SignedValue, ValidatorAddress,
     ValueId, ValuePart, message,
 };
 use crate::error::ClusterError;
@@ -83,7 +83,7 @@ pub struct ClusterApplication {
     watch: MessageWatch,
     /// Evidence that has yet to be submitted, and messages that have yet to be relayed.
     to_accuse: Vec<ConsensusEquivocation>,
-    to_pass_on: Vec<ConsensusMessage>,
+    to_pass_on: Vec<EngineMessage>,
     /// Values that arrived before their height began.
     early: Vec<SignedValue>,
     /// The proposer, round and id of each value that was proposed at the next height.

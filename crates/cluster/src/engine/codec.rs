@@ -21,7 +21,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 
 use super::types::{
-    AlthingContext, ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature, Height,
+    AlthingContext, ConsensusProposal, ConsensusVote, EngineMessage, EngineSignature, Height,
     ValidatorAddress, ValueId, ValuePart,
 };
 use althing::values::MAX_INTEGER;
@@ -76,7 +76,7 @@ trait WireMessage: BorshSerialize + BorshDeserialize {
     }
 }
 
-impl WireMessage for ConsensusMessage {}
+impl WireMessage for EngineMessage {}
 impl WireMessage for ValuePart {}
 impl WireMessage for StreamMessage<ValuePart> {}
 impl WireMessage for ProposedValue<AlthingContext> {}

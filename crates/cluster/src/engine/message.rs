@@ -6,9 +6,9 @@
 
 use arc_malachitebft_app_channel::app::types::core::{NilOrVal, Round, VoteType};
 
-use super::signing::Signed;
+use super::signing::SignedByNode;
 use super::types::{
-    ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature, Height, ValidatorAddress,
+    ConsensusProposal, ConsensusVote, EngineMessage, EngineSignature, Height, ValidatorAddress,
     ValueId,
 };
 use althing::rules::consensus::{ConsensusChoice, ConsensusPlace, ConsensusStep, SignedChoice};
@@ -79,13 +79,10 @@ pub fn bytes((place, choice): &PlacedChoice) -> Vec<u8> {
 }
 
 /// A received message, in the form used to detect equivocation.
-pub fn signed_choice(
-    ledger: LedgerId,
-    message: &ConsensusMessage,
-) -> (ConsensusPlace, SignedChoice) {
+pub fn signed_choice(ledger: LedgerId, message: &EngineMessage) -> (ConsensusPlace, SignedChoice) {
     let ((place, choice), EngineSignature(signature)) = match message {
-        ConsensusMessage::Vote(vote) => (vote.message.choice(ledger), &vote.signature),
-        ConsensusMessage::Proposal(it) => (it.message.choice(ledger), &it.signature),
+        EngineMessage::Vote(vote) => (vote.message.choice(ledger), &vote.signature),
+        EngineMessage::Proposal(it) => (it.message.choice(ledger), &it.signature),
     };
     let said = SignedChoice {
         earlier_round: choice.earlier_round,
@@ -96,7 +93,7 @@ pub fn signed_choice(
 }
 
 /// The reverse of [`signed_choice`]. Returns `None` for a proposal without a value.
-pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option<ConsensusMessage> {
+pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option<EngineMessage> {
     let (height, round) = (Height(place.height), Round::new(place.round));
     let (node, value) = (ValidatorAddress(place.node), said.value.map(ValueId));
     let signature = EngineSignature(said.signature);
@@ -112,7 +109,9 @@ pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option
                 pol_round: said.earlier_round.map_or(Round::Nil, Round::new),
                 proposer: node,
             };
-            return Some(ConsensusMessage::Proposal(Signed::new(proposal, signature)));
+            return Some(EngineMessage::Proposal(SignedByNode::new(
+                proposal, signature,
+            )));
         }
     };
 
@@ -123,5 +122,5 @@ pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option
         kind,
         voter: node,
     };
-    Some(ConsensusMessage::Vote(Signed::new(vote, signature)))
+    Some(EngineMessage::Vote(SignedByNode::new(vote, signature)))
 }

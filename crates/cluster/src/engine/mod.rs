@@ -15,11 +15,11 @@ mod voice;
 
 pub use codec::without_extensions;
 pub(crate) use node_config::multiaddr;
-pub use signing::{ConsensusSigner, FindKey, SharedSigner, Signed, is_signed};
+pub use signing::{ConsensusSigner, FindKey, SharedSigner, SignedByNode, is_signed};
 pub(crate) use start::{Peers, start_silently};
 pub use start::{WAL, start};
 pub use types::{
-    AlthingContext, ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature, Height,
+    AlthingContext, ConsensusProposal, ConsensusVote, EngineMessage, EngineSignature, Height,
     SignedValue, ValidatorAddress, ValueId, ValuePart,
 };
 pub use validators::{Validator, ValidatorSet};

@@ -71,7 +71,7 @@ impl Verifier<AlthingContext> for ConsensusVerifier {
 }
 
 /// A message with the signature of its node.
-pub type Signed<T> = SignedMessage<AlthingContext, T>;
+pub type SignedByNode<T> = SignedMessage<AlthingContext, T>;
 
 /// Looks up the private key for a public key.
 pub type FindKey = Box<dyn Fn(&PublicKey) -> Result<SigningKey, ClusterError> + Send>;
@@ -154,7 +154,10 @@ impl ConsensusSigner {
 
     /// Signs a vote at most once. If the node has already voted at this height, round and step, that vote is returned
     /// even if it differs, to prevent equivocation. Nothing more is signed for earlier heights.
-    pub fn vote(&mut self, vote: ConsensusVote) -> Result<Signed<ConsensusVote>, JournalError> {
+    pub fn vote(
+        &mut self,
+        vote: ConsensusVote,
+    ) -> Result<SignedByNode<ConsensusVote>, JournalError> {
         let slot = slot(vote.height.0, vote.round, message::step_of(vote.kind));
         let vote = match self.journal.recorded(&slot) {
             Some(record) => ConsensusVote {
@@ -169,20 +172,20 @@ impl ConsensusSigner {
         };
         let message = message::bytes(&vote.choice(self.ledger));
         let signature = (self.journal).sign_once(&self.key, slot, &intent, &message)?;
-        Ok(Signed::new(vote, EngineSignature(signature)))
+        Ok(SignedByNode::new(vote, EngineSignature(signature)))
     }
 
     /// Signs a proposal at most once; `already-signed` if the node has proposed another value in that round.
     pub fn proposal(
         &mut self,
         proposal: ConsensusProposal,
-    ) -> Result<Signed<ConsensusProposal>, JournalError> {
+    ) -> Result<SignedByNode<ConsensusProposal>, JournalError> {
         let slot = slot(proposal.height.0, proposal.round, ConsensusStep::Propose);
         let earlier = proposal.pol_round.as_i64();
         let intent = format!("{} {earlier}", proposal.value);
         let message = message::bytes(&proposal.choice(self.ledger));
         let signature = (self.journal).sign_once(&self.key, slot, &intent, &message)?;
-        Ok(Signed::new(proposal, EngineSignature(signature)))
+        Ok(SignedByNode::new(proposal, EngineSignature(signature)))
     }
 }
 
@@ -223,7 +226,7 @@ impl SharedSigner {
 
 #[async_trait]
 impl Signer<AlthingContext> for SharedSigner {
-    async fn sign_vote(&self, vote: ConsensusVote) -> Result<Signed<ConsensusVote>, Error> {
+    async fn sign_vote(&self, vote: ConsensusVote) -> Result<SignedByNode<ConsensusVote>, Error> {
         self.with(|signer| signer.vote(vote))
             .map_err(Error::from_source)
     }
@@ -231,7 +234,7 @@ impl Signer<AlthingContext> for SharedSigner {
     async fn sign_proposal(
         &self,
         proposal: ConsensusProposal,
-    ) -> Result<Signed<ConsensusProposal>, Error> {
+    ) -> Result<SignedByNode<ConsensusProposal>, Error> {
         self.with(|signer| signer.proposal(proposal))
             .map_err(Error::from_source)
     }
@@ -240,7 +243,7 @@ impl Signer<AlthingContext> for SharedSigner {
         &self,
         _: VoteExtensionScope<AlthingContext>,
         (): (),
-    ) -> Result<Signed<()>, Error> {
+    ) -> Result<SignedByNode<()>, Error> {
         Err(not_signed())
     }
 

@@ -91,15 +91,15 @@ fn polka(round: Round) -> PolkaCertificate<Ctx> {
 #[test]
 fn every_message_has_one_encoding() {
     let votes = [NilOrVal::Nil, NilOrVal::Val(value(9))];
-    let votes = votes.map(|value| Signed::new(vote(VoteType::Prevote, value), signature()));
+    let votes = votes.map(|value| SignedByNode::new(vote(VoteType::Prevote, value), signature()));
     for vote in votes {
-        round_trip(&ConsensusMessage::Vote(vote.clone()));
+        round_trip(&EngineMessage::Vote(vote.clone()));
         round_trip(&LivenessMsg::<Ctx>::Vote(vote));
     }
     round_trip(&LivenessMsg::<Ctx>::PolkaCertificate(polka(Round::ZERO)));
 
-    let proposal = Signed::new(proposal(Round::new(1)), signature());
-    let heard = ConsensusMessage::Proposal(proposal.clone());
+    let proposal = SignedByNode::new(proposal(Round::new(1)), signature());
+    let heard = EngineMessage::Proposal(proposal.clone());
     round_trip(&heard);
     let text = "{}".to_owned();
     for part in [
@@ -154,7 +154,7 @@ fn implausible_rounds_and_heights_are_refused() {
     let votes = changes.map(|change| {
         let mut bad = good.clone();
         change(&mut bad);
-        LivenessMsg::<Ctx>::Vote(Signed::new(bad, signature()))
+        LivenessMsg::<Ctx>::Vote(SignedByNode::new(bad, signature()))
     });
     let polkas = [Round::Nil, Round::new(u32::MAX)];
     let polkas = polkas.map(|round| LivenessMsg::PolkaCertificate(polka(round)));

@@ -168,7 +168,7 @@ impl core::Proposal<AlthingContext> for ConsensusProposal {
 }
 
 /// A signed vote or proposal.
-pub type ConsensusMessage = SignedConsensusMsg<AlthingContext>;
+pub type EngineMessage = SignedConsensusMsg<AlthingContext>;
 
 /// The text of a proposed value, with its proposal. The proposer signs it, so that nobody else can fill a node's memory
 /// with values.
@@ -188,7 +188,7 @@ pub enum ValuePart {
     /// A command, forwarded for the next proposer.
     Command(String),
     /// Another node's message that conflicts with a decision, relayed to detect equivocation.
-    Heard(ConsensusMessage),
+    Heard(EngineMessage),
 }
 
 /// Values are not streamed in parts, so each message is both the first and the last.

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::parts::{ClusterRole, EnforcementPoints, Replication};
 use super::{Node, NodeError, NodeReport};
 use crate::peers::SyncMessage;
-use crate::protocol::delivery::{self, Delivery, Listing, Selection, UnrecordedStop};
+use crate::protocol::delivery::{self, Listing, Selection, StopDelivery, UnrecordedStop};
 use crate::protocol::exchange::id_of;
 use crate::protocol::facts::Facts;
 use crate::protocol::links::Peer;
@@ -129,28 +129,28 @@ impl Node {
         delivery::submitted(&queue::stops(self.dir()), commands, facts)
     }
 
-    pub(super) fn delivery_of(&self, stops: &[UnrecordedStop]) -> Delivery {
+    pub(super) fn delivery_of(&self, stops: &[UnrecordedStop]) -> StopDelivery {
         let Some(view) = self.ledger.last_view() else {
-            return Delivery::Stranded;
+            return StopDelivery::Stranded;
         };
         if stops.is_empty() {
-            return Delivery::Recorded;
+            return StopDelivery::Recorded;
         }
 
         let own = self.addresses_here(&view.state);
         let is_elsewhere = |url: &str| !own.iter().any(|own| is_same_url(own, url));
         let is_only_installation = self.is_alone() && !self.is_cache && !has_replicas(self.dir());
         if is_only_installation || self.acknowledgements.cover(stops, is_elsewhere) {
-            return Delivery::Acknowledged;
+            return StopDelivery::Acknowledged;
         }
 
         if self.is_at_a_server(stops) || self.has_sending_process(stops) {
-            return Delivery::Sending;
+            return StopDelivery::Sending;
         }
         if Arc::strong_count(&self.acknowledgements.followers) > 1 {
-            return Delivery::Following;
+            return StopDelivery::Following;
         }
-        Delivery::Stranded
+        StopDelivery::Stranded
     }
 
     /// Returns whether any server has listed `stops`, even the one in this directory.

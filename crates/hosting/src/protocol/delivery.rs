@@ -16,7 +16,7 @@ use althing::{Command, Digest, NodeId, ProposalId, State};
 
 /// How far a stop's ballots have got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Delivery {
+pub enum StopDelivery {
     /// Only this installation is known to have them, and nothing here will send them once the caller has ended.
     Stranded,
     /// Only this installation is known to have them, and only the caller's follower goes on sending them.

@@ -3,7 +3,7 @@
 use althing::Context;
 use althing::internal::side_files::CONTACTS;
 
-use crate::network::Usage;
+use crate::network::MachineUse;
 use crate::world::{DAY, World};
 
 const GRANTED: &str = "granted";
@@ -50,8 +50,8 @@ fn a_dead_host_stops_no_model_while_a_majority_of_servers_reach_each_other() {
 #[test]
 fn a_host_and_its_followers_are_cut_off_from_servers_that_could_revoke() {
     for (addresses, expected) in [(1, GRANTED), (3, CUT_OFF)] {
-        let mut usages = vec![Usage::Announced; addresses];
-        usages.resize(3, Usage::Closed);
+        let mut usages = vec![MachineUse::Announced; addresses];
+        usages.resize(3, MachineUse::Closed);
         let world = World::with_usage(&usages, &[0]);
         let answers = || [0, 3].map(|machine| world.answer(machine, "x"));
         world.settle();

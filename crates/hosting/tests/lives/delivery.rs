@@ -8,7 +8,7 @@ use althing::{Decision, ProposalStatus};
 use althing_hosting::internal::{Original, Replication, SyncOptions};
 use althing_hosting::{Node, NodeError, StopOutcome, StopRequest};
 
-use crate::network::{Omission, Usage};
+use crate::network::{MachineUse, Omission};
 use crate::stops::statuses;
 use crate::world::World;
 
@@ -17,8 +17,11 @@ const FIRST: usize = 1;
 const DECIDING: usize = 2;
 
 /// A host, a member with this `usage`, and a laptop.
-fn group(usage: Usage) -> World {
-    World::with_usage(&[Usage::Announced, usage, Usage::CommandLine], &[])
+fn group(usage: MachineUse) -> World {
+    World::with_usage(
+        &[MachineUse::Announced, usage, MachineUse::CommandLine],
+        &[],
+    )
 }
 
 fn sign(world: &World, member: usize, node: &Node) -> Result<StopOutcome, NodeError> {
@@ -52,7 +55,7 @@ fn assert_result(outcome: &StopOutcome, is_stopped: bool, is_delivered: bool) {
 
 #[test]
 fn a_deciding_ballot_that_no_server_has_is_undelivered_until_it_is_repeated() {
-    let world = group(Usage::CommandLine);
+    let world = group(MachineUse::CommandLine);
     assert_result(&stop(&world, FIRST), false, true);
 
     let cut_off = stop_with(&world, DECIDING, || world.cut_off(DECIDING, true));
@@ -69,7 +72,7 @@ fn a_deciding_ballot_that_no_server_has_is_undelivered_until_it_is_repeated() {
 
 #[test]
 fn a_vote_that_is_repeated_takes_its_ballot_to_a_peer() {
-    let world = group(Usage::Announced);
+    let world = group(MachineUse::Announced);
     world.stop(HOST);
     let (vote, _) = stop(&world, FIRST).votes().next().unwrap();
     world.gossip(DECIDING);
@@ -92,7 +95,10 @@ fn a_vote_that_is_repeated_takes_its_ballot_to_a_peer() {
 
 #[test]
 fn a_first_ballot_is_delivered_once_a_peer_has_it() {
-    for (usage, expected) in [(Usage::CommandLine, false), (Usage::Announced, true)] {
+    for (usage, expected) in [
+        (MachineUse::CommandLine, false),
+        (MachineUse::Announced, true),
+    ] {
         let world = group(usage);
         world.stop(HOST);
         assert_result(&stop(&world, DECIDING), false, expected);
@@ -101,7 +107,7 @@ fn a_first_ballot_is_delivered_once_a_peer_has_it() {
 
 #[test]
 fn a_peer_that_answers_without_listing_the_ballot_has_not_acknowledged_it() {
-    let world = group(Usage::Announced);
+    let world = group(MachineUse::Announced);
     world.stop(HOST);
     stop(&world, FIRST);
 
@@ -112,7 +118,7 @@ fn a_peer_that_answers_without_listing_the_ballot_has_not_acknowledged_it() {
 
 #[test]
 fn a_host_that_accepts_the_ballot_without_recording_it_has_not_acknowledged_it() {
-    let world = group(Usage::CommandLine);
+    let world = group(MachineUse::CommandLine);
     stop(&world, FIRST);
     world.lacks_exchange.store(true, SeqCst);
     world.set_omission(HOST, Some(Omission::BallotsOnStops));
@@ -123,7 +129,7 @@ fn a_host_that_accepts_the_ballot_without_recording_it_has_not_acknowledged_it()
 
 #[test]
 fn a_stop_that_only_a_follower_goes_on_sending_does_not_outlast_the_program() {
-    let world = group(Usage::CommandLine);
+    let world = group(MachineUse::CommandLine);
     stop(&world, FIRST);
     let node = world.open(DECIDING).unwrap();
     let follower = node.follow().unwrap();
@@ -136,7 +142,7 @@ fn a_stop_that_only_a_follower_goes_on_sending_does_not_outlast_the_program() {
 
 #[test]
 fn a_server_in_the_directory_goes_on_sending_only_while_it_runs() {
-    let world = group(Usage::CommandLine);
+    let world = group(MachineUse::CommandLine);
     stop(&world, FIRST);
     let server = world.open(DECIDING).unwrap();
     let lock = Replication::of(&server).mark_served().unwrap();
@@ -149,7 +155,7 @@ fn a_server_in_the_directory_goes_on_sending_only_while_it_runs() {
 
 #[test]
 fn members_who_meet_at_the_only_peer_are_both_told_that_the_stop_has_passed() {
-    let world = group(Usage::Announced);
+    let world = group(MachineUse::Announced);
     world.stop(HOST);
     assert_result(&stop(&world, FIRST), false, true);
     assert_result(&stop(&world, DECIDING), true, true);
@@ -159,7 +165,7 @@ fn members_who_meet_at_the_only_peer_are_both_told_that_the_stop_has_passed() {
 
 #[test]
 fn a_host_without_the_exchange_gets_the_statements_one_by_one() {
-    let world = group(Usage::CommandLine);
+    let world = group(MachineUse::CommandLine);
     stop(&world, FIRST);
     world.lacks_exchange.store(true, SeqCst);
 
@@ -174,7 +180,7 @@ fn a_host_without_the_exchange_gets_the_statements_one_by_one() {
 
 #[test]
 fn a_restored_host_does_not_vouch_for_an_earlier_stop_until_it_has_caught_up() {
-    let world = group(Usage::Announced);
+    let world = group(MachineUse::Announced);
     stop(&world, FIRST);
     stop(&world, HOST);
     world.settle();

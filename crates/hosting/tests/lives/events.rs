@@ -10,7 +10,7 @@ use althing_hosting::{Node, NodeError};
 
 use crate::invariants::SKEW;
 use crate::life::{Life, Shape};
-use crate::network::{Omission, Usage};
+use crate::network::{MachineUse, Omission};
 use crate::world::{DAY, STATUS, seeded_key};
 use althing_hosting::internal::{Plans, Replication};
 
@@ -357,8 +357,8 @@ impl Life {
         }
         if !self.world.listens(candidate) || self.world.node(candidate).is_none() {
             let usage = match self.shape {
-                Shape::WithoutUrls => Usage::Listening,
-                _ => Usage::Announced,
+                Shape::WithoutUrls => MachineUse::Listening,
+                _ => MachineUse::Announced,
             };
             self.world.set_usage(candidate, usage);
             self.start(candidate);
@@ -445,7 +445,8 @@ impl Life {
         }
         self.world.wait(1);
         self.excuse_lost_objections();
-        let is_button = self.world.usage(at) != Usage::CommandLine && self.random.below(2) == 0;
+        let is_button =
+            self.world.usage(at) != MachineUse::CommandLine && self.random.below(2) == 0;
         let server = self.world.node(at).filter(|_| is_button);
         let outcome = match server {
             Some(server) => self.sign_stop(&server, member, at, action),

@@ -11,7 +11,7 @@ use althing::{Action, Command, Decision, GrantTerms};
 use althing_hosting::internal::Elections;
 use althing_hosting::{Node, dropped_statements, followed_host, known_checkpoint, sent};
 
-use crate::network::{Usage, url};
+use crate::network::{MachineUse, url};
 use crate::world::{DAY, Layout, World, copy_dir, draft};
 
 #[track_caller]
@@ -447,7 +447,11 @@ fn a_host_whose_clock_jumped_records_nothing() {
 #[test]
 fn a_token_replica_confirms_the_clock_of_a_host_on_whose_machine_all_members_sign() {
     let world = World::of(&Layout {
-        founders: vec![Usage::Announced, Usage::Absent, Usage::Absent],
+        founders: vec![
+            MachineUse::Announced,
+            MachineUse::Absent,
+            MachineUse::Absent,
+        ],
         has_newcomer: false,
         fleet: vec![0],
         models: &["x"],

@@ -28,7 +28,7 @@ use althing_hosting::{
 };
 
 use crate::life::Life;
-use crate::network::{Usage, machine_at};
+use crate::network::{MachineUse, machine_at};
 use crate::world::DAY;
 
 /// The most that a clock may be off for its machine to be held to a stop, in seconds.
@@ -158,7 +158,7 @@ impl Life {
         let (host, members) = self.group();
         let mut opposed = std::mem::take(&mut self.opposed);
         let is_delivering = |member: &usize| {
-            self.world.usage(*member) != Usage::CommandLine
+            self.world.usage(*member) != MachineUse::CommandLine
                 && self.world.node(*member).is_some()
                 && self.trades_with(*member, host)
         };

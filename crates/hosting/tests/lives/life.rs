@@ -7,7 +7,7 @@ use althing_hosting::NodeError;
 
 use crate::elections::Chance;
 use crate::invariants::Stop;
-use crate::network::Usage;
+use crate::network::MachineUse;
 use crate::world::{Layout, World};
 
 /// The kinds of groups.
@@ -34,14 +34,14 @@ impl Shape {
     fn layout(self, size: usize, random: &mut Chance) -> Layout {
         let has_extra = random.below(2) == 0;
         let usage = |member| match (self, member) {
-            (Self::WithoutUrls, 0) => Usage::Listening,
-            (Self::WithoutUrls, _) => Usage::Closed,
-            (_, 0) => Usage::Announced,
-            (Self::Ordinary, last) if last == size - 1 => Usage::Closed,
-            (Self::Ordinary, _) => Usage::Announced,
-            (Self::TokensOnly, _) => Usage::Absent,
-            (Self::CommandLine, 1) if has_extra => Usage::Announced,
-            (Self::CommandLine, _) => Usage::CommandLine,
+            (Self::WithoutUrls, 0) => MachineUse::Listening,
+            (Self::WithoutUrls, _) => MachineUse::Closed,
+            (_, 0) => MachineUse::Announced,
+            (Self::Ordinary, last) if last == size - 1 => MachineUse::Closed,
+            (Self::Ordinary, _) => MachineUse::Announced,
+            (Self::TokensOnly, _) => MachineUse::Absent,
+            (Self::CommandLine, 1) if has_extra => MachineUse::Announced,
+            (Self::CommandLine, _) => MachineUse::CommandLine,
         };
         Layout {
             founders: (0..size).map(usage).collect(),
@@ -84,7 +84,7 @@ impl Life {
         let world = World::of(&layout);
         world.installed().for_each(|machine| world.back_up(machine));
         let names = || layout.models.iter().map(|name| (*name).to_owned());
-        let is_announced = |member: &usize| world.usage(*member) == Usage::Announced;
+        let is_announced = |member: &usize| world.usage(*member) == MachineUse::Announced;
         Self {
             shape,
             random,
@@ -136,7 +136,7 @@ impl Life {
     /// Where a member hands in statements: on its own machine, or else on the host's.
     pub fn desk(&self, member: usize) -> usize {
         match self.world.usage(member) {
-            Usage::Absent => self.group().0,
+            MachineUse::Absent => self.group().0,
             _ => member,
         }
     }
@@ -148,20 +148,20 @@ impl Life {
     /// Has a member without a ledger directory join the first of `servers` that answers. Returns whether it has one.
     pub fn install(&mut self, member: usize, servers: &[usize]) -> bool {
         for server in servers {
-            if self.world.usage(member) != Usage::Absent {
+            if self.world.usage(member) != MachineUse::Absent {
                 break;
             }
             match self.world.join(member, *server, false) {
                 Ok(_) => {
                     self.log.push(format!("{member} joins {server}"));
-                    self.world.set_usage(member, Usage::Closed);
+                    self.world.set_usage(member, MachineUse::Closed);
                     self.world.back_up(member);
                     self.start(member);
                 }
                 Err(_) => drop(std::fs::remove_dir_all(self.world.dir(member))),
             }
         }
-        self.world.usage(member) != Usage::Absent
+        self.world.usage(member) != MachineUse::Absent
     }
 
     /// Hands a statement in at a machine. Returns it if that has recorded or kept it.
@@ -226,7 +226,7 @@ impl Life {
     pub fn round(&mut self) {
         for machine in self.running() {
             self.step(machine);
-            if self.world.usage(machine) != Usage::CommandLine {
+            if self.world.usage(machine) != MachineUse::CommandLine {
                 self.gossip(machine);
             }
         }

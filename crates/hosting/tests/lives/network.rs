@@ -12,8 +12,8 @@ use althing::values::merkle::LeafHash;
 use althing::{Action, Checkpoint, Command, Signed, Statement};
 use althing_hosting::internal::{PeerRequest, Replication, SyncMessage};
 use althing_hosting::{HostError, HostLogin};
-use althing_simulator::internal::{Faults, Network, Wire};
-pub use althing_simulator::internal::{Usage, machine_at, unreachable, url};
+use althing_simulator::internal::{Faults, MachineNetwork, Wire};
+pub use althing_simulator::internal::{MachineUse, machine_at, unreachable, url};
 
 /// What a dishonest host accepts and then leaves out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl Tampering {
     }
 }
 
-pub fn omits(network: &Network<Tampering>, machine: usize, command: &Command) -> bool {
+pub fn omits(network: &MachineNetwork<Tampering>, machine: usize, command: &Command) -> bool {
     let is_stop = |action: &Action| {
         action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
     };

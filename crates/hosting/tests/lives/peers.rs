@@ -7,7 +7,7 @@ use althing::testing::actions::{authorize, freeze, revoke};
 use althing_hosting::internal::{Elections, Reason, Replication};
 use serde_json::{Value, json};
 
-use crate::network::{Usage, url};
+use crate::network::{MachineUse, url};
 use crate::stops::stop;
 use crate::world::World;
 
@@ -87,10 +87,10 @@ fn a_peer_request_is_valid_only_for_its_recipient_its_message_and_two_hours() {
 
 #[test]
 fn any_member_tells_a_former_host_of_the_election() {
-    let closed = Usage::Closed;
+    let closed = MachineUse::Closed;
     // Without `--url`, only those who have followed the first host know its address.
-    for first in [Usage::Announced, Usage::Listening] {
-        let world = World::with_usage(&[first, Usage::Listening, closed], &[]);
+    for first in [MachineUse::Announced, MachineUse::Listening] {
+        let world = World::with_usage(&[first, MachineUse::Listening, closed], &[]);
         world.cut_off(0, true);
         world.elect(1, &[2]);
         world.stop(1);

@@ -9,7 +9,7 @@ use althing_hosting::Node;
 use althing_hosting::internal::Elections;
 
 use crate::life::Life;
-use crate::network::Usage;
+use crate::network::MachineUse;
 
 impl Life {
     pub fn recover(&mut self) {
@@ -182,7 +182,7 @@ impl Life {
     /// Stands for election, and again for the next term while a member has endorsed another host for this one.
     fn campaign(&mut self, candidate: usize) {
         let term_at = |life: &Self| match life.world.usage(candidate) {
-            Usage::Absent => 0,
+            MachineUse::Absent => 0,
             _ => life.world.view(candidate).state.term,
         };
         let term = term_at(self);

@@ -26,7 +26,7 @@ use uuid::Uuid;
 
 use crate::budget::within_budget;
 use crate::elections::Chance;
-use crate::network::Usage;
+use crate::network::MachineUse;
 use crate::world::World;
 
 /// The member whose only machine has no server.
@@ -135,7 +135,11 @@ struct Group {
 impl Group {
     /// Nothing has run yet, so neither [`GPU`] nor [`FLEET`] is listed.
     fn new() -> Self {
-        let usages = [Usage::Announced, Usage::Announced, Usage::CommandLine];
+        let usages = [
+            MachineUse::Announced,
+            MachineUse::Announced,
+            MachineUse::CommandLine,
+        ];
         let world = World::with_usage(&usages, &[1]);
         world.checks_access.store(true, SeqCst);
         world.pass_at(0, &[0, 1], authorize("y"));

@@ -7,7 +7,7 @@ use althing::{Command, Decision, Digest, ProposalStatus};
 use althing_hosting::Node;
 use althing_hosting::internal::Replication;
 
-use crate::network::Usage;
+use crate::network::MachineUse;
 use crate::stops::sign_stop;
 use crate::stops::statuses;
 use crate::world::{DAY, World, draft};
@@ -40,8 +40,8 @@ fn restarted(world: World) -> World {
 
 #[test]
 fn every_write_waits_three_seconds_unless_there_are_no_replicas() {
-    for (other, waits) in [(Usage::Closed, true), (Usage::Absent, false)] {
-        let world = World::with_usage(&[Usage::Announced, other, other], &[]);
+    for (other, waits) in [(MachineUse::Closed, true), (MachineUse::Absent, false)] {
+        let world = World::with_usage(&[MachineUse::Announced, other, other], &[]);
         let proposal = world.proposal(0, 0, authorize("y")).unwrap();
         world.start(0);
         let code = world
@@ -146,7 +146,11 @@ fn a_waiting_anchor_is_no_trouble_and_holds_up_no_later_statement() {
 
 #[test]
 fn a_replica_with_a_token_is_waited_for_too() {
-    let founders = [Usage::Announced, Usage::Absent, Usage::Absent];
+    let founders = [
+        MachineUse::Announced,
+        MachineUse::Absent,
+        MachineUse::Absent,
+    ];
     let world = restarted(World::with_usage(&founders, &[0]));
     let own = anchor(&world, 0);
     assert_eq!(world.submit(0, &own).unwrap_err().code(), "host.starting");
@@ -255,11 +259,18 @@ fn rejections_count_after_a_restore_from_before_the_vote_and_another_restart() {
 
 #[test]
 fn members_can_join_a_host_that_stands_for_re_election() {
-    let world = World::with_usage(&[Usage::Announced, Usage::Absent, Usage::Absent], &[]);
+    let world = World::with_usage(
+        &[
+            MachineUse::Announced,
+            MachineUse::Absent,
+            MachineUse::Absent,
+        ],
+        &[],
+    );
     world.stand(0).unwrap();
     world.wait(60);
     world.join(1, 0, false).unwrap();
-    world.set_usage(1, Usage::Closed);
+    world.set_usage(1, MachineUse::Closed);
     world.start(1);
     world.support(1, 0).unwrap();
     assert_eq!(world.view(0).state.term, 1);
@@ -267,7 +278,14 @@ fn members_can_join_a_host_that_stands_for_re_election() {
 
 #[test]
 fn a_lone_server_keeps_a_stop_after_a_long_silence_and_records_it_once_its_clock_is_confirmed() {
-    let world = World::with_usage(&[Usage::Announced, Usage::Absent, Usage::Absent], &[]);
+    let world = World::with_usage(
+        &[
+            MachineUse::Announced,
+            MachineUse::Absent,
+            MachineUse::Absent,
+        ],
+        &[],
+    );
     world.stop(0);
     world.wait(91 * DAY);
     let node = world.open(0).unwrap();

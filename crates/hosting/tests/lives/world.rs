@@ -22,7 +22,7 @@ use althing_hosting::internal::{
 use althing_hosting::{MachineKey, NodeError};
 use althing_simulator::internal::{self as machines, Machines};
 
-use crate::network::{self, Tampering, Usage, url};
+use crate::network::{self, MachineUse, Tampering, url};
 
 pub const DAY: i64 = 86_400;
 
@@ -60,7 +60,7 @@ pub fn draft(action: Action) -> ProposalDraft {
 
 /// Who runs what.
 pub struct Layout {
-    pub founders: Vec<Usage>,
+    pub founders: Vec<MachineUse>,
     /// Whether there is a machine for one more member.
     pub has_newcomer: bool,
     /// The machine that each replica with a token follows.
@@ -88,18 +88,18 @@ impl World {
     /// As [`new`](Self::new), but only the first `addresses` members can be connected to.
     pub fn with_addresses(size: usize, addresses: usize) -> Self {
         let usage = |member| match member < addresses {
-            true => Usage::Announced,
-            false => Usage::Closed,
+            true => MachineUse::Announced,
+            false => MachineUse::Closed,
         };
         Self::with_usage(&Vec::from_iter((0..size).map(usage)), &[])
     }
 
     /// Members who all serve with `--url`, and replicas with a token that follow these machines.
     pub fn with_fleet(size: usize, fleet: &[usize]) -> Self {
-        Self::with_usage(&vec![Usage::Announced; size], fleet)
+        Self::with_usage(&vec![MachineUse::Announced; size], fleet)
     }
 
-    pub fn with_usage(founders: &[Usage], fleet: &[usize]) -> Self {
+    pub fn with_usage(founders: &[MachineUse], fleet: &[usize]) -> Self {
         Self::of(&Layout {
             founders: founders.to_vec(),
             has_newcomer: false,
@@ -113,10 +113,10 @@ impl World {
         accept_forgeable_signatures();
         let size = layout.founders.len();
         let members = size + usize::from(layout.has_newcomer);
-        let genesis = &founding(size, layout.founders[0] == Usage::Announced);
+        let genesis = &founding(size, layout.founders[0] == MachineUse::Announced);
         let mut usages = layout.founders.clone();
-        usages.resize(members, Usage::Absent);
-        usages.resize(members + layout.fleet.len(), Usage::Listening);
+        usages.resize(members, MachineUse::Absent);
+        usages.resize(members + layout.fleet.len(), MachineUse::Listening);
         let world = Self(Machines::found(genesis, &usages, members, Tampering::default()).unwrap());
         world.start(0);
         for model in layout.models {
@@ -143,7 +143,7 @@ impl World {
 
     pub fn installed(&self) -> impl Iterator<Item = usize> {
         self.all()
-            .filter(|machine| self.usage(*machine) != Usage::Absent)
+            .filter(|machine| self.usage(*machine) != MachineUse::Absent)
     }
 
     pub fn wait(&self, seconds: i64) {
@@ -178,7 +178,7 @@ impl World {
         let Some(node) = self.node(member) else {
             return Ok(None);
         };
-        if self.usage(member) == Usage::CommandLine {
+        if self.usage(member) == MachineUse::CommandLine {
             self.try_start(member)?;
             return Ok(Replication::of(&self.node(member).unwrap())
                 .sync_with(STATUS)?

@@ -15,7 +15,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 use crate::PublicUrl;
 use crate::error::HttpError;
 use althing::Digest;
-use althing_app::side_file::SideFile;
+use althing_app::side_file::LocatedSideFile;
 
 /// When a group is founded in the browser, the founding's nonce starts with this prefix. The nonce then serves as the
 /// PRF's salt, because the ledger had no id when the passkeys were created.
@@ -76,11 +76,14 @@ struct Content {
     passkeys: Vec<Passkey>,
 }
 
-pub(crate) struct Passkeys(SideFile);
+pub(crate) struct Passkeys(LocatedSideFile);
 
 impl Passkeys {
     pub(crate) fn at(dir: &Path) -> Self {
-        Self(SideFile::new(dir, althing::internal::side_files::PASSKEYS))
+        Self(LocatedSideFile::new(
+            dir,
+            althing::internal::side_files::PASSKEYS,
+        ))
     }
 
     pub(crate) fn register(&self, holder: Digest, credential: Credential) -> Result<(), HttpError> {

@@ -18,7 +18,7 @@ use althing::rules::state::ProposalState;
 use althing::values::label::{Prose, Title};
 use althing::values::time::Seconds;
 use althing::{Action, ProposalStatus, State, Timestamp};
-use althing_app::side_file::SideFile;
+use althing_app::side_file::LocatedSideFile;
 use althing_views::model::facts::SystemFacts;
 use althing_views::model::register::approved_facts;
 use althing_views::model::system_uses::is_same_name;
@@ -178,7 +178,7 @@ fn random_id() -> String {
 
 /// The drafts of one installation, at one time.
 pub(crate) struct Drafts<'a> {
-    file: SideFile,
+    file: LocatedSideFile,
     state: &'a State,
     now: Timestamp,
 }
@@ -186,7 +186,7 @@ pub(crate) struct Drafts<'a> {
 impl<'a> Drafts<'a> {
     pub(crate) fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
         Self {
-            file: SideFile::new(dir, althing::internal::side_files::DRAFTS),
+            file: LocatedSideFile::new(dir, althing::internal::side_files::DRAFTS),
             state,
             now,
         }

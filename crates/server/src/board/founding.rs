@@ -33,7 +33,7 @@ use althing::{
     SignatureVerifier as _, State, Statement, Timestamp, Weight,
 };
 use althing_app::invitations::{Invitation, InvitationError, Invitations};
-use althing_app::side_file::SideFile;
+use althing_app::side_file::LocatedSideFile;
 use althing_views::wording::names::PersonName;
 
 /// How long an unused link stays valid.
@@ -61,8 +61,8 @@ pub struct PendingGroup {
     pub(crate) seats: Vec<Seat>,
 }
 
-fn file(dir: &Path) -> SideFile {
-    SideFile::new(dir, althing::internal::side_files::FOUNDERS)
+fn file(dir: &Path) -> LocatedSideFile {
+    LocatedSideFile::new(dir, althing::internal::side_files::FOUNDERS)
 }
 
 impl PendingGroup {

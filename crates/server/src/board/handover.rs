@@ -18,7 +18,7 @@ use althing::values::key::Signature;
 use althing::{
     Action, KeyStore, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _, State, Statement,
 };
-use althing_app::side_file::SideFile;
+use althing_app::side_file::LocatedSideFile;
 use althing_hosting::{Candidacy, MachineKey};
 use althing_views::wording::thresholds;
 
@@ -92,7 +92,7 @@ pub(crate) struct Handover<'a> {
     service: &'a Service,
     view: &'a LedgerView,
     keys: &'a KeyStore,
-    file: SideFile,
+    file: LocatedSideFile,
 }
 
 fn refuse(detail: &str) -> HttpError {
@@ -108,7 +108,7 @@ impl<'a> Handover<'a> {
             service,
             view,
             keys: machine.key_store(),
-            file: SideFile::new(&service.dir, althing::internal::side_files::HANDOVER),
+            file: LocatedSideFile::new(&service.dir, althing::internal::side_files::HANDOVER),
         })
     }
 

@@ -10,7 +10,7 @@ use althing::{Digest, ProposalStatus};
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
 use althing_views::pages::board;
-use althing_views::pages::board::decisions::{self, Decisions};
+use althing_views::pages::board::decisions::{self, DecisionsPage};
 use althing_views::pages::lists::ListPage;
 use althing_views::pages::parts;
 use althing_views::pages::timeline::TimelinePart;
@@ -97,7 +97,7 @@ pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) ->
     let name = status.map_or("", ProposalStatus::name);
     let link = |from: &str| links::query("/proposals", [("status", name), ("from", from)]);
     let list = part(shown, (from, all.len()), link);
-    let decisions = Decisions {
+    let decisions = DecisionsPage {
         state: &source.state,
         names: &source.names,
         reader: source.member,

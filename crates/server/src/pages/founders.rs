@@ -42,7 +42,7 @@ async fn page(State(desk): Desk, Path(secret): Path<String>) -> Result<Response,
     let group = block_in_place(|| desk.group())?;
     let seat = &group.seats[group.seat(&secret, system_time())?];
     let statement = group.statement();
-    let founding = markup::Founding {
+    let founding = markup::FoundingPage {
         name: group.name.as_str(),
         seats: group.seats.iter().map(founder).collect(),
         statement: statement
@@ -57,8 +57,8 @@ async fn page(State(desk): Desk, Path(secret): Path<String>) -> Result<Response,
     Ok(bare(&format!("Found {}", group.name), &body))
 }
 
-fn founder(seat: &Seat) -> markup::Founder<'_> {
-    markup::Founder {
+fn founder(seat: &Seat) -> markup::FounderRow<'_> {
+    markup::FounderRow {
         name: seat.name.as_str(),
         display_name: seat.display_name.as_ref().map(|name| name.as_str()),
         key: seat.key.as_ref().map(PublicKey::fingerprint),

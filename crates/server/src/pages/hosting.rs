@@ -27,7 +27,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
                 .as_ref()
                 .is_some_and(|round| round.candidate() == *node)
     };
-    let visitor = markup::Visitor {
+    let visitor = markup::HostingVisitor {
         member: reader,
         is_secretary: source.is_secretary(),
         is_key_held: reader.is_some_and(|node| handover.key_of(node).is_some()),
@@ -36,7 +36,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
                 && (members::has_no_server(source, node) || handover.key_of(node).is_some())
         }),
     };
-    let candidacy = round.as_ref().map(|round| markup::Candidacy {
+    let candidacy = round.as_ref().map(|round| markup::CandidacyCard {
         candidate: round.candidate(),
         supporters: Vec::from_iter(round.supporters()),
         weight: round.weight(state),

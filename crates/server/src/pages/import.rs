@@ -13,7 +13,7 @@ use crate::service::Asker;
 use althing::authorization::Authorizer;
 use althing::ledger::signing::ProposalDraft;
 use althing::{Digest, NodeId, Timestamp};
-use althing_app::import::columns::{Field, Mapping, Register};
+use althing_app::import::columns::{ColumnChoices, Field, Register};
 use althing_app::import::{Change, ImportPlan, ImportTerms, PlannedRow};
 use althing_views::SettledState;
 use althing_views::pages::Markup;
@@ -26,7 +26,7 @@ use althing_views::uses::date;
 /// An uploaded file, and how to read it.
 struct Choice {
     file: String,
-    mapping: Mapping,
+    mapping: ColumnChoices,
     /// Where new systems may run, as it was typed; empty until that is answered.
     scope: String,
     review_by: String,
@@ -34,10 +34,10 @@ struct Choice {
 
 impl Choice {
     fn take(parameters: &mut Parameters, now: Timestamp) -> Result<Self, HttpError> {
-        let mut mapping = Mapping {
+        let mut mapping = ColumnChoices {
             sheet: parameters.take("sheet")?,
             in_use: parameters.all("in-use"),
-            ..Mapping::default()
+            ..ColumnChoices::default()
         };
         for field in Field::ALL {
             let heading = parameters.take::<String>(field.name())?;
@@ -110,7 +110,7 @@ impl Choice {
     }
 
     fn link<'a>(&'a self, path: &str, more: &'a [(&'a str, String)]) -> String {
-        let Mapping {
+        let ColumnChoices {
             sheet,
             columns,
             in_use,
@@ -219,7 +219,7 @@ fn answers<'a>(choice: &'a Choice, register: &'a Register) -> markup::Answers<'a
     }
 }
 
-fn preview(plan: &ImportPlan) -> markup::Preview<'_> {
+fn preview(plan: &ImportPlan) -> markup::ImportPreview<'_> {
     let rows = plan.today.iter().map(|row| markup::PreviewRow {
         token: token(row),
         subject: &row.subject,
@@ -230,7 +230,7 @@ fn preview(plan: &ImportPlan) -> markup::Preview<'_> {
         notes: &row.notes,
         is_ticked: !row.is_total,
     });
-    markup::Preview {
+    markup::ImportPreview {
         summary: plan.summary(),
         problems: &plan.problems,
         skipped: &plan.skipped,
@@ -239,7 +239,11 @@ fn preview(plan: &ImportPlan) -> markup::Preview<'_> {
 }
 
 /// The form that signs the ticked rows, or that leaves them for a member.
-fn signing(source: &PageSource<'_>, choice: &Choice, preview: &markup::Preview<'_>) -> Markup {
+fn signing(
+    source: &PageSource<'_>,
+    choice: &Choice,
+    preview: &markup::ImportPreview<'_>,
+) -> Markup {
     let rows = markup::rows_to_tick(preview);
     if source.is_secretary() {
         return Signing::hand_over(&choice.link("/drafts/import", &[]), &rows);

@@ -7,7 +7,7 @@ use crate::http::parameters::Parameters;
 use althing_views::model::inventory::{by_use, mark_running};
 use althing_views::pages::NavItem;
 use althing_views::pages::board::inventory as markup;
-use althing_views::pages::board::inventory_rows::Group;
+use althing_views::pages::board::inventory_rows::InventorySection;
 use althing_views::pages::table::{self};
 
 /// The filter and the order that a request asks for, on the page or in the download.
@@ -51,7 +51,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let (column, is_descending) = selection.order();
     table::sort(&source.state, &mut systems, column, is_descending);
     if selection.is_grouped() {
-        systems.sort_by_cached_key(Group::of);
+        systems.sort_by_cached_key(InventorySection::of);
     }
 
     let from = from.min(systems.len());

@@ -11,7 +11,7 @@ use althing::{NodeId, State};
 use althing_app::invitations::{Invitation, InvitationError, Invitations};
 use althing_hosting::internal::ClusterRole;
 use althing_views::nodes::NodeList;
-use althing_views::pages::board::first_steps::Progress;
+use althing_views::pages::board::first_steps::FirstSteps;
 use althing_views::pages::board::members as markup;
 use althing_views::pages::{Markup, NavItem, parts};
 use althing_views::wording::members::remarks;
@@ -94,8 +94,8 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body).with_own_title())
 }
 
-fn shown<'a>(state: &'a State, invitation: &'a Invitation) -> markup::Invitation<'a> {
-    markup::Invitation {
+fn shown<'a>(state: &'a State, invitation: &'a Invitation) -> markup::InvitationRow<'a> {
+    markup::InvitationRow {
         name: invitation.name.as_str(),
         shown_name: invitation.shown_name(),
         is_for_secretary: invitation.secretary.is_some(),
@@ -247,9 +247,9 @@ pub(super) fn mail_offer(source: &PageSource<'_>) -> Markup {
 }
 
 /// Which of the first setup steps a new board has completed, and which the reader may take.
-pub(super) fn progress(source: &PageSource<'_>) -> Progress {
+pub(super) fn progress(source: &PageSource<'_>) -> FirstSteps {
     let invitations = invitations(source).list();
-    Progress {
+    FirstSteps {
         has_secretary: invitations.is_ok_and(|all| all.iter().any(Invitation::is_secretary)),
         may_appoint: source.asker.require_appointer().is_ok(),
         may_import: source.asker.require_preparer().is_ok(),

@@ -13,20 +13,20 @@ use althing_views::SettledState;
 use althing_views::input;
 use althing_views::pages::NavItem;
 use althing_views::pages::board::report as markup;
-use althing_views::pages::report::{Period, Report};
+use althing_views::pages::report::{ReportPage, ReportPeriod};
 
 fn requested<'a>(
     asker: &'a Asker,
     authorizer: &'a Authorizer,
     parameters: &mut Parameters,
-) -> Result<Report<'a>, HttpError> {
+) -> Result<ReportPage<'a>, HttpError> {
     let since = input::time(&parameters.require::<String>("since")?)
         .map_err(|error| bad("since", error))?;
     let until = parameters
         .take::<String>("until")?
         .map(|text| input::time(&text));
     let until = until.transpose().map_err(|error| bad("until", error))?;
-    let period = Period::new(since, until, SettledState::of(authorizer).at)
+    let period = ReportPeriod::new(since, until, SettledState::of(authorizer).at)
         .map_err(|error| bad("since", error))?;
     let state_directory = asker.service.state_directory.as_deref();
     let audit = Audit {

@@ -25,7 +25,7 @@ use althing_app::invitations::Invitations;
 use althing_views::SettledState;
 use althing_views::forms::FormProblem;
 use althing_views::forms::request::RequestForm;
-use althing_views::pages::board::requests::{self as markup, ListedRequest, Progress};
+use althing_views::pages::board::requests::{self as markup, ListedRequest, RequestProgress};
 use althing_views::pages::{LinkStyle, NavItem, links};
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::Ownership;
@@ -45,15 +45,15 @@ fn progress<'a>(
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
     request: &Request,
-) -> Progress<'a> {
+) -> RequestProgress<'a> {
     match request.vote(state) {
-        Some(vote) => Progress::Signed(Box::new(Ownership::of(state, names, vote))),
+        Some(vote) => RequestProgress::Signed(Box::new(Ownership::of(state, names, vote))),
         None if request.draft.is_some() => match request.early_end(state) {
-            Some(early) => Progress::Outdated(early),
-            None => Progress::Submitted,
+            Some(early) => RequestProgress::Outdated(early),
+            None => RequestProgress::Submitted,
         },
-        None if request.was_submitted() => Progress::Discarded,
-        None => Progress::Blank,
+        None if request.was_submitted() => RequestProgress::Discarded,
+        None => RequestProgress::Blank,
     }
 }
 

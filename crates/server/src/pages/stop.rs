@@ -51,7 +51,7 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
         .pending_stops
         .iter()
         .filter(|stop| subject.is_none_or(|subject| stop.covers(subject)));
-    let stops = stops.map(|stop| markup::PendingStop {
+    let stops = stops.map(|stop| markup::PendingStopCard {
         vote: stop.progress.proposal,
         subject: stop
             .progress

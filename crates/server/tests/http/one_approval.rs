@@ -10,7 +10,7 @@ use althing::ledger::signing::ProposalDraft;
 use althing::rules::statements::Proposal;
 use althing::testing::TestGroup;
 use althing::{Command, Decision, Digest, ProposalId, ProposalStatus};
-use althing_app::import::columns::{Mapping, Register};
+use althing_app::import::columns::{ColumnChoices, Register};
 use althing_app::import::{ImportPlan, ImportTerms};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
@@ -124,7 +124,7 @@ impl Board {
         }
         let rows = (1..).zip(rows.iter().map(|row| row.map(str::to_owned).into()));
         let sheets = vec![("Systems".to_owned(), rows.collect())];
-        let Ok(register) = Register::find(sheets, &Mapping::default()) else {
+        let Ok(register) = Register::find(sheets, &ColumnChoices::default()) else {
             return;
         };
 

@@ -11,7 +11,7 @@ use althing::{
     Action, Command, Decision, Digest, GrantKind, GrantTerms, Proposal, ProposalId, ProposalKind,
     Seconds,
 };
-use althing_app::import::columns::{Mapping, Register};
+use althing_app::import::columns::{ColumnChoices, Register};
 use althing_app::import::{ImportPlan, ImportTerms};
 use althing_server::{Addressee, TokenScope, keep_imported_addresses, keep_owner_addresses};
 use althing_views::SettledState;
@@ -52,7 +52,7 @@ fn asked_for(
         ];
         let rows = rows.map(|row| row.map(str::to_owned).to_vec());
         let sheet = (String::new(), (1..).zip(rows).collect());
-        let register = Register::find(vec![sheet], &Mapping::default()).unwrap();
+        let register = Register::find(vec![sheet], &ColumnChoices::default()).unwrap();
         let plan = ImportPlan::new(
             &group.state,
             None,
@@ -563,7 +563,7 @@ fn imported_drafts(group: &Group, rows: &[[&str; 5]]) -> Vec<ProposalDraft> {
     let rows = [&header].into_iter().chain(rows);
     let rows = rows.map(|row| row.map(str::to_owned).to_vec());
     let sheet = (String::new(), (1..).zip(rows).collect());
-    let register = Register::find(vec![sheet], &Mapping::default()).unwrap();
+    let register = Register::find(vec![sheet], &ColumnChoices::default()).unwrap();
 
     let (view, now) = (group.ledger.view().unwrap(), group.ledger.now());
     let plan = ImportPlan::new(&view.state, None, now, &register, &ImportTerms::usual(now));

@@ -4,7 +4,7 @@ use althing::keys::seeded::nth_signing_key;
 use althing::ledger::signing::JournaledKey;
 use althing_hosting::{CopyError, Node, NodeError};
 
-use crate::machines::Usage;
+use crate::machines::MachineUse;
 use crate::promise::Promise;
 use crate::trace::Mark;
 use crate::world::{Happening, SECOND, World};
@@ -20,7 +20,7 @@ impl World<'_> {
             .is_some();
         let Some(machines) = self
             .machines()
-            .filter(|machines| is_member && machines.usage(member) == Usage::Absent)
+            .filter(|machines| is_member && machines.usage(member) == MachineUse::Absent)
         else {
             return Ok(());
         };
@@ -28,9 +28,9 @@ impl World<'_> {
         self.hide_from(member);
         machines.join(member, self.host_of(member), false)?;
         let usage = if self.setup.has_peers() {
-            Usage::Announced
+            MachineUse::Announced
         } else {
-            Usage::Closed
+            MachineUse::Closed
         };
         machines.set_usage(member, usage);
         machines.try_start(member)?;
@@ -72,7 +72,7 @@ impl World<'_> {
     fn start(&mut self, member: usize) {
         let machines = self
             .machines()
-            .filter(|machines| machines.usage(member) != Usage::Absent);
+            .filter(|machines| machines.usage(member) != MachineUse::Absent);
         if let Some(Err(error)) = machines.map(|machines| machines.try_start(member)) {
             let found = format!("{} cannot start: {error}", self.members[member].name);
             self.checker.fail(Promise::Progress, found);
@@ -173,8 +173,8 @@ impl World<'_> {
             return None;
         }
 
-        if machines.usage(candidate) != Usage::Announced {
-            machines.set_usage(candidate, Usage::Announced);
+        if machines.usage(candidate) != MachineUse::Announced {
+            machines.set_usage(candidate, MachineUse::Announced);
             self.start(candidate);
         }
         let node = machines.node(candidate)?;

@@ -16,7 +16,7 @@ use althing_hosting::internal::{
 };
 use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
 
-use super::{Machine, Network};
+use super::{Machine, MachineNetwork};
 
 /// What the network and dishonest servers do to requests.
 pub trait Faults: Sized + Send + Sync + 'static {
@@ -95,7 +95,7 @@ pub fn submit(node: &Node, command: &Command) -> Result<Vec<u64>, NodeError> {
 /// A connection between two machines.
 pub struct Wire<F> {
     /// The network.
-    pub network: Arc<Network<F>>,
+    pub network: Arc<MachineNetwork<F>>,
     /// The client.
     pub from: usize,
     /// The server.
@@ -103,7 +103,7 @@ pub struct Wire<F> {
 }
 
 impl<F: Faults> Wire<F> {
-    pub(super) const fn new(network: Arc<Network<F>>, from: usize, to: usize) -> Self {
+    pub(super) const fn new(network: Arc<MachineNetwork<F>>, from: usize, to: usize) -> Self {
         Self { network, from, to }
     }
 

@@ -6,7 +6,7 @@ use super::defeat::correction;
 use super::facts::SystemFacts;
 use super::outcome::Outcome;
 use super::review::last_failure;
-pub use super::standing::Status;
+pub use super::standing::SystemStatus;
 use super::standing::{end_of, ending};
 use super::subjects::slug;
 pub use super::subjects::{short_name, system_kind};
@@ -52,13 +52,13 @@ pub struct System<'a> {
     pub id: &'a str,
     /// The kind of its latest grant or proposal.
     pub kind: GrantKind,
-    pub status: Status,
+    pub status: SystemStatus,
     /// The facts of proposals that passed.
     pub approved: SystemFacts,
     /// The facts of open proposals, or of failed ones if none ever passed.
     pub proposed: SystemFacts,
     /// The grants that have not ended, and what the authorizer says about each.
-    pub grants: Vec<(GrantId, Status)>,
+    pub grants: Vec<(GrantId, SystemStatus)>,
     /// The grants that have ended, each with the time.
     pub ended: Vec<(Timestamp, GrantId)>,
     /// The vote on its latest live grant, or else on its latest grant.
@@ -84,7 +84,7 @@ impl<'a> System<'a> {
         Self {
             id,
             kind,
-            status: Status::Unregistered,
+            status: SystemStatus::Unregistered,
             approved: SystemFacts::default(),
             proposed: SystemFacts::default(),
             grants: Vec::new(),
@@ -218,7 +218,7 @@ impl<'a> System<'a> {
         self.kind = kind;
 
         // A row shows its best live grant, or else how the latest one ended.
-        let status = Status::from(standing);
+        let status = SystemStatus::from(standing);
         if !standing.is_over() {
             self.grants.push((vote.id, status));
         } else if let Some(at) = ending(standing).and_then(|end| end.since) {
@@ -230,14 +230,14 @@ impl<'a> System<'a> {
 
     fn add_proposal(&mut self, proposal: &ProposalState, at: Timestamp) {
         let status = match Outcome::of(proposal) {
-            _ if proposal.ended.as_ref().is_none_or(|end| end.at > at) => Status::Pending,
-            Outcome::Withdrawn => Status::Withdrawn,
-            Outcome::Lapsed => Status::Lapsed,
-            _ => Status::Rejected,
+            _ if proposal.ended.as_ref().is_none_or(|end| end.at > at) => SystemStatus::Pending,
+            Outcome::Withdrawn => SystemStatus::Withdrawn,
+            Outcome::Lapsed => SystemStatus::Lapsed,
+            _ => SystemStatus::Rejected,
         };
         // Rejected and lapsed votes rank equally here, so the later vote determines the row's status.
         let outranks = status.for_programs() <= self.status.for_programs();
-        if outranks || status == Status::Pending {
+        if outranks || status == SystemStatus::Pending {
             self.proposed = SystemFacts::of(&proposal.content.parameters);
         }
         if outranks {

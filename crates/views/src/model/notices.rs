@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 use super::sections::{Section, Urgency};
-use super::timeline::{Event, system_of};
+use super::timeline::{TimelineEvent, system_of};
 use althing::values::time::Seconds;
 use althing::{GrantId, NodeId, ProposalId, State, Subject, Timestamp};
 
@@ -126,7 +126,7 @@ impl Serialize for Topic {
 
 /// A page on which a member can act on a notice.
 #[derive(Debug, Clone)]
-pub struct Remedy {
+pub struct RemedyPage {
     pub label: &'static str,
     pub link: String,
 }
@@ -152,7 +152,7 @@ pub struct Notice {
     /// Whether it is about a version that was not seen running at this installation. It may still run elsewhere.
     pub is_spare: bool,
     #[serde(skip)]
-    pub remedies: Vec<Remedy>,
+    pub remedies: Vec<RemedyPage>,
     /// What `at` is, such as "ends".
     #[serde(skip)]
     pub label: &'static str,
@@ -182,7 +182,7 @@ impl Notice {
     pub(crate) fn new(
         topic: Topic,
         label: &'static str,
-        event: &Event<'_>,
+        event: &TimelineEvent<'_>,
         headline: String,
     ) -> Self {
         let proposal = event.proposal;
@@ -278,7 +278,7 @@ impl Notice {
     }
 
     pub(crate) fn offer(&mut self, label: &'static str, link: String) {
-        self.remedies.push(Remedy { label, link });
+        self.remedies.push(RemedyPage { label, link });
     }
 
     pub fn concerns(&self, member: NodeId) -> bool {

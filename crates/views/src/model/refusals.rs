@@ -23,7 +23,8 @@ const MOST: usize = 20;
 
 /// The denied requests of one subject in one context.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
-pub struct Refusal {
+#[schemars(rename = "Refusal")]
+pub struct RefusedRequests {
     /// The model or agent.
     pub subject: Subject,
     /// The kind of grant that was asked for.
@@ -62,7 +63,7 @@ pub enum Remedy {
     Unknown,
 }
 
-impl Refusal {
+impl RefusedRequests {
     /// The refusals, most frequent first. `only` restricts them to one subject.
     pub fn all(authorizer: &Authorizer, records: &UseCounts, only: Option<&Subject>) -> Vec<Self> {
         let now = authorizer.now();

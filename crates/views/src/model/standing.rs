@@ -14,7 +14,7 @@ use althing::{
 
 /// A system's status. If it has several grants, the status that comes first in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Status {
+pub enum SystemStatus {
     Approved,
     Unknown,
     Blocked,
@@ -30,7 +30,7 @@ pub enum Status {
     Unregistered,
 }
 
-impl Status {
+impl SystemStatus {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Approved => "approved",
@@ -166,7 +166,7 @@ pub(crate) fn end_through_parent(
         .then_some((*parent, parent_end))
 }
 
-impl From<&GrantStanding> for Status {
+impl From<&GrantStanding> for SystemStatus {
     fn from(standing: &GrantStanding) -> Self {
         let local = standing.local_denial().and_then(|cause| cause.local);
         let reason = match ending(standing) {
@@ -202,9 +202,13 @@ pub(crate) enum DayStanding {
 
 /// How a chart colours a time at which a subject has these grants.
 pub(crate) fn charted(grants: impl IntoIterator<Item = GrantStanding>) -> DayStanding {
-    match grants.into_iter().map(|grant| Status::from(&grant)).min() {
-        Some(Status::Approved) => DayStanding::Authorized,
-        Some(Status::Blocked | Status::Frozen) => DayStanding::Frozen,
+    match grants
+        .into_iter()
+        .map(|grant| SystemStatus::from(&grant))
+        .min()
+    {
+        Some(SystemStatus::Approved) => DayStanding::Authorized,
+        Some(SystemStatus::Blocked | SystemStatus::Frozen) => DayStanding::Frozen,
         _ => DayStanding::None,
     }
 }

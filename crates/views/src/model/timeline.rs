@@ -32,7 +32,7 @@ pub enum EventKind {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct Event<'a> {
+pub struct TimelineEvent<'a> {
     pub at: Timestamp,
     pub kind: EventKind,
     /// The current state of the proposal that causes the event.
@@ -48,7 +48,7 @@ pub struct Timeline<'a> {
     pub now: Timestamp,
     /// The state once every open vote has ended.
     future: &'a State,
-    events: Vec<Event<'a>>,
+    events: Vec<TimelineEvent<'a>>,
 }
 
 /// The model or agent that an action is about, if it is about one.
@@ -132,7 +132,7 @@ impl<'a> Timeline<'a> {
             for (at, kind) in consequences(future, ended) {
                 // A replica leaves a vote open past its deadline until it has heard from the host.
                 let is_past = at <= now && proposal.ended.is_some();
-                events.push(Event {
+                events.push(TimelineEvent {
                     at,
                     kind,
                     proposal,
@@ -141,7 +141,7 @@ impl<'a> Timeline<'a> {
             }
 
             if let Some(at) = reviews.of(state, &standings, proposal.id) {
-                events.push(Event {
+                events.push(TimelineEvent {
                     at,
                     kind: EventKind::ReviewDue,
                     proposal,
@@ -159,12 +159,12 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    pub fn events(&self) -> &[Event<'a>] {
+    pub fn events(&self) -> &[TimelineEvent<'a>] {
         &self.events
     }
 
     /// The votes that ended in the last 30 days, the latest first.
-    pub(crate) fn recent_decisions(&self) -> impl Iterator<Item = &Event<'a>> {
+    pub(crate) fn recent_decisions(&self) -> impl Iterator<Item = &TimelineEvent<'a>> {
         self.events().iter().rev().filter(|event| {
             matches!(event.kind, EventKind::VoteEnds(_))
                 && event.is_past
@@ -173,12 +173,12 @@ impl<'a> Timeline<'a> {
     }
 
     /// Whether a review is overdue. A review date covers a whole day, so that day must have ended.
-    pub fn is_overdue(&self, review: &Event<'_>) -> bool {
+    pub fn is_overdue(&self, review: &TimelineEvent<'_>) -> bool {
         review.at.saturating_add(Seconds::DAY) <= self.now
     }
 
     /// One system's events, including freezes of everything and events that affect the agents that delegate to it.
-    pub(crate) fn of_system(&self, subject: &Subject) -> Vec<Event<'a>> {
+    pub(crate) fn of_system(&self, subject: &Subject) -> Vec<TimelineEvent<'a>> {
         let standings = self.standings();
         let mut decisions = BTreeSet::<ProposalId>::new();
         let mut delegators = BTreeSet::new();
@@ -200,7 +200,7 @@ impl<'a> Timeline<'a> {
         let first_grant = self.grants_of(subject).map(|(_, grant)| grant.granted_at);
         let first_grant = first_grant.min().unwrap_or(Timestamp::MAX);
 
-        let concerns_it = |event: &&Event<'a>| {
+        let concerns_it = |event: &&TimelineEvent<'a>| {
             let action = &event.proposal.content.action;
             if system_of(action) == Some(subject) {
                 return true;

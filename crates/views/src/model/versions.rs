@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub use self::index::{Position, Version, VersionIndex};
 use super::notices::NEWS;
 use super::shared_use::{Claim, Coverage};
-use super::standing::{Status, ending, ending_decision};
+use super::standing::{SystemStatus, ending, ending_decision};
 use super::subjects::system_kind;
 use super::system_uses::{Use, Uses};
 use super::vote_state::VoteState;
@@ -86,8 +86,8 @@ impl<'a> Row<'a> {
         self.grant.terms.not_before.is_none_or(|start| start <= now)
     }
 
-    pub fn status(&self) -> Status {
-        Status::from(&self.standing)
+    pub fn status(&self) -> SystemStatus {
+        SystemStatus::from(&self.standing)
     }
 
     pub fn ended_at(&self) -> Option<Timestamp> {

@@ -2,12 +2,12 @@
 
 use super::Notifier;
 use crate::model::notices::{Notice, Topic};
-use crate::model::timeline::{Event, system_of};
+use crate::model::timeline::{TimelineEvent, system_of};
 use crate::wording::words::listed;
 use althing::internal::crossing;
 
 impl Notifier<'_> {
-    pub(super) fn lapsed_revocations(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn lapsed_revocations(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let vote = event.proposal;
         let subject = system_of(&vote.content.action)?;
         let abstentions = crossing::needless_abstentions(self.state, vote);

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use super::Notifier;
 use crate::forms::ProposalForm;
 use crate::links;
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::model::notices::{Notice, Topic};
-use crate::model::timeline::Event;
+use crate::model::timeline::TimelineEvent;
 use crate::wording::words::{listed, shortened};
 use althing::rules::action::FreezeTarget;
 use althing::values::time::Seconds;
 use althing::{Action, Timestamp};
 
 impl Notifier<'_> {
-    pub(super) fn freeze(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn freeze(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let Action::EmergencyFreeze { target, .. } = &event.proposal.content.action else {
             return None;
         };
@@ -88,7 +88,7 @@ impl Notifier<'_> {
             }
         };
         let mut allowed = self.live(subject, at);
-        allowed.retain(|grant| Status::from(grant) == Status::Approved);
+        allowed.retain(|grant| SystemStatus::from(grant) == SystemStatus::Approved);
         if allowed.is_empty() {
             return None;
         }

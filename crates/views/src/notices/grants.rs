@@ -6,8 +6,8 @@ use super::Notifier;
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::links::LinkStyle;
-use crate::model::inventory::Status;
-use crate::model::notices::{NEWS, Notice, Remedy, Topic};
+use crate::model::inventory::SystemStatus;
+use crate::model::notices::{NEWS, Notice, RemedyPage, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::register::keeps_terms;
 use crate::model::renewal::is_half_over;
@@ -15,7 +15,7 @@ use crate::model::renewal_step::RenewalStep;
 use crate::model::review::{self, has_failed, is_review};
 use crate::model::sections::Urgency;
 use crate::model::standing::{ending, is_approved, live_grants};
-use crate::model::timeline::Event;
+use crate::model::timeline::TimelineEvent;
 use crate::model::versions::Version;
 use crate::wording::advice::{Advice, last_day_to_renew};
 use crate::wording::consequences::covers;
@@ -33,7 +33,7 @@ const MEETING: Seconds = Seconds::days(35);
 /// How long members have left to propose a renewal when they get the last reminder.
 const LAST_CALL: Seconds = Seconds::days(3);
 
-impl Remedy {
+impl RemedyPage {
     /// The form that renews a grant, or the vote that already would or that comes first.
     pub fn renewal(
         state: &SettledState<'_>,
@@ -68,7 +68,11 @@ impl Remedy {
 
 impl Notifier<'_> {
     /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
-    pub(super) fn failed_review(&self, event: &Event<'_>, outcome: Outcome) -> Option<Notice> {
+    pub(super) fn failed_review(
+        &self,
+        event: &TimelineEvent<'_>,
+        outcome: Outcome,
+    ) -> Option<Notice> {
         let (state, proposal) = (self.state, event.proposal);
         if outcome != Outcome::Rejected || !has_failed(state, proposal) {
             return None;
@@ -95,9 +99,9 @@ impl Notifier<'_> {
         notice.key = format!("review-failed:{}", proposal.id);
 
         let standing = state.standings().grant(grant, self.now);
-        notice.detail = match standing.as_ref().map(Status::from) {
-            Some(Status::Approved) => "Rejecting a review stops nothing. It may run until the group revokes or limits it.",
-            Some(Status::Frozen) if !self.standings.periods(grant, self.now).is_empty() => {
+        notice.detail = match standing.as_ref().map(SystemStatus::from) {
+            Some(SystemStatus::Approved) => "Rejecting a review stops nothing. It may run until the group revokes or limits it.",
+            Some(SystemStatus::Frozen) if !self.standings.periods(grant, self.now).is_empty() => {
                 "It is frozen now, but may run again when the freeze ends, unless the group revokes it."
             }
             _ => "It is stopped here now, but stays approved until the group revokes or limits it.",
@@ -136,7 +140,7 @@ impl Notifier<'_> {
         self.state.terms_of_vote(&proposal.content, proposed_at).1
     }
 
-    pub(super) fn expiry(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn expiry(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let id = event.proposal.id;
         let grant = self.state.grants.get(id)?;
         let subject = &grant.terms.subject;
@@ -232,7 +236,7 @@ impl Notifier<'_> {
         if event.is_past || !self.timeline.has_delegations(id) {
             notice
                 .remedies
-                .push(Remedy::renewal(self.state, self.names, id, grant));
+                .push(RemedyPage::renewal(self.state, self.names, id, grant));
         } else if self.names.is_for_board() {
             // A page's form always replaces the grant, which would stop its delegates.
             notice.detail = "A renewal would stop the agents that act for it. Ask an operator to propose a second approval instead.".to_owned();
@@ -243,7 +247,7 @@ impl Notifier<'_> {
     }
 
     /// The delegations that a recent decision has ended by replacing their parent, and that nothing has followed.
-    pub(super) fn orphans(&self, decision: &Event<'_>) -> Vec<Notice> {
+    pub(super) fn orphans(&self, decision: &TimelineEvent<'_>) -> Vec<Notice> {
         let state = self.state;
         let Some(new) = state.grants.get(decision.proposal.id) else {
             return Vec::new();
@@ -268,7 +272,7 @@ impl Notifier<'_> {
                 && let Some(proposal) = state.proposals.get(id)
             {
                 let headline = format!("{} has lost its delegation", self.names.grant(id));
-                let event = Event {
+                let event = TimelineEvent {
                     proposal,
                     ..*decision
                 };
@@ -280,7 +284,7 @@ impl Notifier<'_> {
                 );
                 notice
                     .remedies
-                    .push(Remedy::renewal(self.state, self.names, id, grant));
+                    .push(RemedyPage::renewal(self.state, self.names, id, grant));
                 notices.push(notice);
             }
         }
@@ -301,7 +305,7 @@ impl Notifier<'_> {
         *is_described && !is_half_over(self.state, id, self.now)
     }
 
-    fn renewal_advice(&self, expiry: &Event<'_>) -> String {
+    fn renewal_advice(&self, expiry: &TimelineEvent<'_>) -> String {
         let step = RenewalStep::of(self.state, expiry.proposal.id, self.now);
         let latest = last_day_to_renew(self.state, expiry.proposal, expiry.at, self.now);
         match (step, latest) {
@@ -325,7 +329,7 @@ impl Notifier<'_> {
         }
     }
 
-    pub(super) fn start(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn start(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         self.state.grants.get(event.proposal.id)?;
         if event.is_past || !self.is_within(event, NEWS) {
             return None;
@@ -339,7 +343,7 @@ impl Notifier<'_> {
         Some(Notice::new(Topic::Starting, "starts", event, headline))
     }
 
-    pub(super) fn review(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn review(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let id = event.proposal.id;
         if event.at > self.end_of_vote(event.proposal, MEETING) {
             return None;

@@ -2,7 +2,7 @@
 
 use super::Notifier;
 use crate::model::notices::{Notice, Topic};
-use crate::model::timeline::Event;
+use crate::model::timeline::TimelineEvent;
 use crate::model::vote_state::VoteState;
 use crate::wording::progress;
 use althing::internal::dormant::is_lost;
@@ -13,7 +13,7 @@ use althing::{Action, GrantId, ProposalStatus, Refusal, State};
 
 impl Notifier<'_> {
     /// An outgrown vote has a notice of its own, which is for everyone and has a button.
-    pub(super) fn lost_vote(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn lost_vote(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let state = self.state;
         let vote = event.proposal;
         let tally = state.tally(vote);

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Notifier;
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::model::notices::{Notice, Topic};
-use crate::model::timeline::Event;
+use crate::model::timeline::TimelineEvent;
 use crate::model::vote_state::VoteState;
 use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
@@ -38,7 +38,7 @@ pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<Proposal
 /// The grants that have outlasted a replacement, each with that replacement, for the subjects of these events.
 pub(super) fn outlasting(
     state: &SettledState<'_>,
-    events: &[Event<'_>],
+    events: &[TimelineEvent<'_>],
     now: Timestamp,
 ) -> BTreeMap<GrantId, ProposalId> {
     let granted = events
@@ -52,7 +52,7 @@ pub(super) fn outlasting(
 }
 
 impl Notifier<'_> {
-    pub(super) fn returning(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn returning(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let vote = event.proposal;
         let headline = match self.reversals.get(&vote.id) {
             Some(reversal) if reversal.vote.id != vote.id => {
@@ -84,7 +84,7 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    fn reversal_headline(&self, reversal: Reversal<'_>, event: &Event<'_>) -> String {
+    fn reversal_headline(&self, reversal: Reversal<'_>, event: &TimelineEvent<'_>) -> String {
         let Reversal { vote, decision } = reversal;
         if let Some((_, revoked)) = decision.content.action.revokes() {
             return self.revoked_headline(&revoked.subject);
@@ -112,7 +112,7 @@ impl Notifier<'_> {
     }
 
     /// The verb and the time with which a headline says how certain a vote is.
-    fn forecast(&self, vote: &ProposalState, event: &Event<'_>) -> (&'static str, String) {
+    fn forecast(&self, vote: &ProposalState, event: &TimelineEvent<'_>) -> (&'static str, String) {
         let at = self.names.moment(event.at);
         if self.state.will_pass(vote) {
             ("will", format!("on {at}"))
@@ -122,7 +122,7 @@ impl Notifier<'_> {
     }
 
     /// For a vote that can still pass, although a newer proposal has replaced the grant that it replaces.
-    fn overtaken_headline(&self, event: &Event<'_>) -> Option<String> {
+    fn overtaken_headline(&self, event: &TimelineEvent<'_>) -> Option<String> {
         let vote = event.proposal;
         let newer = overtaking_grant(self.state, vote)?;
         if !VoteState::of(self.state, vote).is_waiting() {
@@ -145,7 +145,7 @@ impl Notifier<'_> {
 
     /// Warns that a newer grant will go on allowing what a vote is meant to replace. A replacement ends only the grants
     /// that it names, so it misses a grant that passed while the replacement was still being voted on.
-    fn outlasting(&self, event: &Event<'_>, grant: &ProposalState) -> Option<Notice> {
+    fn outlasting(&self, event: &TimelineEvent<'_>, grant: &ProposalState) -> Option<Notice> {
         let id = layout::id(self.state, grant.id);
         let noun = self.names.grant_noun();
         let headline = format!(
@@ -162,7 +162,7 @@ impl Notifier<'_> {
     }
 
     /// Warns about a grant that has outlasted its replacement, once both votes have passed and while it is in force.
-    pub(super) fn outlasted(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn outlasted(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let grant = event.proposal;
         let replacement = self.outlasted_replacement(grant)?;
         let (_, terms) = grant.content.action.grants()?;
@@ -216,7 +216,7 @@ impl Notifier<'_> {
         let subject = &self.timeline.grant(vote.id)?.terms.subject;
         let is_revived = match self.status(subject, self.now) {
             // A grant that is revoked without having ended has a pending stop, which may cover the new grant too.
-            Some(Status::Revoked) => !self.standings.periods(vote.id, self.now).is_empty(),
+            Some(SystemStatus::Revoked) => !self.standings.periods(vote.id, self.now).is_empty(),
             Some(_) => false,
             None => self.state.proposals.about(subject.as_str()).any(|other| {
                 let end = other.ended.as_ref();

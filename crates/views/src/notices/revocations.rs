@@ -3,10 +3,10 @@
 use super::Notifier;
 use crate::layout;
 use crate::links::LinkStyle;
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
-use crate::model::timeline::Event;
+use crate::model::timeline::TimelineEvent;
 use crate::model::voters::Count;
 use crate::wording::reversals::revoke_command;
 use althing::internal::stale::is_stale;
@@ -17,7 +17,7 @@ impl Notifier<'_> {
     /// without anyone having decided to keep the system.
     pub(super) fn unopposed_revocation(
         &self,
-        event: &Event<'_>,
+        event: &TimelineEvent<'_>,
         outcome: Outcome,
     ) -> Option<Notice> {
         let (state, vote) = (self.state, event.proposal);
@@ -83,6 +83,6 @@ impl Notifier<'_> {
     }
 
     fn may_run(&self, subject: &Subject) -> bool {
-        self.status(subject, self.now) == Some(Status::Approved)
+        self.status(subject, self.now) == Some(SystemStatus::Approved)
     }
 }

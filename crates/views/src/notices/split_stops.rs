@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::Notifier;
 use crate::links;
 use crate::model::notices::{Notice, Topic};
-use crate::model::timeline::{Event, system_of};
+use crate::model::timeline::{TimelineEvent, system_of};
 use crate::wording::reversals::freeze_command;
 use crate::wording::words::listed;
 use althing::internal::offers::{could_freeze, lasts_as_long};
@@ -15,7 +15,7 @@ use althing::{Action, Seconds};
 
 impl Notifier<'_> {
     /// A system gets one such notice, with the oldest of its votes.
-    pub(super) fn freeze_instead(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn freeze_instead(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let state = self.state;
         let action = &event.proposal.content.action;
         let subject = system_of(action)?;

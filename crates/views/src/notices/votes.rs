@@ -5,7 +5,7 @@ use crate::model::defeat::correction_deadline;
 use crate::model::notices::{Notice, OBJECTION, RECENT, Topic};
 use crate::model::sections::{Section, Urgency};
 use crate::model::switch_off::is_running;
-use crate::model::timeline::Event;
+use crate::model::timeline::TimelineEvent;
 use crate::model::vote_state::{LossCause, VoteState};
 use crate::model::voters::awaited;
 use crate::wording::progress::{self, OUTGROWN};
@@ -20,7 +20,7 @@ use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 
 impl Notifier<'_> {
-    pub(super) fn open_vote(&self, event: &Event<'_>) -> Vec<Notice> {
+    pub(super) fn open_vote(&self, event: &TimelineEvent<'_>) -> Vec<Notice> {
         let state = self.state;
         let vote = event.proposal;
         let is_listed = match VoteState::of(state, vote) {
@@ -75,7 +75,7 @@ impl Notifier<'_> {
         notices
     }
 
-    fn about_vote(&self, event: &Event<'_>) -> Notice {
+    fn about_vote(&self, event: &TimelineEvent<'_>) -> Notice {
         let vote = event.proposal;
         let mut notice = Notice::new(Topic::Vote, "until", event, self.proposed(vote));
         notice.at = vote.deadline;
@@ -92,7 +92,7 @@ impl Notifier<'_> {
 
     /// Only its proposer is shown such a stop, unless it is for a single grant: that may be a faulty version, which the
     /// lift has allowed again.
-    fn left_by_lift(&self, event: &Event<'_>) -> Notice {
+    fn left_by_lift(&self, event: &TimelineEvent<'_>) -> Notice {
         let content = &event.proposal.content;
         let mut notice = self.about_vote(event);
         notice.section = Section::LeftByLift;
@@ -104,7 +104,7 @@ impl Notifier<'_> {
     }
 
     /// A rejected vote stays open until its deadline, so no list of decisions tells its proposer before then.
-    pub(super) fn outvoted(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn outvoted(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let vote = event.proposal;
         if !VoteState::of(self.state, vote).is_rejected()
             || self.state.tally(vote).reject == 0
@@ -151,7 +151,7 @@ impl Notifier<'_> {
         }
     }
 
-    pub(super) fn propose_again(&self, event: &Event<'_>) -> Option<Notice> {
+    pub(super) fn propose_again(&self, event: &TimelineEvent<'_>) -> Option<Notice> {
         let proposal = event.proposal;
         if self.now >= proposal.deadline.saturating_add(RECENT)
             || !outgrown::can_be_proposed_again(self.state, proposal)

@@ -13,8 +13,8 @@ use super::icons::Icon;
 use crate::SettledState;
 use crate::evidence::EvidenceSummary;
 use crate::model::inventory::MAY_BE_RUNNING;
-use crate::model::notices::{Notice, Remedy, Topic};
-use crate::model::refusals::Refusal;
+use crate::model::notices::{Notice, RemedyPage, Topic};
+use crate::model::refusals::RefusedRequests;
 use crate::model::sections::{List, Section, Urgency, lists};
 use crate::model::stopped_work::{LedgerOnly, WorkInUse};
 use crate::model::switch_off::StoppedUse;
@@ -52,7 +52,7 @@ pub struct Today<'a> {
     pub unjudged: &'a [UnjudgedCalls],
     /// The findings about calls around a stop that the agenda lists.
     pub around_stops: &'a [&'a Finding],
-    pub refused: &'a [Refusal],
+    pub refused: &'a [RefusedRequests],
     pub needs_attention: bool,
     /// Alerts that only this server knows about, such as pending stops.
     pub local: Markup,
@@ -411,7 +411,7 @@ pub fn local_alerts(
     }
 }
 
-fn remedies(all: &[Remedy]) -> Markup {
+fn remedies(all: &[RemedyPage]) -> Markup {
     html! {
         @if !all.is_empty() {
             div.remedies { @for remedy in all { (button(&remedy.link, remedy.label)) } }

@@ -41,13 +41,13 @@ pub use unenforced::UnenforcedUses;
 
 /// Whole days in UTC, because uses are counted by day.
 #[derive(Debug, Clone, Copy)]
-pub struct Period {
+pub struct ReportPeriod {
     pub first: Timestamp,
     /// The last instant of the period, inclusive.
     pub last: Timestamp,
 }
 
-impl Period {
+impl ReportPeriod {
     /// Returns whether it includes an instant.
     pub fn contains(self, at: Timestamp) -> bool {
         (self.first..=self.last).contains(&at)
@@ -78,10 +78,10 @@ impl Period {
 
 /// A report. `uses` adds up the logs for its period, and is `None` if there are no records, if they are not for the
 /// reader, or if they fail verification.
-pub struct Report<'a> {
+pub struct ReportPage<'a> {
     pub authorizer: &'a Authorizer,
     pub names: Names<'a>,
-    pub period: Period,
+    pub period: ReportPeriod,
     pub uses: Option<UseCounts>,
     /// `None` if the reader may not see the records.
     pub records: Option<GroupRecords>,
@@ -101,7 +101,7 @@ const UNKNOWN_IN_COPY: &str = "Unknown: the copy holds no confirmations";
 
 type Decided<'a> = (Timestamp, &'a ProposalState);
 
-impl Report<'_> {
+impl ReportPage<'_> {
     pub fn title(&self) -> String {
         format!(
             "AI governance report, {} to {}",
@@ -258,7 +258,7 @@ impl Report<'_> {
 
     /// Everyone who was a member at some time in the period.
     fn members(&self, decided: &[Decided<'_>]) -> Markup {
-        let Period { first, last } = self.period;
+        let ReportPeriod { first, last } = self.period;
         let members = self.authorizer.state().members.ever();
         let members = members.filter(|(_, member)| {
             member.joined_at <= last && member.left_at.is_none_or(|left| left >= first)

@@ -14,7 +14,7 @@ use crate::model::notices::Notice;
 use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, charted, live_grants, stood};
 use crate::model::system_uses::{Use, is_same_name};
-use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::model::timeline::{EventKind, Timeline, TimelineEvent, system_of};
 use crate::model::versions::{Version, Versions};
 use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
@@ -35,7 +35,11 @@ const REASON_CHARS: usize = 300;
 const MOST: usize = 25;
 
 /// An event in a few words, which stay true after it has happened.
-pub(crate) fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) -> String {
+pub(crate) fn caption(
+    timeline: &Timeline<'_>,
+    names: &Names<'_>,
+    event: &TimelineEvent<'_>,
+) -> String {
     let action = &event.proposal.content.action;
     let name = match system_of(action) {
         Some(_) => names.vote(event.proposal),
@@ -84,7 +88,12 @@ pub(crate) fn is_proposal_for(names: &Names<'_>, vote: &ProposalState, own: &Use
 }
 
 /// Whether an event from a system's timeline is part of one use's story.
-fn concerns(timeline: &Timeline<'_>, names: &Names<'_>, own: &Use, event: &Event<'_>) -> bool {
+fn concerns(
+    timeline: &Timeline<'_>,
+    names: &Names<'_>,
+    own: &Use,
+    event: &TimelineEvent<'_>,
+) -> bool {
     let vote = event.proposal;
     let action = &vote.content.action;
     if event.kind == EventKind::FreezeEnds {
@@ -109,12 +118,12 @@ fn concerns(timeline: &Timeline<'_>, names: &Names<'_>, own: &Use, event: &Event
 }
 
 /// The parts of a page that come from the timeline of a system, or of one of its uses.
-pub struct Story<'a> {
+pub struct StoryParts<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
     timeline: &'a Timeline<'a>,
     subject: &'a Subject,
-    events: Vec<Event<'a>>,
+    events: Vec<TimelineEvent<'a>>,
     only: Option<Use>,
     /// The ids of the use's proposals, and so of its grants, including future grants. `None` for a whole system.
     own_grants: Option<BTreeSet<GrantId>>,
@@ -124,7 +133,7 @@ pub struct Story<'a> {
     here: Standings<'a>,
 }
 
-impl<'a> Story<'a> {
+impl<'a> StoryParts<'a> {
     pub fn new(
         state: &'a SettledState<'a>,
         names: &'a Names<'a>,
@@ -195,7 +204,11 @@ impl<'a> Story<'a> {
     }
 
     /// The standings just before and after an event, if they differ.
-    fn transition(&self, standings: &Standings<'_>, event: &Event<'_>) -> Option<[DayStanding; 2]> {
+    fn transition(
+        &self,
+        standings: &Standings<'_>,
+        event: &TimelineEvent<'_>,
+    ) -> Option<[DayStanding; 2]> {
         let can_change = match event.kind {
             EventKind::VoteEnds(outcome) => outcome == Outcome::Passed,
             kind => kind != EventKind::ReviewDue,
@@ -210,13 +223,13 @@ impl<'a> Story<'a> {
     }
 
     /// The group-wide standing after a past event, if the event changed it.
-    fn change(&self, event: &Event<'_>) -> Option<DayStanding> {
+    fn change(&self, event: &TimelineEvent<'_>) -> Option<DayStanding> {
         self.transition(&self.decided, event)
             .map(|[_, after]| after)
     }
 
     /// The local standing after an event that starts or stops the system. An approval during a freeze does neither.
-    fn start_or_stop(&self, event: &Event<'_>) -> Option<DayStanding> {
+    fn start_or_stop(&self, event: &TimelineEvent<'_>) -> Option<DayStanding> {
         let [before, after] = self.transition(&self.here, event)?;
         [before, after]
             .contains(&DayStanding::Authorized)
@@ -283,7 +296,7 @@ impl<'a> Story<'a> {
     }
 
     /// The label for an event that changes the system's standing, such as "Frozen" or "Expired".
-    fn verb(&self, event: &Event<'_>) -> &'static str {
+    fn verb(&self, event: &TimelineEvent<'_>) -> &'static str {
         let action = &event.proposal.content.action;
         match (event.kind, action) {
             (EventKind::GrantStarts, _) => "Started",
@@ -327,7 +340,7 @@ impl<'a> Story<'a> {
     }
 
     /// What will happen unless someone acts, the next event first.
-    pub fn future(&self, is_shown: impl Fn(&Event<'_>) -> bool) -> Markup {
+    pub fn future(&self, is_shown: impl Fn(&TimelineEvent<'_>) -> bool) -> Markup {
         let events = Vec::from_iter(
             self.events
                 .iter()
@@ -359,7 +372,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn date(&self, event: &Event<'_>) -> Timestamp {
+    fn date(&self, event: &TimelineEvent<'_>) -> Timestamp {
         match event.kind {
             EventKind::VoteEnds(_) => correction(self.state, self.names, event.proposal)
                 .map_or(event.at, |later| later.opened_at),
@@ -367,7 +380,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn row(&self, event: &Event<'_>) -> Markup {
+    fn row(&self, event: &TimelineEvent<'_>) -> Markup {
         let link = LinkStyle::Paths.proposal(event.proposal.id);
         let (icon, word) = match event.kind {
             EventKind::VoteEnds(outcome) => return self.vote(event, outcome, &link),
@@ -399,7 +412,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn vote(&self, event: &Event<'_>, outcome: Outcome, link: &str) -> Markup {
+    fn vote(&self, event: &TimelineEvent<'_>, outcome: Outcome, link: &str) -> Markup {
         let vote = event.proposal;
         let mut shown = Effect::of(self.state, self.names, vote);
         if system_of(&vote.content.action) == Some(self.subject) {

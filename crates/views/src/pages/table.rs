@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::model::conditions::has_conditions;
 use crate::model::facts::CONDITIONS;
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{DOWN, ReviewProblem, Status, System, system_kind};
+use crate::model::inventory::{DOWN, ReviewProblem, System, SystemStatus, system_kind};
 use crate::model::standing::end_of;
 use crate::pages::effect;
 use crate::pages::icons::Icon;
@@ -66,30 +66,30 @@ pub fn sort(state: &State, systems: &mut [System<'_>], column: &str, is_descendi
     }
 }
 
-fn look(status: Status) -> (&'static str, Icon) {
+fn look(status: SystemStatus) -> (&'static str, Icon) {
     match status {
-        Status::Approved => ("good", Icon::Passed),
-        Status::Pending => ("allows", Icon::HalfDone),
-        Status::Scheduled => ("allows", Icon::Calendar),
-        Status::Unknown => ("open", Icon::Missing),
-        Status::Unregistered => ("open", Icon::Running),
-        Status::Frozen | Status::Suspended => ("bad", Icon::Freeze),
-        Status::Blocked => ("bad", Icon::Stop),
-        Status::Revoked | Status::Expired => ("over", Icon::Stop),
-        Status::Rejected => ("over", Icon::Rejected),
-        Status::Lapsed | Status::Withdrawn => ("over", Icon::Missing),
+        SystemStatus::Approved => ("good", Icon::Passed),
+        SystemStatus::Pending => ("allows", Icon::HalfDone),
+        SystemStatus::Scheduled => ("allows", Icon::Calendar),
+        SystemStatus::Unknown => ("open", Icon::Missing),
+        SystemStatus::Unregistered => ("open", Icon::Running),
+        SystemStatus::Frozen | SystemStatus::Suspended => ("bad", Icon::Freeze),
+        SystemStatus::Blocked => ("bad", Icon::Stop),
+        SystemStatus::Revoked | SystemStatus::Expired => ("over", Icon::Stop),
+        SystemStatus::Rejected => ("over", Icon::Rejected),
+        SystemStatus::Lapsed | SystemStatus::Withdrawn => ("over", Icon::Missing),
     }
 }
 
 /// The label that pages show for a status or a flag.
 pub(crate) fn status_words(name: &str) -> String {
-    if name == Status::Pending.name() {
+    if name == SystemStatus::Pending.name() {
         return "Being voted on".to_owned();
     }
     words::capitalized(name)
 }
 
-pub fn status(status: Status) -> Markup {
+pub fn status(status: SystemStatus) -> Markup {
     let (tone, icon) = look(status);
     parts::marked(tone, icon, &status_words(status.name()))
 }
@@ -101,13 +101,15 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
         _ if !system.down_at.is_empty() => ("bad", Icon::Warning),
         Some(ReviewProblem::Failed) => ("bad", Icon::Warning),
         _ if system.is_partly_expired => ("open", Icon::Clock),
-        Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
+        Some(ReviewProblem::Overdue) if system.status == SystemStatus::Approved => {
+            ("open", Icon::Clock)
+        }
         _ => look(system.status),
     };
 
     let mut text = match system.status {
         // A new vote is open, but the reader has to act on the one that failed.
-        Status::Pending if system.may_be_running => "Not approved".to_owned(),
+        SystemStatus::Pending if system.may_be_running => "Not approved".to_owned(),
         status => status_words(status.name()),
     };
     for flag in system.flags() {
@@ -119,7 +121,7 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
             text += &format!(" {here}at {members}");
         }
     }
-    if let (Status::Unregistered, Some(day)) = (system.status, system.last_use) {
+    if let (SystemStatus::Unregistered, Some(day)) = (system.status, system.last_use) {
         text += &format!(", used {}", words::day(day));
     }
 

@@ -2,7 +2,7 @@
 
 use super::quotes::own_title;
 use crate::layout::{self, Column, Table, Text, dim, escaped};
-use crate::model::standing::{Status, end_of};
+use crate::model::standing::{SystemStatus, end_of};
 use crate::model::versions::Row;
 use crate::wording::names::Names;
 use crate::wording::shared_use;
@@ -139,7 +139,7 @@ fn activity(names: &Names<'_>, row: &Row<'_>) -> Vec<String> {
     }
 
     if let Some(places) = shared_use::places(names, &seen.in_use_at) {
-        let was = if row.status() == Status::Frozen {
+        let was = if row.status() == SystemStatus::Frozen {
             "was "
         } else {
             ""

@@ -10,7 +10,7 @@ use super::approve;
 use crate::forms::policy::RuleRow;
 use crate::forms::{Fields, ProposalForm};
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{Status, System};
+use crate::model::inventory::{System, SystemStatus};
 use crate::wording::inventory_csv::csv;
 use crate::wording::progress::needs;
 use crate::wording::thresholds::thresholds;
@@ -216,7 +216,7 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
     let system = System {
         id: "urn:model:triage",
         kind: GrantKind::Model,
-        status: Status::Lapsed,
+        status: SystemStatus::Lapsed,
         approved: SystemFacts::default(),
         proposed: SystemFacts::default(),
         grants: Vec::new(),

@@ -11,7 +11,7 @@ use crate::model::register::same_again;
 use crate::model::review::Conclusion;
 use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
-use crate::pages::{self, story::Story};
+use crate::pages::{self, story::StoryParts};
 use crate::wording::effect::Verb;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
@@ -90,7 +90,7 @@ fn a_corrected_request_takes_the_place_of_the_lost_one() {
     let subject = actions::model("gpt");
     let timeline = Timeline::for_system(&state, &subject);
     let nothing = maud::html! {};
-    let story = Story::new(&state, &names, &timeline, &subject, None);
+    let story = StoryParts::new(&state, &names, &timeline, &subject, None);
     let latest_first = story.history(&nothing).0;
     assert!(latest_first.find("Passed").unwrap() < latest_first.find("Rejected").unwrap());
     assert!(latest_first.contains("A corrected version took its place"));

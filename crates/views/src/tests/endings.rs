@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use super::cards::{card, propose, today, vote};
 use super::{approve, settled};
 use crate::model::notices::{Notice, Topic};
-use crate::model::standing::Status;
+use crate::model::standing::SystemStatus;
 use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::timeline::Timeline;
-use crate::pages::story::Story;
+use crate::pages::story::StoryParts;
 use crate::wording::afterwards::Afterwards;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
@@ -255,7 +255,7 @@ fn alarms(group: &TestGroup, only: Option<ProposalId>) -> Vec<Notice> {
     let subject = actions::model("gpt");
     let timeline = Timeline::for_system(&state, &subject);
     let own = only.and_then(|id| names.use_of_grant(id));
-    Story::new(&state, &names, &timeline, &subject, own.as_ref()).alarms()
+    StoryParts::new(&state, &names, &timeline, &subject, own.as_ref()).alarms()
 }
 
 #[test]
@@ -301,8 +301,8 @@ fn the_end_of_a_shared_freeze_concerns_only_the_uses_that_may_resume() {
 #[test]
 fn a_delegation_ends_with_its_parent() {
     for (is_revoked, status, cause) in [
-        (true, Status::Revoked, Ending::Parent),
-        (false, Status::Expired, Ending::Expiry),
+        (true, SystemStatus::Revoked, Ending::Parent),
+        (false, SystemStatus::Expired, Ending::Expiry),
     ] {
         let mut group = TestGroup::of(&[1; 3]);
         let [planner, booker] = ["planner", "booker"].map(actions::agent);

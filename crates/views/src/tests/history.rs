@@ -1,11 +1,11 @@
 //! The history: as an audit log, as a timeline, filtered.
 
+use althing::audit::{AuditEntry, AuditLog};
 use althing::testing::{TestGroup, actions};
 use althing::{Decision, Entry};
 use serde_json::json;
 
 use super::{approve, contradict};
-use crate::audit::{AuditEntry, AuditLog};
 use crate::filter::EntryFilter;
 use crate::summary::EventSummary;
 use crate::timeline::{TimelineReader, TimelineRow};
@@ -63,7 +63,7 @@ fn the_audit_log_has_its_eight_operations_and_no_others() {
     let mut log = AuditLog::default();
     let entries = group.entries();
     let entries: Vec<AuditEntry> = entries.iter().flat_map(|entry| log.read(entry)).collect();
-    let mut operations: Vec<&str> = entries.iter().map(|it| it.operation).collect();
+    let mut operations: Vec<&str> = entries.iter().map(|it| it.operation.name()).collect();
     assert_eq!(
         operations[..4],
         ["node_added", "node_added", "node_added", "proposal_created"]
@@ -85,7 +85,7 @@ fn the_audit_log_has_its_eight_operations_and_no_others() {
     );
     let decided = entries
         .iter()
-        .find(|it| it.operation == "consensus_reached")
+        .find(|it| it.operation.name() == "consensus_reached")
         .unwrap();
     let first = group.state.proposals.iter().next().unwrap().id;
     assert_eq!(

@@ -23,7 +23,7 @@ use crate::model::outcome::Outcome;
 use crate::model::register::same_again;
 use crate::model::review::Conclusion;
 use crate::model::timeline::Timeline;
-use crate::pages::story::Story;
+use crate::pages::story::StoryParts;
 use crate::uses::date;
 use crate::wording::names::Names;
 
@@ -99,7 +99,7 @@ fn a_freeze_warns_says_when_it_has_ended_and_keeps_its_reason() {
     assert_eq!(topics(&group), []);
     let (state, names) = (settled(&group), Names::of(&group.state));
     let (timeline, subject) = (Timeline::of(&state), actions::model("sepsis"));
-    let story = Story::new(&state, &names, &timeline, &subject, None);
+    let story = StoryParts::new(&state, &names, &timeline, &subject, None);
     let figure = story.figure(GrantKind::Model, None, false);
     for label in [">Approved<", ">Frozen<", ">Unfrozen<"] {
         assert!(figure.0.contains(label), "{}", figure.0);
@@ -252,7 +252,7 @@ fn an_approval_that_begins_during_a_freeze_stops_nothing() {
     let (state, names) = (settled(&group), Names::of(&group.state));
     let timeline = Timeline::of(&state);
     let subject = actions::model("sepsis");
-    let story = Story::new(&state, &names, &timeline, &subject, None);
+    let story = StoryParts::new(&state, &names, &timeline, &subject, None);
     let versions = names.versions(
         &state.standings(),
         althing::GrantKind::Model,

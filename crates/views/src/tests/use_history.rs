@@ -8,7 +8,7 @@ use super::cards::{card, vote};
 use super::use_life::{draft, end, form, open, pass, renewal, scribe};
 use super::{approve, settled};
 use crate::forms::ProposalForm;
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::model::review::Conclusion;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
@@ -38,7 +38,7 @@ fn with_a_limit(group: &TestGroup, lost: ProposalId) -> ProposalForm {
 }
 
 /// The status and the sentence on the owner's link, and the text of their mail.
-fn told(group: &TestGroup, id: ProposalId) -> (Option<Status>, String, String) {
+fn told(group: &TestGroup, id: ProposalId) -> (Option<SystemStatus>, String, String) {
     let (state, names) = (settled(group), Names::of(&group.state));
     let ownership = Ownership::of(&state, &names, group.proposal(id));
     let mail = String::from_iter(ownership.news(&[]).into_iter().map(|news| news.text));
@@ -61,7 +61,7 @@ fn an_owner_is_told_the_result_of_the_proposal_that_took_the_place_of_their_requ
         group.wait_days(days_until_retry);
         let form = with_a_limit(&group, request);
         let retry = propose(&mut group, &form);
-        assert_eq!(told(&group, request).0, Some(Status::Pending));
+        assert_eq!(told(&group, request).0, Some(SystemStatus::Pending));
 
         approve(&mut group, &[0, 1, 2], retry);
         let end = words::moment(end(&group, retry));
@@ -69,7 +69,10 @@ fn an_owner_is_told_the_result_of_the_proposal_that_took_the_place_of_their_requ
         for days in [0, 8] {
             group.wait_days(days);
             let (status, outcome, mail) = told(&group, request);
-            assert_eq!((status, &outcome), (Some(Status::Approved), &expected));
+            assert_eq!(
+                (status, &outcome),
+                (Some(SystemStatus::Approved), &expected)
+            );
             assert!(mail.contains(&expected), "{mail}");
             assert!(!mail.contains("rejected"), "{mail}");
         }
@@ -92,7 +95,7 @@ fn a_rejection_stands_after_a_withdrawn_retry_and_after_the_approval_of_another_
     group.wait_days(8);
 
     let (status, _, mail) = told(&group, request);
-    assert_eq!(status, Some(Status::Rejected));
+    assert_eq!(status, Some(SystemStatus::Rejected));
     assert!(!mail.contains("is approved"), "{mail}");
 }
 
@@ -105,13 +108,13 @@ fn a_review_that_passes_is_no_answer_to_a_rejected_renewal() {
     let review =
         Conclusion::Continue.form(&group.state, &Names::of(&group.state), grant, group.now);
     passed(&mut group, &review.unwrap());
-    assert_eq!(told(&group, request).0, Some(Status::Rejected));
+    assert_eq!(told(&group, request).0, Some(SystemStatus::Rejected));
 
     let own = Names::of(&group.state).use_of_grant(grant).unwrap();
     let request = rejected(&mut group, &scribe(&[]));
     let form = renewal(&group, own.grants[1]).and("duration", "30 days");
     passed(&mut group, &form);
-    assert_eq!(told(&group, request).0, Some(Status::Approved));
+    assert_eq!(told(&group, request).0, Some(SystemStatus::Approved));
 }
 
 #[test]
@@ -141,7 +144,7 @@ fn a_rejected_request_stays_with_its_use_after_a_change_of_owner() {
             .use_of_vote(group.proposal(next))
             .is_none()
     );
-    assert_eq!(told(&group, next).0, Some(Status::Rejected));
+    assert_eq!(told(&group, next).0, Some(SystemStatus::Rejected));
 }
 
 #[test]

@@ -17,13 +17,13 @@ use crate::text::plural;
 const MOST_OF_A_KIND: usize = 10;
 
 /// A line of a list of findings. Its text is not escaped.
-pub struct Line {
+pub struct FindingLine {
     pub text: String,
     pub is_routine: bool,
 }
 
 /// Lays out one log's findings, with `name_of` as the name for a subject.
-pub fn lines(findings: &[Finding], name_of: &dyn Fn(&str) -> String) -> Vec<Line> {
+pub fn lines(findings: &[Finding], name_of: &dyn Fn(&str) -> String) -> Vec<FindingLine> {
     let findings = findings.iter().map(|finding| AuditFinding {
         is_routine: finding.is_routine(),
         is_in_copy: false,
@@ -38,7 +38,7 @@ pub fn audit_lines(
     findings: &[AuditFinding],
     command: &str,
     name_of: &dyn Fn(&str) -> String,
-) -> Vec<Line> {
+) -> Vec<FindingLine> {
     let is_alike = |one: &AuditFinding, next: &AuditFinding| {
         std::mem::discriminant(&one.finding) == std::mem::discriminant(&next.finding)
             && one.is_routine == next.is_routine
@@ -46,13 +46,13 @@ pub fn audit_lines(
 
     let mut lines = Vec::new();
     for alike in findings.chunk_by(is_alike) {
-        lines.extend(alike.iter().take(MOST_OF_A_KIND).map(|found| Line {
+        lines.extend(alike.iter().take(MOST_OF_A_KIND).map(|found| FindingLine {
             text: group_audit::placed(found.source.as_ref(), &audit_sentence(found, name_of)),
             is_routine: found.is_routine,
         }));
         if let Some(next) = alike.get(MOST_OF_A_KIND) {
             let more = alike.len() - MOST_OF_A_KIND;
-            lines.push(Line {
+            lines.push(FindingLine {
                 text: format!("And {more} more of this kind. `{command} --json` lists all."),
                 is_routine: next.is_routine,
             });

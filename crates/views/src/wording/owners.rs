@@ -15,7 +15,7 @@ use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
 use crate::model::defeat::{attempts, correction, correction_deadline, deciding_attempt};
 use crate::model::facts::{CONDITIONS, SystemFacts};
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
@@ -140,7 +140,7 @@ impl<'a> Ownership<'a> {
         let is_in_force = |id: &&GrantId| {
             matches!(
                 self.status(**id),
-                Some(Status::Approved | Status::Scheduled)
+                Some(SystemStatus::Approved | SystemStatus::Scheduled)
             )
         };
         let grants = Vec::from_iter(
@@ -185,7 +185,7 @@ impl<'a> Ownership<'a> {
 
     /// The status of the use, or of the request if it has no approval or its version was revoked.
     /// `None` once the use has another owner.
-    pub fn standing(&self) -> Option<Status> {
+    pub fn standing(&self) -> Option<SystemStatus> {
         if let Some(owned) = &self.owned {
             let own = last_renewal(self.state, self.request.id);
             let is_revoked =
@@ -198,10 +198,10 @@ impl<'a> Ownership<'a> {
         }
         match Outcome::of(self.request) {
             Outcome::Passed => None,
-            Outcome::Open => Some(Status::Pending),
-            Outcome::Rejected => Some(Status::Rejected),
-            Outcome::Withdrawn => Some(Status::Withdrawn),
-            Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Some(Status::Lapsed),
+            Outcome::Open => Some(SystemStatus::Pending),
+            Outcome::Rejected => Some(SystemStatus::Rejected),
+            Outcome::Withdrawn => Some(SystemStatus::Withdrawn),
+            Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Some(SystemStatus::Lapsed),
         }
     }
 
@@ -258,12 +258,12 @@ impl<'a> Ownership<'a> {
         ))
     }
 
-    fn status(&self, id: GrantId) -> Option<Status> {
+    fn status(&self, id: GrantId) -> Option<SystemStatus> {
         self.state
             .standings()
             .grant(id, self.state.at)
             .as_ref()
-            .map(Status::from)
+            .map(SystemStatus::from)
     }
 
     fn terms(&self, owned: &Use, grant: &Grant) -> String {
@@ -562,7 +562,7 @@ impl<'a> Ownership<'a> {
         let (target, freeze) = freezes.max_by_key(|(_, freeze)| freeze.until)?;
 
         let was_approved = self.request.ended.as_ref()?.at <= freeze.until;
-        let may_run = self.status(self.current_grant(owned)?)? == Status::Approved;
+        let may_run = self.status(self.current_grant(owned)?)? == SystemStatus::Approved;
         if !was_approved || !may_run || !self.is_recent(freeze.until) {
             return None;
         }
@@ -625,7 +625,7 @@ impl<'a> Ownership<'a> {
 
     fn of_block(&self, owned: &Use) -> Option<OwnerNews> {
         let grant = newest_live(self.state, owned, self.state.at)?;
-        (self.status(grant)? == Status::Blocked).then(|| OwnerNews {
+        (self.status(grant)? == SystemStatus::Blocked).then(|| OwnerNews {
             key: "blocked".to_owned(),
             headline: format!("{} must stop", self.name),
             heading: "Blocked",

@@ -3,7 +3,7 @@
 
 use super::names::Names;
 use crate::layout::{self, shell_word};
-use crate::model::refusals::{Refusal, Remedy};
+use crate::model::refusals::{RefusedRequests, Remedy};
 use althing::State;
 use althing::internal::records::DeniedAttempts;
 
@@ -12,7 +12,7 @@ pub fn heading() -> String {
 }
 
 /// The subject and context of a refused request: `fraud, environment=prod`.
-pub fn request(state: &State, refusal: &Refusal) -> String {
+pub fn request(state: &State, refusal: &RefusedRequests) -> String {
     let name = layout::name(state, &refusal.subject);
     match refusal.context.as_ref().filter(|it| !it.is_empty()) {
         Some(context) => format!("{name}, {}", layout::context(context)),
@@ -20,7 +20,7 @@ pub fn request(state: &State, refusal: &Refusal) -> String {
     }
 }
 
-pub fn how_often(refusal: &Refusal) -> String {
+pub fn how_often(refusal: &RefusedRequests) -> String {
     match refusal.count {
         1 => "1 time".to_owned(),
         count => format!("{count} times"),
@@ -28,7 +28,7 @@ pub fn how_often(refusal: &Refusal) -> String {
 }
 
 /// Explains a refusal that is due to more than a missing grant.
-pub fn remarks(names: &Names<'_>, refusal: &Refusal) -> Vec<String> {
+pub fn remarks(names: &Names<'_>, refusal: &RefusedRequests) -> Vec<String> {
     let state = names.state();
     let mut remarks = Vec::new();
     let revocation = refusal.revoked_by.and_then(|id| state.proposals.get(id));
@@ -65,7 +65,7 @@ pub fn remarks(names: &Names<'_>, refusal: &Refusal) -> Vec<String> {
 }
 
 /// The command that proposes a model's first grant, or shows the vote that would. It is safe to paste into a POSIX shell.
-pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
+pub fn command(state: &State, refusal: &RefusedRequests) -> Option<String> {
     let limits = match &refusal.remedy {
         Remedy::Propose(limits) => limits,
         Remedy::Vote(id) => {

@@ -2,7 +2,7 @@
 
 use super::{Cause, Interruption};
 use althing_views::SettledState;
-use althing_views::model::notices::{Notice, Remedy};
+use althing_views::model::notices::{Notice, RemedyPage};
 use althing_views::model::renewal_step::RenewalStep;
 use althing_views::model::sections::Urgency;
 use althing_views::model::versions::Version;
@@ -106,13 +106,13 @@ impl Interruption {
         };
         match step {
             Some(RenewalStep::Vote(vote) | RenewalStep::OtherVote(vote)) => {
-                notice.remedies.push(Remedy::vote(vote))
+                notice.remedies.push(RemedyPage::vote(vote))
             }
             Some(RenewalStep::Renew(id)) => notice.remedies.extend(
                 state
                     .grants
                     .get(id)
-                    .map(|grant| Remedy::renewal(state, names, id, grant)),
+                    .map(|grant| RemedyPage::renewal(state, names, id, grant)),
             ),
             // A page's form always replaces an approval.
             Some(RenewalStep::SecondGrant(_)) => {

@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use crate::verdict::Verdict;
+use crate::verdict::ExplainedVerdict;
 use althing::Context;
 use althing::artifacts::Artifact;
 use althing_hosting::internal::codes;
@@ -68,7 +68,7 @@ pub(super) fn check(
         denial = FilesDenial::from_server(artifact, &server, &decision.query);
     }
 
-    let text = Verdict::new(&decision, context, None, &denial).text(Text::new());
+    let text = ExplainedVerdict::new(&decision, context, None, &denial).text(Text::new());
     report(ServerAnswer(json), &decision, &denial, text, output);
     Ok(exit(decision.allowed))
 }

@@ -23,7 +23,7 @@ use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::notices::Topic;
 use althing_views::model::sections::{List, Section};
 use althing_views::status::{NOTHING_WAITS, StatusView};
-use althing_views::stops::StopReport;
+use althing_views::stops::StopTimes;
 use althing_views::terminal::Detail;
 
 /// The status, and what this command has learned by asking the host or the cluster.
@@ -237,7 +237,7 @@ impl StatusReport<'_> {
         text
     }
 
-    fn has_doubtful_stop(&self, enforced: &[StopReport]) -> bool {
+    fn has_doubtful_stop(&self, enforced: &[StopTimes]) -> bool {
         let mut confirmations = self.status.confirmations.iter();
         confirmations.any(|stop| stop.members.needs_attention())
             || enforced.iter().any(|stop| stop.unstopped > 0)
@@ -292,7 +292,7 @@ impl StatusReport<'_> {
     }
 
     /// What this installation's records say of the subjects that are stopped.
-    fn enforcement(&self, enforced: &[StopReport]) -> Text {
+    fn enforcement(&self, enforced: &[StopTimes]) -> Text {
         let state = &self.status.situation.state;
         let mut lines = Text::new();
         for stop in enforced {

@@ -16,7 +16,7 @@ use althing::Command;
 use althing::ledger::signing::JournaledKey;
 use althing_hosting::Committed;
 use althing_hosting::internal::{
-    Delivery, EnforcementPoints, Plans, Replication, StopSummary, codes,
+    EnforcementPoints, Plans, Replication, StopDelivery, StopSummary, codes,
 };
 use althing_views::layout::{Text, escaped};
 use althing_views::wording::plan::WordedPlan;
@@ -196,7 +196,7 @@ impl SignedStop<'_, '_> {
         if self.plan.plan.intent.is_stop()
             && let Some(outcome) = self.outcome()?
             && !outcome.stopped
-            && outcome.delivery == Delivery::Recorded
+            && outcome.delivery == StopDelivery::Recorded
         {
             self.output.say("Your vote is in the ledger now.\n");
         }

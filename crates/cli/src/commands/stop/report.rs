@@ -13,7 +13,7 @@ use althing::{ProposalKind, State, Timestamp};
 use althing_app::blocks::has_known_users;
 use althing_app::situation::Situation;
 use althing_app::status::Alert;
-use althing_hosting::internal::{Delivery, Plans, Replication, StopSummary};
+use althing_hosting::internal::{Plans, Replication, StopDelivery, StopSummary};
 use althing_hosting::{StopProgress, StopState};
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::names::Names;
@@ -210,19 +210,19 @@ fn delivery_advice(
     will_wait: bool,
 ) -> Option<String> {
     // An incomplete vote has gone far enough once the ledger has it, and a waiting command is still sending it.
-    if !outcome.stopped && (will_wait || outcome.delivery == Delivery::Recorded) {
+    if !outcome.stopped && (will_wait || outcome.delivery == StopDelivery::Recorded) {
         return None;
     }
     let members = escaped(&joined(outcome.not_reached.iter().cloned(), "or")?);
     let block = block_command(&outcome.subject, state);
     let advice = match outcome.delivery {
-        Delivery::Stranded if !will_wait => {
+        StopDelivery::Stranded if !will_wait => {
             format!("Repeat this command until it has, or ask them to run `{block}`.")
         }
         _ if !outcome.stopped => {
             "If they open a vote of their own, repeat this command to approve that too.".to_owned()
         }
-        Delivery::Sending => {
+        StopDelivery::Sending => {
             format!("This installation goes on sending it. Meanwhile, ask them to run `{block}`.")
         }
         _ => format!("Until it does, ask them to run `{block}`."),

@@ -8,7 +8,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use crate::error::CliError;
 use crate::session::{BLANK, CliSession, discard_typed_input};
 use althing::plan::Plan;
-use althing_hosting::internal::{Delivery, Plans};
+use althing_hosting::internal::{Plans, StopDelivery};
 
 /// What a stop is waiting for.
 #[derive(Clone, Copy)]
@@ -53,7 +53,7 @@ impl Wait<'_> {
         }
         // A reply may have shown an identical stop, on which the next ballot would be the deciding one.
         let is_last = plans.unsigned_stops(plan.member).is_empty();
-        let is_sent = is_last && summary.delivery >= Delivery::Acknowledged;
+        let is_sent = is_last && summary.delivery >= StopDelivery::Acknowledged;
         is_sent.then_some("Vote sent. Catching up with the group; Enter skips that.")
     }
 

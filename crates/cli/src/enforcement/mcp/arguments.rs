@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 use super::catalog::{ANY_KEY, ArgumentPath, Declared};
 use super::message::{Object, folded, items, scalar};
 use super::places::Place;
-use super::questions::Answers;
+use super::questions::ClientAnswers;
 use super::reading::{Reading, has_fields_beside, is_json, read};
 use super::unmatched::{UncheckedNumber, unchecked_number};
 use crate::error::CliError;
@@ -41,13 +41,13 @@ pub struct Input<'a> {
 
 /// What a caller can do about the values that are missing from a context.
 #[derive(Default)]
-pub struct Advice {
+pub struct ContextAdvice {
     pub keys: BTreeMap<String, String>,
     pub limit: Option<String>,
     pub unchecked: Option<UncheckedNumber>,
 }
 
-impl Advice {
+impl ContextAdvice {
     /// The sentences for a denial in which the keys in `outside` did not match the grant.
     pub fn sentences(mut self, outside: &BTreeSet<String>) -> Vec<String> {
         // If that grant is for another tool, it does not show which keys matter for this one.
@@ -131,9 +131,9 @@ impl Mappings {
         base: &Context,
         input: &Input<'_>,
         limits: &BTreeSet<String>,
-    ) -> Result<(Context, Advice), String> {
+    ) -> Result<(Context, ContextAdvice), String> {
         let mut context = base.clone();
-        let mut advice = Advice::default();
+        let mut advice = ContextAdvice::default();
 
         for key in self.keys() {
             if limits.iter().any(|limit| is_for(limit, key)) {
@@ -225,7 +225,7 @@ impl Mappings {
     /// The values that the answers give to the wanted keys.
     pub fn answered(
         &self,
-        answers: &Answers<'_>,
+        answers: &ClientAnswers<'_>,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<BTreeSet<String>, String> {
         let mut values = BTreeSet::new();
@@ -240,7 +240,7 @@ impl Mappings {
     /// The values that the answers give for a limit, under its own name or a mapped one.
     pub fn answered_amounts(
         &self,
-        answers: &Answers<'_>,
+        answers: &ClientAnswers<'_>,
         limit: &str,
     ) -> Result<BTreeSet<String>, String> {
         let mut values = self.answered(answers, |key| is_for(limit, key))?;

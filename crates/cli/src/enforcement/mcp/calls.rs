@@ -30,7 +30,7 @@ const MAX_REMEMBERED: usize = 10_000;
 const FINAL_STATUSES: [&str; 3] = ["completed", "failed", "cancelled"];
 
 /// What a forwarded request does.
-pub enum Purpose {
+pub enum RequestPurpose {
     Unchecked,
     ListsTools,
     Starts(Arc<Call>),
@@ -147,7 +147,7 @@ impl Calls {
         of_requests + of_tasks + self.cancellations.merged_count()
     }
 
-    pub fn sent(&mut self, id: &RawValue, purpose: Purpose, takes_tool_result: bool) {
+    pub fn sent(&mut self, id: &RawValue, purpose: RequestPurpose, takes_tool_result: bool) {
         let request = self.requests.entry(key(id)).or_default();
         request.id = id.to_owned();
         request.is_reused |= request.unanswered > 0;
@@ -156,14 +156,14 @@ impl Calls {
         request.awaited_task = None;
         request.takes_tool_result = takes_tool_result;
         match purpose {
-            Purpose::Unchecked => {}
-            Purpose::ListsTools => request.is_listing = true,
-            Purpose::Starts(call) => request.started.push(Started {
+            RequestPurpose::Unchecked => {}
+            RequestPurpose::ListsTools => request.is_listing = true,
+            RequestPurpose::Starts(call) => request.started.push(Started {
                 call,
                 is_stopped: false,
             }),
-            Purpose::Follows(calls) => add_new(&mut request.followed, &calls),
-            Purpose::AwaitsResult(task, calls) => {
+            RequestPurpose::Follows(calls) => add_new(&mut request.followed, &calls),
+            RequestPurpose::AwaitsResult(task, calls) => {
                 add_new(&mut request.followed, &calls);
                 if request.unanswered == 1 {
                     request.awaited_task = Some(task);

@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use super::arguments::{Advice, Input, Mappings, OMITTED, limited, without};
+use super::arguments::{ContextAdvice, Input, Mappings, OMITTED, limited, without};
 use super::guard::{Checked, Guard, failed, with_hint};
 use super::message::Object;
-use super::questions::Answers;
+use super::questions::ClientAnswers;
 use super::widening::Values;
 use crate::error::CliError;
 use althing::{Context, Digest};
@@ -28,7 +28,7 @@ pub struct Call {
     /// Since MCP 2026-07-28, each request carries the protocol version and the client's capabilities. The guard needs
     /// them for its own requests about the call.
     pub meta: Map<String, Value>,
-    claim: Mutex<Claim>,
+    claim: Mutex<CallClaim>,
     /// The call that has absorbed this one, and whose claim they now share.
     merged_into: OnceLock<Arc<Self>>,
 }
@@ -39,7 +39,7 @@ impl Call {
         method: &str,
         params: &Object<'_>,
         identity: Digest,
-        claim: Claim,
+        claim: CallClaim,
     ) -> Arc<Self> {
         let mut meta = Map::new();
         for (name, value) in params.object("_meta").unwrap_or_default().fields() {
@@ -59,11 +59,11 @@ impl Call {
         })
     }
 
-    pub fn claim(&self) -> Claim {
+    pub fn claim(&self) -> CallClaim {
         self.shared_claim().lock().clone()
     }
 
-    fn shared_claim(&self) -> &Mutex<Claim> {
+    fn shared_claim(&self) -> &Mutex<CallClaim> {
         self.merged_into.get().map_or(&self.claim, |it| &it.claim)
     }
 
@@ -79,7 +79,7 @@ impl Call {
         if claim.tool() != added.tool() {
             return false;
         }
-        let Ok((both, _)) = widened(mappings, &[&claim, &added], &Answers::default()) else {
+        let Ok((both, _)) = widened(mappings, &[&claim, &added], &ClientAnswers::default()) else {
             return false;
         };
         *claim = both;
@@ -93,7 +93,7 @@ impl Call {
 }
 
 #[derive(Clone, PartialEq, Eq)]
-pub struct Claim {
+pub struct CallClaim {
     /// The server may act in any of these, so each needs a grant, a lease and a record.
     contexts: Vec<Context>,
     /// The limits whose values have been looked for in the arguments and in all answers.
@@ -104,7 +104,7 @@ pub struct Claim {
     has_answers: bool,
 }
 
-impl Claim {
+impl CallClaim {
     pub fn new(context: Context, limits: BTreeSet<String>, input: Input<'_>) -> Self {
         Self {
             contexts: vec![context],
@@ -131,8 +131,8 @@ impl Claim {
 }
 
 /// Groups calls by their claims, so that equal claims are checked only once.
-pub fn by_claim(calls: &[Arc<Call>]) -> Vec<(Claim, Vec<Arc<Call>>)> {
-    let mut groups: Vec<(Claim, Vec<Arc<Call>>)> = Vec::new();
+pub fn by_claim(calls: &[Arc<Call>]) -> Vec<(CallClaim, Vec<Arc<Call>>)> {
+    let mut groups: Vec<(CallClaim, Vec<Arc<Call>>)> = Vec::new();
     for call in calls {
         let claim = call.claim();
         match groups.iter_mut().find(|(known, _)| *known == claim) {
@@ -143,7 +143,7 @@ pub fn by_claim(calls: &[Arc<Call>]) -> Vec<(Claim, Vec<Arc<Call>>)> {
     groups
 }
 
-pub enum Verdict {
+pub enum ClaimVerdict {
     /// One decision for each of the claim's contexts, in their order.
     Allowed(Vec<Checked>),
     Denied(Box<Checked>),
@@ -151,26 +151,26 @@ pub enum Verdict {
 
 /// A claim with new answers, which is allowed and has its leases.
 struct Wider {
-    claim: Claim,
+    claim: CallClaim,
     unrecorded: Vec<Checked>,
 }
 
 impl Guard {
-    pub fn verdict(&self, claim: &Claim) -> Result<Verdict, CliError> {
+    pub fn verdict(&self, claim: &CallClaim) -> Result<ClaimVerdict, CliError> {
         let mut allowed = Vec::new();
         for context in &claim.contexts {
             let checked = self.check_context(claim, context.clone())?;
             if !checked.decision.allowed {
-                return Ok(Verdict::Denied(Box::new(checked)));
+                return Ok(ClaimVerdict::Denied(Box::new(checked)));
             }
             allowed.push(checked);
         }
-        Ok(Verdict::Allowed(allowed))
+        Ok(ClaimVerdict::Allowed(allowed))
     }
 
     /// A grant allows a context that has no value for its limit. So if that value was never read, this asks again with
     /// the value marked as omitted, which only a grant without the limit allows.
-    fn check_context(&self, claim: &Claim, mut context: Context) -> Result<Checked, CliError> {
+    fn check_context(&self, claim: &CallClaim, mut context: Context) -> Result<Checked, CliError> {
         let mut omitted = Vec::new();
         loop {
             let mut decision = self.decide(&context)?;
@@ -199,7 +199,7 @@ impl Guard {
     pub fn widen(
         self: &Arc<Self>,
         calls: &[Arc<Call>],
-        answers: &Answers<'_>,
+        answers: &ClientAnswers<'_>,
     ) -> Result<(), String> {
         let mut changes = Vec::new();
         for (claim, group) in by_claim(calls) {
@@ -229,12 +229,12 @@ impl Guard {
     /// If the retry `is_expected`, the earlier records cover it. Otherwise it is recorded as a new call, with `input`.
     pub fn widen_retry(
         self: &Arc<Self>,
-        repeated: &Claim,
-        earlier: Option<&Claim>,
+        repeated: &CallClaim,
+        earlier: Option<&CallClaim>,
         is_expected: bool,
-        answers: &Answers<'_>,
+        answers: &ClientAnswers<'_>,
         input: Option<&RawValue>,
-    ) -> Result<Claim, String> {
+    ) -> Result<CallClaim, String> {
         let mut parts = vec![repeated];
         let mut recorded: &[Context] = &[];
         let mut input = input;
@@ -258,9 +258,9 @@ impl Guard {
 
     fn check_wider(
         self: &Arc<Self>,
-        parts: &[&Claim],
+        parts: &[&CallClaim],
         recorded: &[Context],
-        answers: &Answers<'_>,
+        answers: &ClientAnswers<'_>,
     ) -> Result<Wider, String> {
         let widened = widened(&self.mappings, parts, answers);
         let (claim, advice) = widened.map_err(|problem| failed("check", &problem))?;
@@ -276,12 +276,16 @@ impl Guard {
     }
 
     /// Returns the decisions that allow a claim, once each of their grants has a lease.
-    fn hold_all(self: &Arc<Self>, claim: &Claim, advice: Advice) -> Result<Vec<Checked>, String> {
+    fn hold_all(
+        self: &Arc<Self>,
+        claim: &CallClaim,
+        advice: ContextAdvice,
+    ) -> Result<Vec<Checked>, String> {
         loop {
             let verdict = self.verdict(claim);
             let allowed = match verdict.map_err(|error| failed("check", &error.message))? {
-                Verdict::Allowed(allowed) => allowed,
-                Verdict::Denied(denied) => return Err(self.deny(*denied, advice)),
+                ClaimVerdict::Allowed(allowed) => allowed,
+                ClaimVerdict::Denied(denied) => return Err(self.deny(*denied, advice)),
             };
 
             let mut has_new_lease = false;
@@ -300,9 +304,9 @@ impl Guard {
 /// Returns a claim that covers all of `parts` and the answers, and what to add to its denial.
 fn widened(
     mappings: &Mappings,
-    parts: &[&Claim],
-    answers: &Answers<'_>,
-) -> Result<(Claim, Advice), String> {
+    parts: &[&CallClaim],
+    answers: &ClientAnswers<'_>,
+) -> Result<(CallClaim, ContextAdvice), String> {
     let contexts = parts.iter().flat_map(|part| &part.contexts);
     let limits = BTreeSet::from_iter(parts.iter().flat_map(|part| part.limits.clone()));
     let unmatched = BTreeSet::from_iter(parts.iter().flat_map(|part| part.unmatched.clone()));
@@ -318,7 +322,7 @@ fn widened(
     values.add_keys(answers);
 
     let (contexts, advice) = values.into_contexts()?;
-    let claim = Claim {
+    let claim = CallClaim {
         contexts,
         limits,
         unmatched,

@@ -9,11 +9,11 @@ use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::arguments::{Advice, Input, Mappings};
+use super::arguments::{ContextAdvice, Input, Mappings};
 use super::authority::CallAuthority;
 use super::calls::Calls;
 use super::catalog::Declared;
-use super::claims::Claim;
+use super::claims::CallClaim;
 use super::leases::Leases;
 use super::outage::Contact;
 use super::questions::Questions;
@@ -121,7 +121,7 @@ impl Guard {
         mut input: Input<'_>,
         mut limits: BTreeSet<String>,
         declared: impl FnOnce() -> Option<Declared>,
-    ) -> Result<(Claim, Checked), String> {
+    ) -> Result<(CallClaim, Checked), String> {
         let mut allowed = None::<Checked>;
         let mut declared = Some(declared);
         let needs_schema = !self.mappings.is_empty() || !limits.is_empty();
@@ -137,7 +137,7 @@ impl Guard {
                 let is_new = self.hold(&context, &checked.decision);
                 // A stop that was confirmed before a new lease existed did not wait for that lease, so check again.
                 if !is_new.map_err(|error| failed("check", &with_hint(&error)))? {
-                    return Ok((Claim::new(context, limits, input), checked));
+                    return Ok((CallClaim::new(context, limits, input), checked));
                 }
             }
 
@@ -164,7 +164,7 @@ impl Guard {
     }
 
     /// Counts a denial, and returns its text.
-    pub fn deny(&self, denied: Checked, mut advice: Advice) -> String {
+    pub fn deny(&self, denied: Checked, mut advice: ContextAdvice) -> String {
         let Checked { context, decision } = denied;
         self.authority.count_denial(&decision, &context);
         let unchecked = advice.unchecked.take();

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread;
 
 use super::calls::CANCEL_TIMEOUT;
-use super::claims::{Call, Verdict, by_claim};
+use super::claims::{Call, ClaimVerdict, by_claim};
 use super::guard::{Checked, Guard};
 use crate::enforcement::authority::Decision;
 use crate::error::CliError;
@@ -21,21 +21,21 @@ pub struct Leases {
     open: BTreeMap<Option<GrantId>, Lease>,
     is_closed: bool,
     /// Why calls were last cancelled.
-    interruption: Option<Interruption>,
+    interruption: Option<InterruptionCause>,
     /// True once the server has been asked to exit for that reason.
     is_dismissed: bool,
 }
 
 /// Why the server's work has to end.
 #[derive(Clone)]
-pub enum Interruption {
+pub enum InterruptionCause {
     Denied(Box<Decision>),
     Unavailable(String),
     /// The watchdog has signaled the server.
     Paused,
 }
 
-impl Interruption {
+impl InterruptionCause {
     /// The answer to a call that the server's end has cut off.
     pub fn text_for_client(&self) -> String {
         let reason = match self {
@@ -112,7 +112,7 @@ impl Guard {
     }
 
     fn cancel_for_outage(self: &Arc<Self>, calls: &[Arc<Call>], problem: String) {
-        self.leases.lock().interruption = Some(Interruption::Unavailable(problem));
+        self.leases.lock().interruption = Some(InterruptionCause::Unavailable(problem));
         let lines = self.calls.lock().cancel(calls, &self.own_id);
         // Write on another thread: a server that has stopped reading would block the caller, which must stay free to
         // stop that server.
@@ -127,16 +127,16 @@ impl Guard {
         let mut has_any = false;
         for (claim, calls) in by_claim(&live) {
             match self.verdict(&claim) {
-                Ok(Verdict::Allowed(allowed)) => {
+                Ok(ClaimVerdict::Allowed(allowed)) => {
                     // If the call's new grant gets no lease, the old lease has to stay.
                     for Checked { context, decision } in &allowed {
                         has_any |= self.hold(context, decision).is_err();
                     }
                 }
-                Ok(Verdict::Denied(denied)) => {
+                Ok(ClaimVerdict::Denied(denied)) => {
                     has_any = true;
                     self.leases.lock().interruption =
-                        Some(Interruption::Denied(Box::new(denied.decision)));
+                        Some(InterruptionCause::Denied(Box::new(denied.decision)));
                     let lines = self.calls.lock().cancel(&calls, &self.own_id);
                     // Ignore a failed write: the call then becomes overdue, and the wrapper stops the server.
                     let _ = self.send(&lines);
@@ -154,7 +154,7 @@ impl Guard {
         };
         let live = self.calls.lock().live();
         for (claim, _) in by_claim(&live) {
-            let Ok(Verdict::Allowed(allowed)) = self.verdict(&claim) else {
+            let Ok(ClaimVerdict::Allowed(allowed)) = self.verdict(&claim) else {
                 return false;
             };
             if allowed
@@ -177,7 +177,7 @@ impl Guard {
     }
 
     /// Asks the server to exit, by closing its input, if a call has outlasted its cancellation. Returns the reason.
-    pub fn dismiss_server(&self) -> Option<Interruption> {
+    pub fn dismiss_server(&self) -> Option<InterruptionCause> {
         if !self.calls.lock().needs_exit() {
             return None;
         }
@@ -190,13 +190,13 @@ impl Guard {
     }
 
     /// Why the server has been asked to exit, if it has.
-    pub fn dismissal(&self) -> Option<Interruption> {
+    pub fn dismissal(&self) -> Option<InterruptionCause> {
         let leases = self.leases.lock();
         leases.interruption.clone().filter(|_| leases.is_dismissed)
     }
 
     /// The reason to end the server, if it has not ended a cancelled call in time.
-    pub fn overdue(&self) -> Option<Interruption> {
+    pub fn overdue(&self) -> Option<InterruptionCause> {
         let since = self.calls.lock().stopping_since()?;
         if since.elapsed() <= CANCEL_TIMEOUT {
             return None;

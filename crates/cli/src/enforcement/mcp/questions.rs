@@ -41,7 +41,7 @@ fn fields_of(request: &Object<'_>) -> Fields {
 
 /// The client's answers to the server's questions, which can state a limited or mapped value too.
 #[derive(Default)]
-pub struct Answers<'a> {
+pub struct ClientAnswers<'a> {
     /// The text whose hash is recorded.
     pub whole: Option<&'a RawValue>,
     /// Each answer, including those that are not forms.
@@ -54,7 +54,7 @@ pub struct Answers<'a> {
     pub is_unknown: bool,
 }
 
-impl<'a> Answers<'a> {
+impl<'a> ClientAnswers<'a> {
     /// Reads a request's `inputResponses`. `form` looks up the question with a key.
     pub fn in_request<'b>(
         whole: Option<&'a RawValue>,
@@ -116,7 +116,7 @@ pub fn is_declined(answer: &Object<'_>) -> bool {
 
 /// A form that the server has sent in a request of its own, as it did before MCP 2026-07-28.
 #[derive(Clone)]
-pub struct Question {
+pub struct ServerQuestion {
     pub fields: Fields,
     /// The task that the request names. The server may announce that task only after its first question.
     pub task: Option<String>,
@@ -133,7 +133,7 @@ enum Name {
 }
 
 #[derive(Default)]
-pub struct Questions(VecDeque<(Name, Question)>);
+pub struct Questions(VecDeque<(Name, ServerQuestion)>);
 
 impl Questions {
     pub fn ask(&mut self, id: &RawValue, request: &Object<'_>, calls: &Calls) {
@@ -150,7 +150,7 @@ impl Questions {
         if askers.is_empty() {
             askers = calls.possible_askers();
         }
-        let question = Question {
+        let question = ServerQuestion {
             fields: fields_of(request),
             task,
             askers,
@@ -158,12 +158,12 @@ impl Questions {
         self.add(Name::Request(key(id)), question);
     }
 
-    pub fn get(&self, id: &RawValue) -> Option<Question> {
+    pub fn get(&self, id: &RawValue) -> Option<ServerQuestion> {
         self.find(&Name::Request(key(id)))
     }
 
     /// Notes that the client will give its answer as the result of a task.
-    pub fn defer(&mut self, question: Question, task: String) {
+    pub fn defer(&mut self, question: ServerQuestion, task: String) {
         self.add(Name::ClientTask(task), question);
     }
 
@@ -174,12 +174,12 @@ impl Questions {
         }
     }
 
-    fn find(&self, name: &Name) -> Option<Question> {
+    fn find(&self, name: &Name) -> Option<ServerQuestion> {
         let (_, question) = self.0.iter().rfind(|(known, _)| known == name)?;
         Some(question.clone())
     }
 
-    fn add(&mut self, name: Name, question: Question) {
+    fn add(&mut self, name: Name, question: ServerQuestion) {
         if self.0.len() == MAX_QUESTIONS {
             self.0.pop_front();
         }

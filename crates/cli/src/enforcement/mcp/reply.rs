@@ -12,19 +12,19 @@ use super::guard::Guard;
 use super::message::single_line;
 use crate::enforcement::warnings::warn;
 
-pub enum Refusal {
+pub enum CallRefusal {
     Invalid(String),
     DeniedTool(String),
     Denied(String),
 }
 
-impl From<String> for Refusal {
+impl From<String> for CallRefusal {
     fn from(problem: String) -> Self {
         Self::Invalid(problem)
     }
 }
 
-impl Refusal {
+impl CallRefusal {
     pub const fn denied(text: String, takes_tool_result: bool) -> Self {
         if takes_tool_result {
             Self::DeniedTool(text)

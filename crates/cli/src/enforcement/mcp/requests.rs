@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use super::catalog::Declared;
 use super::guard::Guard;
 use super::message::{Object, single_line};
-use super::reply::Refusal;
+use super::reply::CallRefusal;
 
 const MAX_MESSAGE_BYTES: usize = 32 << 20;
 
@@ -59,7 +59,7 @@ impl Requests {
                 // Read on to find the id, which the TypeScript client writes last.
                 let mut rest = RestOfLine(Some(&mut client));
                 let message = BufReader::new(line.as_slice().chain(&mut rest));
-                Refusal::Invalid("it is larger than 32 MiB".to_owned())
+                CallRefusal::Invalid("it is larger than 32 MiB".to_owned())
                     .answer(&self.guard, message)?;
                 io::copy(&mut rest, &mut io::sink())?;
             } else if !line.trim_ascii().is_empty() {

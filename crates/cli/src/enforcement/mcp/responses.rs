@@ -14,10 +14,10 @@ use serde_json::value::RawValue;
 use super::arguments::Input;
 use super::calls::REQUEST_PREFIX;
 use super::catalog;
-use super::claims::{Call, Claim, Verdict, by_claim};
+use super::claims::{Call, CallClaim, ClaimVerdict, by_claim};
 use super::guard::Guard;
 use super::message::Object;
-use super::reply::Refusal;
+use super::reply::CallRefusal;
 use crate::enforcement::lease::POLL;
 
 /// How long results wait for a decision, so that a restart of the Althing server does not lose them.
@@ -126,7 +126,7 @@ impl Responses {
         let Some(text) = cut_off.or_else(|| self.objection_to_any(&answered.calls)) else {
             return Ok(true);
         };
-        Refusal::denied(text, answered.takes_tool_result).send(&self.guard, id)?;
+        CallRefusal::denied(text, answered.takes_tool_result).send(&self.guard, id)?;
         Ok(false)
     }
 
@@ -140,7 +140,7 @@ impl Responses {
         if objection.is_none() && calls.iter().all(|call| call.is_about_tasks()) {
             objection = match self.guard.context_for("tasks/get") {
                 Ok(context) => {
-                    self.objection(&Claim::new(context, BTreeSet::new(), Input::default()))
+                    self.objection(&CallClaim::new(context, BTreeSet::new(), Input::default()))
                 }
                 Err(text) => Some(text),
             };
@@ -154,7 +154,7 @@ impl Responses {
         if let Some(id) = meta.exact("io.modelcontextprotocol/subscriptionId")
             && self.guard.calls.lock().answered(id, None).is_some()
         {
-            Refusal::Denied(text).send(&self.guard, id)?;
+            CallRefusal::Denied(text).send(&self.guard, id)?;
         }
         Ok(false)
     }
@@ -165,14 +165,14 @@ impl Responses {
     }
 
     /// Why a result must be withheld, if it must.
-    fn objection(&mut self, claim: &Claim) -> Option<String> {
+    fn objection(&mut self, claim: &CallClaim) -> Option<String> {
         let reason = loop {
             match self.guard.verdict(claim) {
                 Ok(verdict) => {
                     self.outage_since = None;
                     match verdict {
-                        Verdict::Allowed(_) => return None,
-                        Verdict::Denied(denied) => break denied.decision.sentence,
+                        ClaimVerdict::Allowed(_) => return None,
+                        ClaimVerdict::Denied(denied) => break denied.decision.sentence,
                     }
                 }
                 Err(error)

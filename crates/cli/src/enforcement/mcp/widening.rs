@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::arguments::{Advice, Mappings, OMITTED, is_for, largest};
+use super::arguments::{ContextAdvice, Mappings, OMITTED, is_for, largest};
 use super::message::Object;
-use super::questions::Answers;
+use super::questions::ClientAnswers;
 use super::unmatched::unchecked_number;
 use althing::Context;
 use althing_hosting::internal::Lease;
@@ -22,7 +22,7 @@ pub struct Values<'a> {
     incomplete: BTreeSet<String>,
     /// The largest value for each limit, by its key in a context.
     amounts: BTreeMap<String, String>,
-    advice: Advice,
+    advice: ContextAdvice,
 }
 
 impl<'a> Values<'a> {
@@ -41,7 +41,7 @@ impl<'a> Values<'a> {
             by_key,
             incomplete,
             amounts: BTreeMap::new(),
-            advice: Advice::default(),
+            advice: ContextAdvice::default(),
         }
     }
 
@@ -50,7 +50,7 @@ impl<'a> Values<'a> {
         &mut self,
         limit: &str,
         is_unread: bool,
-        answers: &Answers<'_>,
+        answers: &ClientAnswers<'_>,
     ) -> Result<(), String> {
         let key = self.mappings.key_for(limit);
         let mut amounts = self.by_key.remove(key).unwrap_or_default();
@@ -79,7 +79,11 @@ impl<'a> Values<'a> {
     }
 
     /// For a limit that matches no argument, counts the amount as omitted if a form has a number in any other field.
-    pub fn refuse_numbers(&mut self, limit: &str, answers: &Answers<'_>) -> Result<(), String> {
+    pub fn refuse_numbers(
+        &mut self,
+        limit: &str,
+        answers: &ClientAnswers<'_>,
+    ) -> Result<(), String> {
         let is_mapped = |field: &str| self.mappings.is_form_field(field, |key| is_for(limit, key));
         let fields = answers.forms.iter().flat_map(Object::fields);
         let unmapped = fields.filter(|(field, _)| !is_mapped(field));
@@ -95,7 +99,7 @@ impl<'a> Values<'a> {
     /// server may ignore a field that it did not ask for.
     ///
     /// A key whose value can't be known is dropped, so that only a grant that does not restrict it allows the call.
-    pub fn add_keys(&mut self, answers: &Answers<'_>) {
+    pub fn add_keys(&mut self, answers: &ClientAnswers<'_>) {
         self.by_key.retain(|key, _| !self.incomplete.contains(key));
         for key in self.mappings.keys() {
             let Some(values) = self.by_key.get_mut(key) else {
@@ -136,7 +140,7 @@ impl<'a> Values<'a> {
     }
 
     /// Returns a context for each combination of values, and what to add to a denial.
-    pub fn into_contexts(mut self) -> Result<(Vec<Context>, Advice), String> {
+    pub fn into_contexts(mut self) -> Result<(Vec<Context>, ContextAdvice), String> {
         for (key, amount) in self.amounts {
             self.by_key.insert(key, BTreeSet::from([amount]));
         }
@@ -160,7 +164,7 @@ impl<'a> Values<'a> {
 fn stated(
     mappings: &Mappings,
     key: &str,
-    answers: &Answers<'_>,
+    answers: &ClientAnswers<'_>,
 ) -> Result<BTreeSet<String>, String> {
     if answers.is_unknown {
         return Err(UNKNOWN_QUESTION.to_owned());

@@ -7,7 +7,7 @@ use crate::artifact::FilesDenial;
 use crate::enforcement::authority::Decision;
 use crate::error::{CliError, ErrorLayout};
 use crate::exit::ExitReason;
-use crate::verdict::{Verdict, hint_to_state};
+use crate::verdict::{ExplainedVerdict, hint_to_state};
 use althing::internal::artifacts::Mismatch;
 use althing::internal::ended_grant::EndedGrant;
 use althing::{Digest, Seconds};
@@ -34,7 +34,7 @@ impl Obstacle {
     /// A denied start. `restated` is the command that would state the grant's limits.
     pub fn refusal(
         decision: &Decision,
-        verdict: &Verdict<'_>,
+        verdict: &ExplainedVerdict<'_>,
         files: &FilesDenial,
         restated: Option<String>,
     ) -> Self {
@@ -70,7 +70,7 @@ impl Obstacle {
     }
 
     /// A denial of a command that was allowed before.
-    pub fn stop(decision: &Decision, verdict: &Verdict<'_>) -> Self {
+    pub fn stop(decision: &Decision, verdict: &ExplainedVerdict<'_>) -> Self {
         let message = format!("stopped the command. {}", decision.sentence);
         let mut error = CliError::new(ExitReason::Refused, "run.stopped", message);
         error.layout = Some(ErrorLayout {

@@ -5,7 +5,7 @@ use super::stop_wording::{Headline, Warning};
 use super::{Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{Node, NodeError, Replication};
-use crate::protocol::delivery::{Delivery, Selection};
+use crate::protocol::delivery::{Selection, StopDelivery};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{Authorizer, NextChange, Standing};
 use althing::internal::plan::StopMode;
@@ -263,7 +263,7 @@ impl Node {
         let is_unknown = doubt == Some(Doubt::Unknown);
         let awaits_ledger = unrecorded.iter().any(|stop| stop.awaits_ledger);
         // Such a stop is not delivered, which makes the caller repeat it anyway.
-        let may_be_stranded = delivery == Delivery::Stranded && awaits_ledger;
+        let may_be_stranded = delivery == StopDelivery::Stranded && awaits_ledger;
         let headline = if !is_unknown {
             local.headline.with(delivery)
         } else if may_be_stranded {
@@ -273,7 +273,7 @@ impl Node {
         };
 
         let mut warnings = Vec::from_iter(committed.also_signed.iter().map(Warning::AlsoSigned));
-        if delivery != Delivery::Recorded && Replication::of(self).doubts_clock() {
+        if delivery != StopDelivery::Recorded && Replication::of(self).doubts_clock() {
             warnings.push(Warning::ClockInDoubt);
         }
         if doubt == Some(Doubt::OnlyPeers) {
@@ -285,7 +285,7 @@ impl Node {
         Ok(StopSummary {
             stopped,
             revoked: stopped && local.revokes,
-            delivered: delivery != Delivery::Stranded,
+            delivered: delivery != StopDelivery::Stranded,
             delivery,
             awaits_ledger,
             sentence: headline.to_string(),

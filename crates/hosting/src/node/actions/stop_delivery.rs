@@ -7,7 +7,7 @@ use crate::error::CopyError;
 use crate::history;
 use crate::local_error::LocalError;
 use crate::node::{Node, NodeError, Replication};
-use crate::protocol::delivery::{Delivery, Selection, UnrecordedStop};
+use crate::protocol::delivery::{Selection, StopDelivery, UnrecordedStop};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, proposal_of};
 use crate::protocol::stops::StopState;
@@ -40,7 +40,7 @@ impl Plans<'_> {
         let delivery = node.delivery_of(&node.submitted_stops(commands));
         Some(KeptStop {
             progress: Headline::Progress(&stop).with(delivery).to_string(),
-            is_stranded: delivery == Delivery::Stranded,
+            is_stranded: delivery == StopDelivery::Stranded,
         })
     }
 

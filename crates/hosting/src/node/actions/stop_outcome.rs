@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::{AlsoSigned, OtherStop};
-use crate::protocol::delivery::Delivery;
+use crate::protocol::delivery::StopDelivery;
 use crate::protocol::stops::StopProgress;
 use althing::authorization::NextChange;
 use althing::rules::action::FreezeTarget;
@@ -30,7 +30,7 @@ pub struct StopSummary {
     pub revoked: bool,
     pub delivered: bool,
     #[serde(skip)]
-    pub delivery: Delivery,
+    pub delivery: StopDelivery,
     /// True if the ledger lacks one of the member's ballots, and would still take it.
     #[serde(skip)]
     pub awaits_ledger: bool,
@@ -67,7 +67,7 @@ impl StopOutcome {
     /// While it is false, the stop may hold on this installation only. Repeat the call.
     #[must_use]
     pub fn outlasts_program(&self) -> bool {
-        self.summary.delivery > Delivery::Following
+        self.summary.delivery > StopDelivery::Following
     }
 
     /// For a freeze, when the last one that covers the subject ends.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::AlsoSigned;
-use crate::protocol::delivery::Delivery;
+use crate::protocol::delivery::StopDelivery;
 use crate::protocol::stops::{StopProgress, StopState};
 use althing::Subject;
 use althing::authorization::NextChange;
@@ -34,7 +34,7 @@ pub(super) enum Headline<'a> {
 
 impl Headline<'_> {
     /// The headline of a complete stop has to say if its ballots have not left this installation.
-    pub(super) fn with(self, delivery: Delivery) -> Self {
+    pub(super) fn with(self, delivery: StopDelivery) -> Self {
         let Self::Progress(stop) = self else {
             return self;
         };
@@ -42,9 +42,9 @@ impl Headline<'_> {
             return self;
         }
         match (delivery, stop.remaining_grants.is_empty()) {
-            (Delivery::Stranded, true) => Self::Stranded,
-            (Delivery::Stranded, false) => Self::PartlyStranded(stop),
-            (Delivery::Following | Delivery::Sending, true) => Self::Sending,
+            (StopDelivery::Stranded, true) => Self::Stranded,
+            (StopDelivery::Stranded, false) => Self::PartlyStranded(stop),
+            (StopDelivery::Following | StopDelivery::Sending, true) => Self::Sending,
             _ => self,
         }
     }

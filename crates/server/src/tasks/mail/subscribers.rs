@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::MailAddress;
 use althing::NodeId;
-use althing_app::side_file::SideFile;
+use althing_app::side_file::LocatedSideFile;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Subscriber {
@@ -22,11 +22,11 @@ struct Content {
     subscribers: BTreeMap<NodeId, Subscriber>,
 }
 
-pub(crate) struct Subscribers(SideFile);
+pub(crate) struct Subscribers(LocatedSideFile);
 
 impl Subscribers {
     pub(crate) fn at(dir: &Path) -> Self {
-        Self(SideFile::new(
+        Self(LocatedSideFile::new(
             dir,
             althing::internal::side_files::SUBSCRIBERS,
         ))

@@ -3,14 +3,14 @@
 use maud::{Markup, html};
 
 use crate::forms::ProposalForm;
-use crate::model::refusals::{Refusal, Remedy};
+use crate::model::refusals::{RefusedRequests, Remedy};
 use crate::pages::{LinkStyle, parts};
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::refusals;
 use althing::GrantKind;
 
-pub(super) fn list(names: &Names<'_>, all: &[Refusal]) -> Markup {
+pub(super) fn list(names: &Names<'_>, all: &[RefusedRequests]) -> Markup {
     html! {
         @if !all.is_empty() {
             h3.label { (refusals::heading()) }
@@ -30,7 +30,7 @@ pub(super) fn list(names: &Names<'_>, all: &[Refusal]) -> Markup {
     }
 }
 
-fn remedy(refusal: &Refusal) -> Markup {
+fn remedy(refusal: &RefusedRequests) -> Markup {
     let (label, link) = match &refusal.remedy {
         Remedy::Vote(id) => ("Go to the vote", LinkStyle::Paths.proposal(*id)),
         Remedy::Propose(limits) => {

@@ -26,7 +26,7 @@ const HEADINGS: [&str; 7] = [
     "Vote ends",
 ];
 
-pub struct Decisions<'a> {
+pub struct DecisionsPage<'a> {
     pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
     /// The member that the reader votes as.
@@ -67,7 +67,7 @@ fn group(proposal: &ProposalState) -> String {
     }
 }
 
-impl Decisions<'_> {
+impl DecisionsPage<'_> {
     /// The page, with its own title.
     pub fn page(&self, list: &ListPage<'_, &ProposalState>) -> Markup {
         let propose =

@@ -11,7 +11,7 @@ use crate::wording::{rules, words};
 use althing::State;
 
 /// The board's progress through the first steps, and which of them the reader may take.
-pub struct Progress {
+pub struct FirstSteps {
     pub has_secretary: bool,
     pub may_appoint: bool,
     pub may_import: bool,
@@ -29,7 +29,7 @@ struct Step {
     button: Option<(Icon, &'static str, &'static str)>,
 }
 
-fn steps(state: &State, names: &Names<'_>, progress: &Progress) -> Vec<Step> {
+fn steps(state: &State, names: &Names<'_>, progress: &FirstSteps) -> Vec<Step> {
     let members = words::listed(state.members.iter().map(|(node, _)| names.person(node)));
     let mut steps = vec![
         Step {
@@ -73,7 +73,7 @@ fn steps(state: &State, names: &Names<'_>, progress: &Progress) -> Vec<Step> {
 }
 
 /// The page, with its own title. The `notices` are shown below the introduction.
-pub fn page(state: &State, names: &Names<'_>, progress: &Progress, notices: &Markup) -> Markup {
+pub fn page(state: &State, names: &Names<'_>, progress: &FirstSteps, notices: &Markup) -> Markup {
     let steps = steps(state, names, progress);
     let done = steps.iter().filter(|step| step.is_done).count();
     let next = steps

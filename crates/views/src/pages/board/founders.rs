@@ -6,9 +6,9 @@ use super::account;
 use crate::pages::parts;
 use althing::Digest;
 
-pub struct Founding<'a> {
+pub struct FoundingPage<'a> {
     pub name: &'a str,
-    pub seats: Vec<Founder<'a>>,
+    pub seats: Vec<FounderRow<'a>>,
     /// Present once every founder has a key.
     pub statement: Option<FoundingStatement<'a>>,
 }
@@ -19,18 +19,18 @@ pub struct FoundingStatement<'a> {
     pub code: String,
 }
 
-pub struct Founder<'a> {
+pub struct FounderRow<'a> {
     pub name: &'a str,
     pub display_name: Option<&'a str>,
     pub key: Option<Digest>,
     pub has_signed: bool,
 }
 
-fn shown<'a>(seat: &Founder<'a>) -> &'a str {
+fn shown<'a>(seat: &FounderRow<'a>) -> &'a str {
     seat.display_name.unwrap_or(seat.name)
 }
 
-pub fn page(group: &Founding<'_>, seat: &Founder<'_>, secret: &str) -> Markup {
+pub fn page(group: &FoundingPage<'_>, seat: &FounderRow<'_>, secret: &str) -> Markup {
     html! {
         div.card.slim.account data-founding data-group=(group.name) data-name=(seat.name) data-shown=[seat.display_name] data-secret=(secret)
             data-fingerprint=[seat.key] {
@@ -52,7 +52,7 @@ pub fn page(group: &Founding<'_>, seat: &Founder<'_>, secret: &str) -> Markup {
     }
 }
 
-fn progress(group: &Founding<'_>, own: &Founder<'_>) -> Markup {
+fn progress(group: &FoundingPage<'_>, own: &FounderRow<'_>) -> Markup {
     let steps = group
         .seats
         .iter()

@@ -8,7 +8,7 @@ use crate::wording::names::Names;
 use althing::NodeId;
 use althing::State;
 
-pub struct Visitor {
+pub struct HostingVisitor {
     pub member: Option<NodeId>,
     pub is_secretary: bool,
     /// Whether this server holds the member's machine key.
@@ -16,7 +16,7 @@ pub struct Visitor {
     pub may_stand: bool,
 }
 
-pub struct Candidacy<'a> {
+pub struct CandidacyCard<'a> {
     pub candidate: NodeId,
     pub supporters: Vec<NodeId>,
     /// The supporters' votes.
@@ -27,8 +27,8 @@ pub struct Candidacy<'a> {
 pub fn page(
     state: &State,
     names: &Names<'_>,
-    round: Option<&Candidacy<'_>>,
-    visitor: &Visitor,
+    round: Option<&CandidacyCard<'_>>,
+    visitor: &HostingVisitor,
 ) -> Markup {
     let standing = html! {
         h3 { "Take over hosting" }
@@ -56,7 +56,12 @@ pub fn page(
     }
 }
 
-fn support(state: &State, names: &Names<'_>, round: &Candidacy<'_>, visitor: &Visitor) -> Markup {
+fn support(
+    state: &State,
+    names: &Names<'_>,
+    round: &CandidacyCard<'_>,
+    visitor: &HostingVisitor,
+) -> Markup {
     let supporters =
         Vec::from_iter(round.supporters.iter().map(|node| names.person(*node))).join(", ");
     let needed = state.members.total_weight() / 2 + 1;

@@ -41,7 +41,7 @@ pub struct FieldChoice {
 }
 
 /// What an import would do.
-pub struct Preview<'a> {
+pub struct ImportPreview<'a> {
     pub summary: String,
     pub problems: &'a [String],
     pub skipped: &'a [String],
@@ -161,7 +161,7 @@ pub fn columns(choice: &Answers<'_>, unknown_statuses: &BTreeSet<String>) -> Mar
     }
 }
 
-pub fn preview(preview: &Preview<'_>, last_step: &Markup) -> Markup {
+pub fn preview(preview: &ImportPreview<'_>, last_step: &Markup) -> Markup {
     html! {
         div.card #preview-rows {
             p.lead #plan { (preview.summary) }
@@ -207,7 +207,7 @@ pub fn only_addresses(path: &str, count: usize) -> Markup {
 }
 
 /// The rows without checkboxes, for a preview that can't be signed yet.
-pub fn rows(preview: &Preview<'_>) -> Markup {
+pub fn rows(preview: &ImportPreview<'_>) -> Markup {
     list(
         preview,
         |row| html! { span.name { (parts::said(&row.facts.name)) } },
@@ -215,14 +215,14 @@ pub fn rows(preview: &Preview<'_>) -> Markup {
 }
 
 /// The rows as fields of the form that signs them. A row that is unticked is not sent, and so not proposed.
-pub fn rows_to_tick(preview: &Preview<'_>) -> Markup {
+pub fn rows_to_tick(preview: &ImportPreview<'_>) -> Markup {
     let rows = list(preview, |row| {
         html! { label.name { input type="checkbox" name="row" value=(row.token) checked[row.is_ticked]; " " (parts::said(&row.facts.name)) } }
     });
     html! { p { "Only ticked rows are proposed. Untick any that is not a system." } (rows) }
 }
 
-fn list(preview: &Preview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Markup {
+fn list(preview: &ImportPreview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Markup {
     html! {
         ul.cards aria-label="Proposals" {
             @for row in &preview.rows {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use super::inventory_rows::{self, COLUMNS, Group};
+use super::inventory_rows::{self, COLUMNS, InventorySection};
 use crate::SettledState;
-use crate::model::inventory::{MAY_BE_RUNNING, ReviewProblem, Status, System, system_kind};
+use crate::model::inventory::{MAY_BE_RUNNING, ReviewProblem, System, SystemStatus, system_kind};
 use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
 use crate::pages::table::status_words;
@@ -110,12 +110,12 @@ impl Selection {
 
     fn counts(&self, all: &[System<'_>]) -> Markup {
         let counted = [
-            ("over", Status::Approved.name()),
+            ("over", SystemStatus::Approved.name()),
             ("bad", MAY_BE_RUNNING),
-            ("bad", Status::Frozen.name()),
+            ("bad", SystemStatus::Frozen.name()),
             ("open", ReviewProblem::Overdue.name()),
-            ("open", Status::Unregistered.name()),
-            ("over", Status::Pending.name()),
+            ("open", SystemStatus::Unregistered.name()),
+            ("over", SystemStatus::Pending.name()),
         ];
 
         let tile = |tone: &str, status: &str, count: usize, label: &str| {
@@ -131,7 +131,7 @@ impl Selection {
                 (tile("over", "", all.len(), "All uses"))
                 @for (tone, status) in counted {
                     @let count = all.iter().flat_map(statuses).filter(|found| *found == status).count();
-                    @if count > 0 || status == Status::Approved.name() { (tile(tone, status, count, &status_words(status))) }
+                    @if count > 0 || status == SystemStatus::Approved.name() { (tile(tone, status, count, &status_words(status))) }
                 }
             }
         }
@@ -219,14 +219,18 @@ impl Inventory<'_> {
     }
 
     fn table(&self, shown: &[System<'_>]) -> Markup {
-        let group = |system: &System<'_>| self.selection.is_grouped().then(|| Group::of(system));
+        let group = |system: &System<'_>| {
+            self.selection
+                .is_grouped()
+                .then(|| InventorySection::of(system))
+        };
         html! {
             div.cards { table.inventory {
                 thead { tr { (self.selection.headings()) } }
                 @for systems in shown.chunk_by(|one, other| group(one) == group(other)) {
                     tbody {
                         @if let Some(group) = group(&systems[0]) {
-                            @let count = self.matching.iter().filter(|system| Group::of(system) == group).count();
+                            @let count = self.matching.iter().filter(|system| InventorySection::of(system) == group).count();
                             tr.group { th colspan=(COLUMNS.len() + 1) scope="rowgroup" { (group.heading()) " " span.count { (count) } } }
                         }
                         @for system in systems { (inventory_rows::row(self.state, self.names, system)) }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{Status, System};
+use crate::model::inventory::{System, SystemStatus};
 use crate::model::standing::{end_of, ending};
 use crate::pages::icons::Icon;
 use crate::pages::parts::said;
@@ -32,22 +32,22 @@ const CELL_CHARS: usize = 60;
 
 /// The sections of the table, unless the reader has chosen a sort order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Group {
+pub enum InventorySection {
     Attention,
     Approved,
     NotApproved,
 }
 
-impl Group {
+impl InventorySection {
     pub fn of(system: &System<'_>) -> Self {
         match system.status {
             _ if system.flags().next().is_some() => Self::Attention,
-            Status::Approved | Status::Scheduled => Self::Approved,
-            Status::Unknown
-            | Status::Blocked
-            | Status::Frozen
-            | Status::Suspended
-            | Status::Unregistered => Self::Attention,
+            SystemStatus::Approved | SystemStatus::Scheduled => Self::Approved,
+            SystemStatus::Unknown
+            | SystemStatus::Blocked
+            | SystemStatus::Frozen
+            | SystemStatus::Suspended
+            | SystemStatus::Unregistered => Self::Attention,
             _ => Self::NotApproved,
         }
     }

@@ -11,7 +11,7 @@ use althing::internal::outgrown::can_be_proposed_again;
 use althing::rules::state::ProposalState;
 use althing::{NodeId, ProposalId, State, Timestamp};
 
-pub struct Invitation<'a> {
+pub struct InvitationRow<'a> {
     pub name: &'a str,
     pub shown_name: &'a str,
     pub is_for_secretary: bool,
@@ -45,8 +45,8 @@ pub struct Visitor {
 pub fn page(
     state: &State,
     members: &NodeList,
-    invited: &[Invitation<'_>],
-    secretaries: &[Invitation<'_>],
+    invited: &[InvitationRow<'_>],
+    secretaries: &[InvitationRow<'_>],
     visitor: &Visitor,
     mail_form: &Markup,
 ) -> Markup {
@@ -167,7 +167,7 @@ fn invitation_form(may_appoint: bool) -> Markup {
     }
 }
 
-fn secretary(invitation: &Invitation<'_>, may_dismiss: bool) -> Markup {
+fn secretary(invitation: &InvitationRow<'_>, may_dismiss: bool) -> Markup {
     html! {
         li.row.secretary {
             span.symbol { (Icon::Document) }
@@ -184,7 +184,7 @@ fn secretary(invitation: &Invitation<'_>, may_dismiss: bool) -> Markup {
     }
 }
 
-fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Markup {
+fn pending(state: &State, invitation: &InvitationRow<'_>, may_manage: bool) -> Markup {
     let vote = invitation
         .vote
         .filter(|vote| vote.ended.is_none() || can_be_proposed_again(state, vote));
@@ -215,7 +215,7 @@ fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Mark
 }
 
 /// The inviter has to type the fingerprint instead of seeing it, so that they can't skip the comparison.
-fn fingerprint_form(invitation: &Invitation<'_>, typed: &str) -> Markup {
+fn fingerprint_form(invitation: &InvitationRow<'_>, typed: &str) -> Markup {
     html! {
         form.slim method="post" action="/invitations/confirm" autocapitalize="none" autocorrect="off" {
             input type="hidden" name="name" value=(invitation.name);
@@ -251,7 +251,7 @@ pub fn invitation_link(
     }
 }
 
-pub fn not_confirmed(invitation: &Invitation<'_>, typed: &str, error: &str) -> Markup {
+pub fn not_confirmed(invitation: &InvitationRow<'_>, typed: &str, error: &str) -> Markup {
     html! {
         div.card.slim { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(invitation, typed)) }
     }

@@ -3,12 +3,12 @@
 use maud::{Markup, html};
 
 use crate::pages::links;
-use crate::pages::report::{Period, Report};
+use crate::pages::report::{ReportPage, ReportPeriod};
 use crate::uses::date;
 use althing::internal::records::day_before;
 
-pub fn page(report: &Report<'_>) -> Markup {
-    let Period { first, last } = report.period;
+pub fn page(report: &ReportPage<'_>) -> Markup {
+    let ReportPeriod { first, last } = report.period;
     let file = links::query(
         "/report.html",
         [("since", date(first)), ("until", date(last))],

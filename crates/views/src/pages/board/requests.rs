@@ -6,7 +6,7 @@ use crate::forms::files::FileRow;
 use crate::forms::request::{DOCUMENTS, FIELDS, IS_AGENT, RequestForm, max_chars};
 use crate::forms::{FieldInput, FormProblem};
 use crate::model::early_end::EarlyEnd;
-use crate::model::inventory::Status;
+use crate::model::inventory::SystemStatus;
 use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
 use crate::pages::{inputs, parts};
@@ -17,7 +17,7 @@ use crate::wording::words::{capitalized, shortened};
 const DEFEATED: &str = "Its vote is still open, but you need not wait. You can change the request below, and send it again now.";
 
 /// The status of a team's request.
-pub enum Progress<'a> {
+pub enum RequestProgress<'a> {
     Blank,
     Submitted,
     /// It has waited for so long that its end date is now too early.
@@ -26,7 +26,7 @@ pub enum Progress<'a> {
     Signed(Box<Ownership<'a>>),
 }
 
-impl Progress<'_> {
+impl RequestProgress<'_> {
     fn sentence(&self) -> String {
         match self {
             Self::Blank => "Nothing has been sent yet.".to_owned(),
@@ -56,10 +56,14 @@ impl Progress<'_> {
             return ("", Icon::Person, "It has another owner".to_owned());
         };
         let (tone, icon) = match status {
-            Status::Pending => return ("allows", Icon::HalfDone, "The board is voting".to_owned()),
-            Status::Approved => ("good", Icon::Passed),
-            Status::Scheduled => ("allows", Icon::Clock),
-            Status::Rejected | Status::Lapsed | Status::Withdrawn => ("open", Icon::Rejected),
+            SystemStatus::Pending => {
+                return ("allows", Icon::HalfDone, "The board is voting".to_owned());
+            }
+            SystemStatus::Approved => ("good", Icon::Passed),
+            SystemStatus::Scheduled => ("allows", Icon::Clock),
+            SystemStatus::Rejected | SystemStatus::Lapsed | SystemStatus::Withdrawn => {
+                ("open", Icon::Rejected)
+            }
             _ => ("bad", Icon::Stop),
         };
         (tone, icon, capitalized(status.name()))
@@ -70,7 +74,7 @@ pub struct ListedRequest<'a> {
     pub id: &'a str,
     pub team: &'a str,
     pub address: &'a str,
-    pub progress: Progress<'a>,
+    pub progress: RequestProgress<'a>,
     /// The path of the request's draft or vote.
     pub path: Option<String>,
     pub has_link: bool,
@@ -119,7 +123,7 @@ fn row(request: &ListedRequest<'_>) -> Markup {
 
 /// The team's page. It shows the form while the request can be corrected, and afterwards what was sent.
 pub fn page(
-    progress: &Progress<'_>,
+    progress: &RequestProgress<'_>,
     form: &RequestForm,
     version: Option<&str>,
     can_be_corrected: bool,
@@ -127,7 +131,7 @@ pub fn page(
 ) -> Markup {
     // While its vote is open, a request can be corrected only if the vote can't pass.
     let is_defeated = can_be_corrected
-        && matches!(progress, Progress::Signed(ownership) if ownership.how_to_answer().is_some());
+        && matches!(progress, RequestProgress::Signed(ownership) if ownership.how_to_answer().is_some());
     let ((tone, icon, heading), sentence) = if is_defeated {
         let state = ("open", Icon::Rejected, "It can't pass as it is".to_owned());
         (state, DEFEATED.to_owned())
@@ -140,15 +144,15 @@ pub fn page(
             @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(&problem.to_string())) } }
             div.cards #outcome {
                 (parts::state(tone, icon, &heading, &parts::prose(&sentence)))
-                @if let Progress::Signed(ownership) = progress {
+                @if let RequestProgress::Signed(ownership) = progress {
                     @for stop in ownership.news(&[]).iter().filter(|news| news.is_stop) { p { (parts::prose(&stop.text)) } }
                 }
                 p.soft { "Keep this link: it shows what becomes of your request." }
             }
 
-            @if let Progress::Signed(ownership) = progress { (comments(ownership, can_be_corrected)) }
+            @if let RequestProgress::Signed(ownership) = progress { (comments(ownership, can_be_corrected)) }
 
-            div.label { h3 { @if matches!(progress, Progress::Blank) { "Your request" } @else { "What you sent" } } }
+            div.label { h3 { @if matches!(progress, RequestProgress::Blank) { "Your request" } @else { "What you sent" } } }
             @if can_be_corrected { (fields(form, version, problem)) } @else { (sent(form)) }
         }
     }

@@ -33,7 +33,7 @@ pub fn link(path: &str, subject: &Subject) -> String {
 }
 
 /// A freeze or revocation with signed statements that the ledger has not recorded.
-pub struct PendingStop {
+pub struct PendingStopCard {
     pub vote: ProposalId,
     /// `None` for a freeze of everything.
     pub subject: Option<Subject>,
@@ -44,7 +44,7 @@ pub struct PendingStop {
     pub progress: String,
 }
 
-pub fn pending_notices(names: &Names<'_>, stops: &[PendingStop]) -> Markup {
+pub fn pending_notices(names: &Names<'_>, stops: &[PendingStopCard]) -> Markup {
     let rows = stops.iter().map(|stop| {
         let text = html! {
             p.pending {

@@ -8,16 +8,16 @@ use super::{stop, switch_off, system_answer, system_uses};
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::model::defeat::correction;
-use crate::model::inventory::{PARTLY_EXPIRED, Status, System, short_name};
+use crate::model::inventory::{PARTLY_EXPIRED, System, SystemStatus, short_name};
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::model::system_uses::{Use, is_same_name};
-use crate::model::timeline::{Event, EventKind, Timeline};
+use crate::model::timeline::{EventKind, Timeline, TimelineEvent};
 use crate::model::versions::{Row, Versions, open_votes};
 use crate::model::vote_state::VoteState;
 use crate::pages::icons::Icon;
-use crate::pages::story::{Story, is_proposal_for};
+use crate::pages::story::{StoryParts, is_proposal_for};
 use crate::pages::{LinkStyle, agenda, parts, table};
-use crate::stops::StopReport;
+use crate::stops::StopTimes;
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::versions::revoked_version;
@@ -104,10 +104,10 @@ impl<'a> SystemPage<'a> {
         self.is_shared() && self.row().is_some_and(|row| row.grants.is_empty())
     }
 
-    pub(super) fn status(&self) -> Status {
+    pub(super) fn status(&self) -> SystemStatus {
         self.row()
             .or(self.system)
-            .map_or(Status::Unregistered, |row| row.status)
+            .map_or(SystemStatus::Unregistered, |row| row.status)
     }
 
     /// Whether the page lists versions. A system with several uses leaves that to their pages.
@@ -129,7 +129,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     let row = page.row();
     let timeline = Timeline::for_system(state, subject);
     let only = if page.is_shared() { page.chosen } else { None };
-    let story = Story::new(state, names, &timeline, subject, only);
+    let story = StoryParts::new(state, names, &timeline, subject, only);
 
     // The records can't tell uses apart, so only the whole system has a chart of its calls.
     let calls = if only.is_some() { None } else { page.uses };
@@ -165,7 +165,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     };
     let mut votes = open_votes(state, kind, subject);
     votes.retain(|vote| is_own(vote));
-    let is_in_list = |event: &Event<'_>| match event.kind {
+    let is_in_list = |event: &TimelineEvent<'_>| match event.kind {
         EventKind::GrantStarts | EventKind::GrantExpires => true,
         EventKind::VoteEnds(_) => votes.iter().any(|vote| vote.id == event.proposal.id),
         // The facts have the date.
@@ -237,11 +237,11 @@ fn warnings(
     state: &SettledState<'_>,
     names: &Names<'_>,
     page: &SystemPage<'_>,
-    story: &Story<'_>,
+    story: &StoryParts<'_>,
 ) -> Markup {
     let report = page
         .uses
-        .and_then(|uses| StopReport::of(state, uses, page.subject));
+        .and_then(|uses| StopTimes::of(state, uses, page.subject));
     let alarms = story.alarms();
 
     html! {

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 
 use super::system::SystemPage;
 use crate::SettledState;
-use crate::model::inventory::{Status, short_name};
+use crate::model::inventory::{SystemStatus, short_name};
 use crate::pages::icons::Icon;
 use crate::pages::{authorizations, parts};
 use crate::text::escaped;
@@ -34,11 +34,11 @@ pub(super) fn folded(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
     let mut grants = page.system.into_iter().flat_map(|system| &system.grants);
     let is_unaddressed = given.is_empty() && grants.any(|(id, _)| needs_context(state, *id));
     let is_asked = !given.is_empty() || other_day.is_some();
-    let is_warning = matches!(page.status(), Status::Unknown | Status::Blocked);
-    let is_allowed_for_others = page.status() != Status::Approved
+    let is_warning = matches!(page.status(), SystemStatus::Unknown | SystemStatus::Blocked);
+    let is_allowed_for_others = page.status() != SystemStatus::Approved
         && page
             .system
-            .is_some_and(|system| system.status == Status::Approved);
+            .is_some_and(|system| system.status == SystemStatus::Approved);
 
     if !names.may_have_software() && !is_asked && !is_warning {
         return Markup::default();
@@ -105,7 +105,7 @@ fn answer(page: &SystemPage<'_>, names: &Names<'_>, question: Question<'_>) -> M
 /// be due to another use, or be about another day.
 fn yes_or_no(page: &SystemPage<'_>, is_allowed: bool) -> Markup {
     match (is_allowed, page.status()) {
-        (true, Status::Approved) => parts::badge("good", "yes"),
+        (true, SystemStatus::Approved) => parts::badge("good", "yes"),
         (true, _) => parts::badge("over", "yes"),
         (false, _) => parts::badge("bad", "no"),
     }

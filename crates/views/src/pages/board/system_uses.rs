@@ -8,7 +8,7 @@ use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::forms::review::{revocation_of_one, revocation_of_use};
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{Status, System, short_name, system_kind};
+use crate::model::inventory::{System, SystemStatus, short_name, system_kind};
 use crate::model::review;
 use crate::model::standing::end_of;
 use crate::model::versions::{Row, Versions};
@@ -198,7 +198,7 @@ pub(super) fn others(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
     let heading = match (own, &others[..]) {
         (_, []) => return Markup::default(),
         (None, _) => "Its uses",
-        (Some(own), [other]) if own.grants.is_empty() && other.status == Status::Approved => {
+        (Some(own), [other]) if own.grants.is_empty() && other.status == SystemStatus::Approved => {
             "Another use is still approved"
         }
         (Some(_), _) => "Other uses of this system",

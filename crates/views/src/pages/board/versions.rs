@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::layout;
-use crate::model::standing::{Status, end_of};
+use crate::model::standing::{SystemStatus, end_of};
 use crate::model::versions::{Activity, Row, Version, Versions};
 use crate::pages::icons::Icon;
 use crate::pages::parts::{self, said};
@@ -104,7 +104,7 @@ impl<'a> VersionList<'a> {
                 ));
             } else if row.is_live() && (position < PAGE_ROWS || row.is_active()) {
                 let approval = match row.status() {
-                    Status::Approved => parts::marked("good", Icon::Passed, "Stays approved"),
+                    SystemStatus::Approved => parts::marked("good", Icon::Passed, "Stays approved"),
                     status => html! { (table::status(status)) " but stays approved" },
                 };
                 lines.push(self.line(row, None, &approval, &Markup::default()));
@@ -239,7 +239,7 @@ impl<'a> VersionList<'a> {
                 parts::marked("bad", Icon::Stop, "Revoked")
             }
             (Some(_), _) => parts::marked("over", Icon::Renew, "Replaced"),
-            (None, Status::Expired) if row.is_down() || !row.activity.down_at.is_empty() => {
+            (None, SystemStatus::Expired) if row.is_down() || !row.activity.down_at.is_empty() => {
                 parts::marked("bad", Icon::Clock, "Expired")
             }
             (None, status) => table::status(status),
@@ -261,7 +261,7 @@ impl<'a> VersionList<'a> {
                 @else if let Some(start) = start { "from " (parts::day(start)) }
                 @else {
                     // After "Frozen", a bare date would read as the end of the freeze.
-                    @if row.status() != Status::Approved { "approved " }
+                    @if row.status() != SystemStatus::Approved { "approved " }
                     @match end_of(self.state, row.grant) { Some(end) => { "until " (parts::day(end)) }, None => "indefinitely" }
                 }
             }
@@ -280,7 +280,7 @@ impl<'a> VersionList<'a> {
                 span.soft[!seen.is_in_use] { "Last seen" @if self.versions.coverage.is_some() { " here" } } " " small { (distance(now, at)) }
             }
             @if let Some(places) = shared_use::places(self.names, &seen.in_use_at) {
-                " " span.verb.allows { (Icon::Running) @if row.status() == Status::Frozen { "Was in use" } @else { "In use" } } " " small { (said(&places)) }
+                " " span.verb.allows { (Icon::Running) @if row.status() == SystemStatus::Frozen { "Was in use" } @else { "In use" } } " " small { (said(&places)) }
             }
             @if let Some(places) = shared_use::places(self.names, &seen.called_at) {
                 " " span { "Called in the last day" } " " small { (said(&places)) }
@@ -294,7 +294,7 @@ impl<'a> VersionList<'a> {
     /// Revoking an expired grant says that its work is no longer wanted, and so ends its outage.
     fn actions(&self, row: &Row<'_>, vote: Option<&ProposalState>) -> Markup {
         let terms = &row.grant.terms;
-        let is_expired = row.status() == Status::Expired && self.state.grants.stands(row.id);
+        let is_expired = row.status() == SystemStatus::Expired && self.state.grants.stands(row.id);
         let can_renew = row.grant.expires_at.is_some() && (row.is_live() || is_expired);
         let can_revoke = row.is_live() || (is_expired && row.is_down());
         let revocation = ProposalForm::revoke(row.grant.kind, &terms.subject, &[row.id])

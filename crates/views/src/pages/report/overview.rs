@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
-use super::{Decided, Report};
+use super::{Decided, ReportPage};
 use crate::model::group_records::GroupRecords;
 use crate::model::inventory::System;
 use crate::model::standing::ending_decision;
@@ -51,7 +51,7 @@ impl Calls {
     }
 }
 
-impl Report<'_> {
+impl ReportPage<'_> {
     pub(super) fn overview(&self, systems: &[System<'_>]) -> Markup {
         html! {
             (self.coverage())

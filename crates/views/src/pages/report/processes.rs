@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
-use super::Report;
+use super::ReportPage;
 use crate::model::group_records::ReadLog;
 use crate::pages::parts::{self, said};
 use crate::wording::words::processes;
@@ -40,7 +40,7 @@ fn counted<'a>(versions: impl Iterator<Item = &'a VersionProcesses>) -> Markup {
     }
 }
 
-impl Report<'_> {
+impl ReportPage<'_> {
     pub(super) fn processes_by_system(&self) -> BTreeMap<&str, Markup> {
         let mut systems = BTreeMap::<&str, Vec<_>>::new();
         for version in self.counted_logs().flat_map(|log| &log.integrity.processes) {

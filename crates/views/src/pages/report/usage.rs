@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
-use super::{Period, Report};
+use super::{ReportPage, ReportPeriod};
 use crate::model::group_records::ReadLog;
 use crate::model::voters::side;
 use crate::pages;
@@ -30,7 +30,7 @@ const VERSION_HEADINGS: [&str; 9] = [
     "Unjudged",
 ];
 
-pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
+pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: ReportPeriod) -> Markup {
     let mut by_day = BTreeMap::<Timestamp, (u64, u64)>::new();
     for (day, reasons) in uses.names.values().flat_map(|used| &used.days) {
         let (all, denied) = by_day.entry(*day).or_default();
@@ -91,7 +91,7 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: Period) -> 
     }
 }
 
-impl Report<'_> {
+impl ReportPage<'_> {
     pub(super) fn use_by_version(&self) -> Markup {
         let mut versions = Vec::new();
         for log in self.counted_logs() {

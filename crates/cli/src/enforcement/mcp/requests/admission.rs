@@ -8,13 +8,13 @@ use serde_json::value::RawValue;
 use super::Requests;
 use super::follow_ups::FOLLOWS_TASK;
 use crate::enforcement::mcp::arguments::Input;
-use crate::enforcement::mcp::calls::Purpose;
+use crate::enforcement::mcp::calls::RequestPurpose;
 use crate::enforcement::mcp::catalog::Declared;
-use crate::enforcement::mcp::claims::{Call, Claim};
+use crate::enforcement::mcp::claims::{Call, CallClaim};
 use crate::enforcement::mcp::guard::Checked;
 use crate::enforcement::mcp::message::{Object, check_keys, single_line, write_sorted};
-use crate::enforcement::mcp::questions::Answers;
-use crate::enforcement::mcp::reply::Refusal;
+use crate::enforcement::mcp::questions::ClientAnswers;
+use crate::enforcement::mcp::reply::CallRefusal;
 use althing::Digest;
 
 /// Methods that neither act nor read content. All others are checked, including ones that don't exist yet.
@@ -46,8 +46,8 @@ impl Request<'_> {
         self.method == "tools/call" && self.params.exact("task").is_none()
     }
 
-    fn deny(&self, text: String) -> Refusal {
-        Refusal::denied(text, self.takes_tool_result())
+    fn deny(&self, text: String) -> CallRefusal {
+        CallRefusal::denied(text, self.takes_tool_result())
     }
 
     /// The text whose hash is recorded.
@@ -73,7 +73,7 @@ impl Request<'_> {
 
 impl Requests {
     /// Checks and records one message from the client, and returns the line to send to the server.
-    pub(super) fn admit(&mut self, line: &[u8]) -> Result<String, Refusal> {
+    pub(super) fn admit(&mut self, line: &[u8]) -> Result<String, CallRefusal> {
         let guard = Arc::clone(&self.guard);
         let _admitting = guard.admitting.lock();
 
@@ -101,7 +101,7 @@ impl Requests {
                 return Ok(single_line(text));
             }
             let problem = "it has no id, so nothing would show when its work has ended";
-            return Err(Refusal::Invalid(problem.to_owned()));
+            return Err(CallRefusal::Invalid(problem.to_owned()));
         };
 
         let params = if method == "tools/call" || FOLLOWS_TASK.contains(&method.as_str()) {
@@ -122,9 +122,9 @@ impl Requests {
         room.map_err(|text| request.deny(text))?;
 
         let purpose = match method.as_str() {
-            "tools/list" => Purpose::ListsTools,
-            _ if is_unchecked => Purpose::Unchecked,
-            _ if starts_call => Purpose::Starts(self.judge_call(&request)?),
+            "tools/list" => RequestPurpose::ListsTools,
+            _ if is_unchecked => RequestPurpose::Unchecked,
+            _ if starts_call => RequestPurpose::Starts(self.judge_call(&request)?),
             _ => self.check_about_tasks(&request)?,
         };
         guard
@@ -151,7 +151,7 @@ impl Requests {
     }
 
     /// Checks and records a request as a call of its own, or as the retry of one.
-    pub(super) fn judge_call(&mut self, request: &Request<'_>) -> Result<Arc<Call>, Refusal> {
+    pub(super) fn judge_call(&mut self, request: &Request<'_>) -> Result<Arc<Call>, CallRefusal> {
         let Request {
             id, method, params, ..
         } = request;
@@ -173,7 +173,11 @@ impl Requests {
         Ok(Call::new(id, method, params, identity, claim))
     }
 
-    fn judge_retry(&mut self, request: &Request<'_>, identity: Digest) -> Result<Claim, Refusal> {
+    fn judge_retry(
+        &mut self,
+        request: &Request<'_>,
+        identity: Digest,
+    ) -> Result<CallClaim, CallRefusal> {
         let state = request.params.scalar("requestState")?;
         let state = state.as_deref();
         let whole = request.params.get("inputResponses")?;
@@ -183,7 +187,8 @@ impl Requests {
         let is_expected = retried
             .as_ref()
             .is_some_and(|it| calls.expects_retry(it, state));
-        let mut answers = Answers::in_request(whole, |key| calls.retry_form(identity, state, key))?;
+        let mut answers =
+            ClientAnswers::in_request(whole, |key| calls.retry_form(identity, state, key))?;
         drop(calls);
         // A state from another call or connection may hold any earlier answers.
         answers.is_unknown |= state.is_some() && retried.is_none();
@@ -209,7 +214,7 @@ impl Requests {
         &mut self,
         request: &Request<'_>,
         limits: BTreeSet<String>,
-    ) -> Result<(Claim, Checked), Refusal> {
+    ) -> Result<(CallClaim, Checked), CallRefusal> {
         let Request { method, params, .. } = request;
         let guard = Arc::clone(&self.guard);
         let deny = |text| request.deny(text);

@@ -6,11 +6,11 @@ use serde_json::value::RawValue;
 
 use super::Requests;
 use super::admission::Request;
-use crate::enforcement::mcp::calls::{Purpose, created_task};
+use crate::enforcement::mcp::calls::{RequestPurpose, created_task};
 use crate::enforcement::mcp::claims::Call;
 use crate::enforcement::mcp::message::Object;
-use crate::enforcement::mcp::questions::{Answers, Question, is_declined};
-use crate::enforcement::mcp::reply::Refusal;
+use crate::enforcement::mcp::questions::{ClientAnswers, ServerQuestion, is_declined};
+use crate::enforcement::mcp::reply::CallRefusal;
 
 pub const FOLLOWS_TASK: [&str; 3] = ["tasks/get", "tasks/result", "tasks/update"];
 
@@ -20,7 +20,7 @@ impl Requests {
         &mut self,
         id: &RawValue,
         response: &Object<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), CallRefusal> {
         let Some(text) = response.get("result")? else {
             return Ok(());
         };
@@ -44,11 +44,17 @@ impl Requests {
             Some(question) => self.askers(id, question)?,
             None => self.guard.calls.lock().possible_askers(),
         };
-        let answers = Answers::in_response(text, question.as_ref().map(|it| &it.fields))?;
-        self.guard.widen(&askers, &answers).map_err(Refusal::Denied)
+        let answers = ClientAnswers::in_response(text, question.as_ref().map(|it| &it.fields))?;
+        self.guard
+            .widen(&askers, &answers)
+            .map_err(CallRefusal::Denied)
     }
 
-    fn askers(&mut self, id: &RawValue, question: &Question) -> Result<Vec<Arc<Call>>, Refusal> {
+    fn askers(
+        &mut self,
+        id: &RawValue,
+        question: &ServerQuestion,
+    ) -> Result<Vec<Arc<Call>>, CallRefusal> {
         let Some(task) = &question.task else {
             return Ok(question.askers.clone());
         };
@@ -71,25 +77,28 @@ impl Requests {
     }
 
     /// Checks a request that starts no work: one about tasks, or a subscription.
-    pub(super) fn check_about_tasks(&mut self, request: &Request<'_>) -> Result<Purpose, Refusal> {
+    pub(super) fn check_about_tasks(
+        &mut self,
+        request: &Request<'_>,
+    ) -> Result<RequestPurpose, CallRefusal> {
         if request.method == "subscriptions/listen" {
             self.listen(request)?;
-            return Ok(Purpose::Unchecked);
+            return Ok(RequestPurpose::Unchecked);
         }
         if !FOLLOWS_TASK.contains(&request.method) {
-            return Ok(Purpose::Follows(vec![self.judge_call(request)?]));
+            return Ok(RequestPurpose::Follows(vec![self.judge_call(request)?]));
         }
 
         let task = request.params.scalar("taskId")?.unwrap_or_default();
         let calls = self.follow_task(&task, request)?;
         if request.method == "tasks/result" {
-            return Ok(Purpose::AwaitsResult(task, calls));
+            return Ok(RequestPurpose::AwaitsResult(task, calls));
         }
-        Ok(Purpose::Follows(calls))
+        Ok(RequestPurpose::Follows(calls))
     }
 
     /// Checks a subscription to tasks like `tasks/get`, because it delivers the same data.
-    fn listen(&mut self, request: &Request<'_>) -> Result<(), Refusal> {
+    fn listen(&mut self, request: &Request<'_>) -> Result<(), CallRefusal> {
         let filter = request.message.object("params")?.object("notifications")?;
         let tasks = filter.get("taskIds")?.map_or("[]", RawValue::get);
         let tasks: Vec<String> = serde_json::from_str(tasks)
@@ -110,16 +119,16 @@ impl Requests {
         &mut self,
         task: &str,
         request: &Request<'_>,
-    ) -> Result<Vec<Arc<Call>>, Refusal> {
+    ) -> Result<Vec<Arc<Call>>, CallRefusal> {
         let calls = self.calls_of_task(task, request)?;
         let answers = {
             let known = self.guard.calls.lock();
             let whole = request.params.get("inputResponses")?;
-            Answers::in_request(whole, |key| known.task_form(task, key))?
+            ClientAnswers::in_request(whole, |key| known.task_form(task, key))?
         };
         self.guard
             .widen(&calls, &answers)
-            .map_err(Refusal::Denied)?;
+            .map_err(CallRefusal::Denied)?;
         Ok(calls)
     }
 
@@ -128,7 +137,7 @@ impl Requests {
         &mut self,
         task: &str,
         request: &Request<'_>,
-    ) -> Result<Vec<Arc<Call>>, Refusal> {
+    ) -> Result<Vec<Arc<Call>>, CallRefusal> {
         let mut calls = self.guard.calls.lock().of_task(task);
         calls.retain(|call| !call.is_about_tasks() || call.method == request.method);
         if calls.is_empty() {
